@@ -7,6 +7,7 @@ Redis. So only the shipper's own work is measured, and no cluster is needed.
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import socket
 import statistics
@@ -21,6 +22,7 @@ from pathlib import Path
 from zlib import crc32
 
 from bench.since import revision
+from primetime.artifacts import loops
 from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
@@ -139,7 +141,7 @@ def cpu_s(code: Path, sink: str, spool: Path, where: str, events: int) -> float:
     copy = spool.with_name("copy")
     shutil.copytree(spool, copy, copy_function=lambda source, target: Path(target).hardlink_to(source))
     try:
-        environment = {"PYTHONPATH": str(code), "EVENTS": str(events), "PATH": "/usr/bin:/bin"}
+        environment = {**os.environ, "PYTHONPATH": str(code), "EVENTS": str(events)}
         command = [sys.executable, "-B", "-c", _SHIP, sink, str(copy), where]
         done = subprocess.run(command, env=environment, cwd=code, check=True, capture_output=True, text=True)
         return float(done.stdout)
@@ -153,6 +155,7 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
+    loops.ensure()
     took: dict[tuple[str, str], list[float]] = {}
     with tempfile.TemporaryDirectory(prefix="primetime-bench-") as name:
         scratch = Path(name)

@@ -7,22 +7,19 @@ same input gives the same bytes, and a bundle's file name contains its version.
 from __future__ import annotations
 
 import hashlib
-import os
-import re
 import shutil
-import subprocess
-import sys
 import tarfile
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from primetime.artifacts import loops
+from primetime.artifacts.pip import run_pip
 from primetime.core import distributions
 from primetime.core.build_once import build_once
-from primetime.core.errors import PrimetimeError
+from primetime.core.loops import BUNDLED, SOURCE
 from primetime.core.paths import PACKAGE, REPO, cache
 from primetime.core.progress import Progress
-from primetime.core.subprocesses import bound
 
 PYTHON = distributions.python(distributions.DEFAULT)
 PLATFORMS = ("manylinux2014_x86_64", "manylinux_2_17_x86_64", "manylinux_2_28_x86_64")
@@ -67,6 +64,8 @@ class Bundle:
             target = tree / "primetime" / path.relative_to(PACKAGE)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(path, target)
+            if path == SOURCE:
+                shutil.copyfile(loops.ensure(), target.with_name(BUNDLED.name))
         pack(tree, tar)
 
     def _sources(self) -> Iterator[Path]:
@@ -93,7 +92,7 @@ _SHIPPER = ("pipeline/shipper", "pipeline/aggregation.py", "pipeline/protobuf.py
 SHIPPER = Bundle(
     "shipper",
     _LOCKS / "shipper.lock",
-    (*_EACH, *_SHIPPER, "pipeline/hbase", *_AWS, "drivers/kinesis.py"),
+    (*_EACH, *_SHIPPER, "core/loops.py", "core/loops.c", "pipeline/hbase", *_AWS, "drivers/kinesis.py"),
 )
 STREAMING_SHIPPER = replace(SHIPPER, also=(_LOCKS / "guard.lock",))  # with the dependencies of the AWS client
 STREAM = Bundle(
@@ -170,47 +169,13 @@ def install_wheels(tree: Path, lock: Path, python: str, hashed: bool, builder: P
 
     `builder` is a folder with the build tool, for packages that are published as source only.
     """
-    command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
-    command += ["--require-hashes"] if hashed else []
-    command += ["--target", str(tree)]
-    # a killed pip leaves its files here, and they are removed with the folder
-    environment = {**os.environ, "TMPDIR": str(tree.parent)}
+    words = ["install", "--no-compile", "--target", str(tree), *(["--require-hashes"] if hashed else [])]
     if builder:
-        command += [
-            "--no-deps",
-            "--use-pep517",
-            "--no-build-isolation",
-        ]  # pip would download one
-        environment["PYTHONPATH"] = str(builder)
+        words += ["--no-deps", "--use-pep517", "--no-build-isolation"]  # pip would download a builder
+        run_pip(words, lock, tree.parent, PYTHONPATH=str(builder))
     else:
-        command += ["--only-binary=:all:", "--python-version", python]
-        command += [word for platform in PLATFORMS for word in ("--platform", platform)]
-    done = subprocess.run(
-        bound([*command, "-r", str(lock)]),
-        env=environment,
-        capture_output=True,
-        text=True,
-        stdin=subprocess.DEVNULL,
-    )
-    if done.returncode != 0:
-        _refuse_other_bytes(done.stderr, lock)
-        said = "\n".join(done.stderr.splitlines()[-5:])
-        raise PrimetimeError(
-            f"pip could not install the wheels of {lock}. Fix this and run the command again. pip's output:\n{said}"
-        )
-
-
-def _refuse_other_bytes(said: str, lock: Path) -> None:
-    """Raise PrimetimeError if pip reports that a wheel does not match its hash in the lock file."""
-    expected = re.findall(r"Expected(?: +or| sha256) ([0-9a-f]{64})", said)
-    got, wheel = re.search(r"Got +([0-9a-f]{64})", said), re.search(r"([\w.+-]+\.whl)", said)
-    if expected and got:
-        raise PrimetimeError(
-            f"{wheel[1] if wheel else 'a wheel'}: {lock} expects sha256 {' or '.join(expected)}, but pip downloaded "
-            f"{got[1]}: empty pip's cache ({sys.executable} -m pip cache purge) and run the command again. If the "
-            "digest still differs, the package index serves another file than the one that was locked: find out why "
-            "before you use it"
-        )
+        words += ["--only-binary=:all:", "--python-version", python, *(f"--platform={each}" for each in PLATFORMS)]
+        run_pip(words, lock, tree.parent)
 
 
 def pack(tree: Path, tar: Path) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from primetime.artifacts import loops
 from primetime.core import checkout, file_lock, subprocesses
 from primetime.core.console import Console, table
 from primetime.core.paths import REPO, home
@@ -73,6 +74,7 @@ def _suite(arguments: argparse.Namespace, console: Console) -> int:
     lacking = prerequisites.missing(commands, prerequisites.TEST_MODULES)
     prerequisites.install(lacking, console.progress)
     doctor.require(load("demo"), "demo", "test")  # the largest topology of the suite
+    loops.ensure()  # so that shippers on this machine run the same code as on hosts
     words = arguments.pytest[1:] if arguments.pytest[:1] == ["--"] else arguments.pytest
     _recover(console)
     try:

@@ -17,8 +17,12 @@ MAX_POS_MS = 86_400_000
 ID_LENGTH = 26
 DIGEST_LENGTH = 8
 QUALIFIER_LENGTH = ID_LENGTH + DIGEST_LENGTH
+# A digest's low bits choose its set in Redis, the others are its member there. With fewer sets, a batch takes fewer
+# calls, but each addition moves more memory. Sets stay compact (9 bytes a member) up to `set-max-intset-entries`.
+BUCKET_BITS = 10
 
 _SECOND = struct.Struct(">I")
+_ALPHABET = CROCKFORD.encode()
 _SLICES = [bytes((slice_,)) for slice_ in range(SALTS)]
 
 
@@ -34,6 +38,11 @@ def ulid(time_ms: int, randomness: int) -> str:
     return crockford(time_ms, 10) + crockford(randomness, 16)
 
 
+def are_ulids(joined: bytes) -> bool:
+    """Whether ids of ID_LENGTH characters each, one after the other, all match ULID. Ten times as fast as that."""
+    return not joined.translate(None, _ALPHABET) and not joined[::ID_LENGTH].translate(None, _ALPHABET[:8])
+
+
 def digest(event: bytes) -> bytes:
     """BLAKE2b-64 of an event's bytes, the second half of its identity."""
     return blake2b(event, digest_size=DIGEST_LENGTH).digest()
@@ -43,7 +52,7 @@ _EACH_OTHER_BIT = bytes(range(255, -1, -1))
 
 
 def unverified(digest_: bytes) -> bytes:
-    """Invert all bits of a digest, which marks an event without a valid token.
+    """Invert all bits of digests, which marks an event without a valid token.
 
     So an unverified copy has its own cell beside the verified event, and their keys suffice to match them.
     """
@@ -65,11 +74,6 @@ def without_copies(qualifiers: Iterable[bytes]) -> Iterator[bytes]:
 def salt(event_id: bytes) -> int:
     """The slice of the `events` table, 0 to 63, that holds this id. Never change this."""
     return crc32(event_id) % SALTS
-
-
-def salts(event_ids: Iterable[bytes]) -> list[int]:
-    """`salt` of many ids, in half the time."""
-    return list(map((SALTS - 1).__and__, map(crc32, event_ids)))  # SALTS is a power of two
 
 
 def row_key(event_id: bytes, show: bytes, pos_ms: int) -> bytes:
@@ -100,8 +104,3 @@ def split_row_key(row: bytes) -> tuple[int, bytes, int]:
 def qualifier(event_id: bytes, event: bytes) -> bytes:
     """id · digest, so that an event delivered twice uses the same cell."""
     return event_id + digest(event)
-
-
-def digests(events: Iterable[bytes]) -> list[bytes]:
-    """`digest` of many events, in less time."""
-    return [blake2b(event, digest_size=8).digest() for event in events]  # DIGEST_LENGTH

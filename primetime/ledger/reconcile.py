@@ -27,6 +27,7 @@ import redis
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
+from primetime.core.event import BUCKET_BITS
 from primetime.core.visible import visible
 from primetime.ledger.disk_partitions import Parts
 from primetime.ledger.recount_from_hbase import Counts, recount
@@ -34,7 +35,7 @@ from primetime.ledger.spool_survey import Surveyed
 from primetime.ledger.uncounted_events import Event, Pending, Undecided
 from primetime.ledger.vote_store import Ballots, Vote
 from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.counting import BUCKET_BITS, UNVERIFIED, vote_keys
+from primetime.pipeline.shipper.counting import UNVERIFIED, vote_keys
 from primetime.pipeline.shipper.ledger import LOST, OPEN, Row, everything
 from primetime.pipeline.shipper.segment_stream import POSITION
 from primetime.pipeline.shipper.spool import SegmentId

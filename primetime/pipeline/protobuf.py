@@ -7,11 +7,13 @@ many bytes (kind 2; a message inside a message is one of these). protobuf.dev/pr
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 
 _VARINT, _FIXED64, _BYTES, _FIXED32 = 0, 1, 2, 5
 _FIXED_LENGTH = {_FIXED64: 8, _FIXED32: 4}
 
 
+@lru_cache(4096)  # most numbers are tags and short lengths
 def varint(number: int) -> bytes:
     """Seven bits a byte, the lowest first; all but the last with the high bit set."""
     if number < 0x80:
@@ -23,7 +25,7 @@ def field(number: int, value: int | bytes) -> bytes:
     """One field of a message."""
     if isinstance(value, int):
         return varint(number << 3 | _VARINT) + varint(value)
-    return varint(number << 3 | _BYTES) + delimited(value)
+    return varint(number << 3 | _BYTES) + varint(len(value)) + value
 
 
 def delimited(message: bytes) -> bytes:

@@ -14,7 +14,8 @@ from itertools import islice
 from queue import Empty, Queue
 from threading import Event, Thread
 
-from primetime.core.event import ID_LENGTH, SALTS, digest, digests, row_key, row_prefix, salt
+from primetime.core.event import DIGEST_LENGTH, ID_LENGTH, SALTS, digest, row_key, row_prefix, salt
+from primetime.core.loops import Texts, cut
 from primetime.pipeline.hbase import Hbase, HbaseUnavailable, side_by_side
 from primetime.pipeline.hbase.paging import Paging
 from primetime.pipeline.show_events import patiently
@@ -87,7 +88,7 @@ class Found:
         run, updates, stored = self.burst.run_bytes, self.burst.plan.updates, self.stored
         ours = numbers_of(run, identities)
         known = [(number, identity) for number, identity in zip(ours, identities, strict=True) if number < updates]
-        sent = digests(self.burst.events([number for number, _ in known]))
+        sent = cut(Texts(self.burst.events([number for number, _ in known])).digests(), DIGEST_LENGTH)
         for (number, identity), digest_ in zip(known, sent, strict=True):
             if identity[ID_LENGTH:] == digest_:
                 stored[number] = 1

@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.event import ulid
 from primetime.pipeline.shipper import classify
-from primetime.pipeline.shipper.classify import Unfit, kind, places, select
+from primetime.pipeline.shipper.classify import Placed, Unfit, kind, places, select
 
 ID = ulid(1_700_000_000_000, 1)
 
@@ -33,6 +33,10 @@ UNFIT = [
     (text(pos_ms="-1"), "pos_ms is missing", "quiz"),
     (text(pos_ms="1.0"), "pos_ms is missing", "quiz"),
     (text(pos_ms="true"), "pos_ms is missing", "quiz"),
+    *(
+        (text().replace(ID.encode(), wrong.encode()), "id is missing", "quiz")
+        for wrong in (f"{ID},{ID}", ID * 2, f"8{ID[1:]}", f"{ID[:-1]}U", f"{ID[:-1]}é")
+    ),
     (text(pos_ms='"1"'), "pos_ms is missing", "quiz"),
 ]
 
@@ -79,7 +83,11 @@ def test_an_event_without_a_type_is_of_type_unknown(more: str) -> None:
 @pytest.mark.parametrize("event", [event for event, _, _ in UNFIT], ids=repr)
 def test_among_many_an_unfit_event_is_not_overlooked(event: bytes) -> None:
     assert select(text()) == {"id": ID, "show": "quiz", "pos_ms": 12}
-    assert places([text(), text(pos_ms="0")]) == ([ID, ID], ["quiz", "quiz"], [12, 0])
+    assert places([text(), text(pos_ms="0")]) == (
+        [Placed(ID, "quiz", 12), Placed(ID, "quiz", 0)],
+        2 * ID.encode(),
+        ("quiz", 0),
+    )
     assert places([text(), event]) is places([event, text()]) is None
 
 
@@ -87,4 +95,4 @@ def test_events_of_a_show_that_is_new_are_looked_at_one_by_one() -> None:
     classify._seen.clear()
     assert places([text()]) is None
     select(text())
-    assert places([text()]) == ([ID], ["quiz"], [12])
+    assert places([text()]).events == [Placed(ID, "quiz", 12)]

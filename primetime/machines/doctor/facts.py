@@ -15,7 +15,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from primetime.artifacts import KINDS, bundle, jars
-from primetime.core import disk_space, distributions
+from primetime.core import disk_space, distributions, loops
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, STATE, cache, home
 from primetime.drivers.nspawn import cgroup, images, network
@@ -32,6 +32,7 @@ IMAGE_MB = 500  # 263 when built; more during the build, for its packages
 DEBS_MB = 150  # 65 in all tars of the demo, and the packages in them
 JARS_MB = 400  # 91 in the tar, 157 in Maven's repository, and the copy that is verified
 BUNDLE_MB = 60
+COMPILER_MB = 400  # its wheel twice and the program, until the loops are compiled
 HOST_MB = 250  # packages, the collector's first segments, logs
 JVM_HOST_MB = 500  # the same, Java, the jars, and the data of a first rehearsal
 RUN_MB = 20  # a rehearsal's record (a byte per request) and its certificate
@@ -138,6 +139,8 @@ def places(topology: Topology, to_start: list[NodeSpec]) -> list[Place]:
         in_cache += IMAGE_MB + DEBS_MB
     if "jars" in wanted and not (cache() / "jars" / jars.version(jars.SOURCE)).is_dir():
         in_cache += JARS_MB
+    if "shipper" in wanted and not loops.cached().exists():
+        in_cache += COMPILER_MB
     python = distributions.python(topology.image)
     for each in (bundle.SHIPPER, bundle.GUARD, bundle.WORKER, bundle.MOTO):
         if each.name in wanted and not each.path(python).is_file():

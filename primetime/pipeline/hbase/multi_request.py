@@ -15,7 +15,6 @@ from primetime.pipeline.hbase.encoding import FAMILY, MAX_CELL_BYTES, Cell, size
 from primetime.pipeline.protobuf import field, messages
 
 PUT = 4  # KeyValue.Type
-row_length = Struct(">H").pack
 lengths = Struct(">III").pack  # of all that follows, of the key, of the value
 time_and_type = Struct(">qB").pack
 KEY_FIXED = 2 + 1 + len(FAMILY) + 8 + 1  # lengths of row and family, family, time, type
@@ -30,12 +29,17 @@ class EncodedPut(NamedTuple):
 
     row: bytes
     cells: int
-    block: bytes
+    block: bytes | memoryview
+
+
+def cell_start(row: bytes) -> bytes:
+    """The part of a cell's key before the qualifier."""
+    return b"%b%b%c%b" % (len(row).to_bytes(2), row, len(FAMILY), FAMILY)
 
 
 def encoded(row: bytes, cells: list[Cell]) -> EncodedPut:
     """Cells for KeyValueCodec; ValueError for what HBase could never store."""
-    start = row_length(len(row)) + row + bytes((len(FAMILY),)) + FAMILY
+    start = cell_start(row)
     fixed = KEY_FIXED + len(row)
     pieces: list[bytes] = []
     before_ms = None

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import select
 import socket
+from collections.abc import Sequence
 from contextlib import suppress
 from struct import Struct
 
@@ -18,6 +19,7 @@ CONNECT_S = 5  # a server in the same network answers at once or is not there
 _PREAMBLE = b"HBas\x00\x50"  # version 0, authentication "simple": a user's name is only a claim
 _CELLS = b"org.apache.hadoop.hbase.codec.KeyValueCodec"
 _MOST_BYTES = 64 * 1024 * 1024  # of an answer; longer ones are not HBase's
+_SENT_AT_ONCE = 256 * 1024  # a copy of a whole call would not stay in the processor's cache
 _length = Struct(">I")
 
 
@@ -42,13 +44,19 @@ class Connection:
         header = field(1, field(1, user.encode())) + field(2, b"ClientService") + field(3, _CELLS)
         self._sock.sendall(_PREAMBLE + _length.pack(len(header)) + header)
 
-    def send(self, method: str, message: bytes, cells: list[bytes]) -> None:
+    def send(self, method: str, message: bytes, cells: Sequence[bytes | memoryview]) -> None:
         """One call; its answer comes next."""
         self._call += 1
         size = sum(map(len, cells))
         header = field(1, self._call) + field(3, method.encode()) + field(4, 1) + field(5, field(1, size))
         head = delimited(header + field(7, self._timeout_ms)) + delimited(message)
-        self._sock.sendall(b"".join((_length.pack(len(head) + size), head, *cells)))
+        waiting = bytearray(_length.pack(len(head) + size) + head)
+        for block in cells:
+            if len(waiting) > _SENT_AT_ONCE:
+                self._sock.sendall(waiting)
+                waiting.clear()
+            waiting += block
+        self._sock.sendall(waiting)
 
     def answer(self) -> bytes:
         """The message that answers the last call."""

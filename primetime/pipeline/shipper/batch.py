@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from itertools import compress
+from operator import getitem
 from zlib import crc32
 
-from primetime.core.event import SALTS, digests, row_prefix, salts, unverified
-from primetime.pipeline.hbase.cell_blocks import CellBlocks, Rows
-from primetime.pipeline.shipper.classify import Places, Unfit, places, select
+from primetime.core.event import row_prefix
+from primetime.core.loops import salts
+from primetime.pipeline.hbase.cell_blocks import CellBlocks
+from primetime.pipeline.shipper.classify import Fit, Placed, Unfit, places, select
 from primetime.pipeline.shipper.deadletters import DeadLetter
 from primetime.pipeline.shipper.forgotten import Forgotten
 from primetime.pipeline.shipper.ledger import CORRUPT, DONE, GATED, OPEN, Row
@@ -21,7 +22,7 @@ from primetime.pipeline.shipper.record import Record
 from primetime.pipeline.shipper.segment_reader import Fault
 from primetime.pipeline.shipper.spool import SegmentId
 
-TOGETHER = 100  # events that are looked at as one: more do not stay in the processor's cache
+TOGETHER = 250  # events that are looked at as one: more do not stay in the processor's cache
 
 
 @dataclass
@@ -65,6 +66,17 @@ class Progress:
         )
 
 
+class _Second(dict[int, int]):
+    """The numbers of the rows of one second of a show, by salt. Each is created with its first event."""
+
+    def __init__(self, rows: CellBlocks, show: str, second: int) -> None:
+        self._rows, self._show, self._second = rows, show.encode(), second
+
+    def __missing__(self, slice_: int) -> int:
+        row = self[slice_] = self._rows.row(row_prefix(slice_, self._show, self._second))
+        return row
+
+
 @dataclass
 class Batch:
     """Rows to put, and what to write to the ledger once they are there."""
@@ -74,7 +86,7 @@ class Batch:
     dead: list[DeadLetter] = field(default_factory=list)
     progress: dict[SegmentId, Progress] = field(default_factory=dict)
     rows: CellBlocks = field(default_factory=CellBlocks)
-    _seconds: dict[tuple[str, int], Rows] = field(default_factory=dict)  # (show, second) → its rows, by salt
+    _seconds: dict[tuple[str, int], _Second] = field(default_factory=dict)  # by show and second
 
     def add(
         self, segment: SegmentId, records: Iterable[Record], *, finished: bool = False, fault: Fault | None = None
@@ -97,8 +109,7 @@ class Batch:
                 left = [first + place for place in range(len(events)) if place not in gone]
                 self._add_one_by_one(segment, progress, record, left)
             elif found := places(events):
-                self._add_fit(events, found, record.received_ms, record.has_verified(first))
-                progress.stored.update(found.shows)
+                self._add_fit(progress, events, found, record.received_ms, record.has_verified(first))
             else:
                 self._add_one_by_one(segment, progress, record, range(first, last))
 
@@ -111,31 +122,27 @@ class Batch:
                 place = segment, record.offset, index, record.received_ms
                 self.dead.append(DeadLetter(*place, event, selected.reason, verified))
                 continue
-            show = selected["show"]
-            self._add_fit([event], Places([selected["id"]], [show], [selected["pos_ms"]]), record.received_ms, verified)
-            progress.stored[show] += 1
+            found = Placed(selected["id"], selected["show"], selected["pos_ms"])
+            self._add_fit(progress, [event], Fit([found], found.id.encode(), None), record.received_ms, verified)
 
-    def _add_fit(self, events: list[bytes], found: Places, received_ms: int, verified: bool) -> None:
-        """Nearly every event passes through here, most of them with others of the same second of a show."""
-        ids = list(map(str.encode, found.ids))
-        slices, digests_ = salts(ids), digests(events) if verified else list(map(unverified, digests(events)))
-        first, last = min(found.pos_ms) // 1000, max(found.pos_ms) // 1000
-        if first == last and len(set(found.shows)) == 1:
-            self._rows_of(found.shows[0], first).add(slices, ids, digests_, events, received_ms)
-            return
-        places = [(show, pos_ms // 1000) for show, pos_ms in zip(found.shows, found.pos_ms, strict=True)]
-        for place in set(places):
-            here = [each == place for each in places]
-            own = [list(compress(column, here)) for column in (ids, digests_, events)]
-            self._rows_of(*place).add(list(compress(slices, here)), own[0], own[1], own[2], received_ms)
+    def _add_fit(
+        self, progress: Progress, events: list[bytes], found: Fit[Placed], received_ms: int, verified: bool
+    ) -> None:
+        """Nearly every event passes through here, often with others of the same second of a show."""
+        if found.second:
+            rows = map(self._second(*found.second).__getitem__, salts(found.ids))
+            progress.stored[found.second[0]] += len(events)
+        else:
+            shows, seconds = [each.show for each in found.events], [each.pos_ms // 1000 for each in found.events]
+            rows = map(getitem, map(self._second, shows, seconds), salts(found.ids))
+            progress.stored.update(shows)
+        self.rows.add(rows, found.ids, events, received_ms, verified)
 
-    def _rows_of(self, show: str, second: int) -> Rows:
-        """Where the events of a second go, by salt."""
-        rows = self._seconds.get((show, second))
-        if rows is None:
-            keys = [row_prefix(slice_, show.encode(), second) for slice_ in range(SALTS)]
-            rows = self._seconds[show, second] = self.rows.of(keys)
-        return rows
+    def _second(self, show: str, second: int) -> _Second:
+        found = self._seconds.get((show, second))
+        if found is None:
+            found = self._seconds[show, second] = _Second(self.rows, show, second)
+        return found
 
 
 def _parts(record: Record) -> Iterator[tuple[int, int]]:

@@ -6,16 +6,14 @@ Both sinks ask here, so that Redis counts exactly what HBase stores.
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable, Iterable
 from functools import lru_cache
-from operator import attrgetter
-from typing import Annotated, Any, NamedTuple, TypeVar
+from typing import Annotated, Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 import orjson
 
-from primetime.core.event import MAX_POS_MS, SHOW, ULID
+from primetime.core.event import ID_LENGTH, MAX_POS_MS, SHOW, ULID, are_ulids
 
 UNKNOWN = "unknown"  # the type of an event without one
 # In characters. Redis keeps each of these, so longer ones would let few callers fill it. The collector refuses a longer
@@ -51,51 +49,50 @@ def select(event: bytes) -> dict[str, Any] | Unfit:
     return _judged(event)
 
 
-class _Placed(msgspec.Struct, gc=False):
-    """As much of an event as says where it belongs; the rest is checked to be JSON, and not read."""
-
-    id: str
-    show: str
-    pos_ms: int
-
-
-_ids, _shows, _pos_ms = attrgetter("id"), attrgetter("show"), attrgetter("pos_ms")
-_are_ulids = re.compile(rf"(?:{ULID.pattern},)+").fullmatch
+_Other = list[msgspec.Raw] | float | bool | None  # usual in other events than votes, which must stay fast too
+_PosMs = Annotated[int, msgspec.Meta(ge=0, le=MAX_POS_MS)]
 
 
 class _Positioned(msgspec.Struct, gc=False):
-    """As much as the order of events needs."""
+    """The field that orders events. The rest is checked to be JSON, and not read."""
 
-    pos_ms: int
+    pos_ms: _PosMs
 
 
-class Counted(_Placed, gc=False):
-    """As much as the live counts need."""
+class Placed(msgspec.Struct, gc=False):
+    """The fields that select an event's row in HBase."""
 
+    id: Annotated[str, msgspec.Meta(min_length=ID_LENGTH, max_length=ID_LENGTH)]
+    show: str
+    pos_ms: _PosMs
+
+
+class Data(msgspec.Struct, gc=False):
+    """The fields of `data` that a vote needs."""
+
+    poll: Annotated[str, msgspec.Meta(max_length=MAX_POLL)] | _Other = None
+    choice: Annotated[str, msgspec.Meta(max_length=MAX_CHOICE)] | _Other = None
+
+
+class Counted(Placed, gc=False):
+    """The fields that the live counts need."""
+
+    user: Annotated[str, msgspec.Meta(max_length=MAX_USER)] | None = None
     type: str | None = None
-    user: Any = None
-    data: msgspec.Raw = msgspec.Raw(b"null")
+    data: Data | str | _Other = None
 
 
-class VoteData(msgspec.Struct, gc=False):
-    """The `data` of a vote that counts."""
-
-    poll: Annotated[str, msgspec.Meta(max_length=MAX_POLL)]
-    choice: Annotated[str, msgspec.Meta(max_length=MAX_CHOICE)]
-
-
-_placed, _counted = msgspec.json.Decoder(_Placed).decode, msgspec.json.Decoder(Counted).decode
+_placed, _counted = msgspec.json.Decoder(Placed).decode, msgspec.json.Decoder(Counted).decode
 _positioned = msgspec.json.Decoder(_Positioned).decode
-_vote_data = msgspec.json.Decoder(VoteData).decode
-P = TypeVar("P", bound=_Placed)
+P = TypeVar("P", bound=Placed)
 
 
-class Places(NamedTuple):
-    """Of events that can be stored, in their order."""
+class Fit(NamedTuple, Generic[P]):
+    """Events that can be stored, and their ids one after the other."""
 
-    ids: list[str]
-    shows: list[str]
-    pos_ms: list[int]
+    events: list[P]
+    ids: bytes
+    second: tuple[str, int] | None  # their show and second, if all have the same, which is usual in a burst
 
 
 def are_text(events: list[bytes]) -> bool:
@@ -109,46 +106,41 @@ def are_text(events: list[bytes]) -> bool:
     return True
 
 
-def places(events: list[bytes]) -> Places | None:
+def places(events: list[bytes]) -> Fit[Placed] | None:
     """Where events belong, when `select` would find every one of them fit; None when it might not, or a show is new.
 
     For nearly all records, and for a third of what it costs to look at one event after another.
     """
-    found = _all_fit(events, _placed)
-    return found[1] if found else None
+    return _all_fit(events, _placed)
+
+
+def counted(events: list[bytes]) -> Fit[Counted] | None:
+    """The same events as the live counts need them, under the same conditions."""
+    return _all_fit(events, _counted)
 
 
 def positions(events: Iterable[bytes]) -> list[int] | None:
     """The positions of stored events in their shows, in ms; None if some event may have none."""
     try:
-        found = list(map(_pos_ms, map(_positioned, events)))
+        return [each.pos_ms for each in map(_positioned, events)]
     except (msgspec.MsgspecError, RecursionError):
         return None
-    return found if not found or (min(found) >= 0 and max(found) <= MAX_POS_MS) else None
 
 
-def counted(events: list[bytes]) -> list[Counted] | None:
-    """The same events as the live counts need them, under the same conditions."""
-    found = _all_fit(events, _counted)
-    return found[0] if found else None
-
-
-def vote_data(every: list[msgspec.Raw]) -> list[VoteData | None]:
-    """Of each `data` of a vote; None when it is one that does not count."""
-    try:
-        return list(map(_vote_data, every))
-    except msgspec.MsgspecError:
-        return [vote_data([each])[0] for each in every] if len(every) > 1 else [None]
-
-
-def _all_fit(events: list[bytes], decode: Callable[[bytes], P]) -> tuple[list[P], Places] | None:
+def _all_fit(events: list[bytes], decode: Callable[[bytes], P]) -> Fit[P] | None:
+    if not events or not are_text(events):
+        return None
     try:
         found = list(map(decode, events))
     except (msgspec.MsgspecError, RecursionError):
         return None
-    ids, shows, pos_ms = list(map(_ids, found)), list(map(_shows, found)), list(map(_pos_ms, found))
-    fit = _seen.issuperset(shows) and _are_ulids(",".join(ids) + ",") and are_text(events)
-    return (found, Places(ids, shows, pos_ms)) if fit and min(pos_ms) >= 0 and max(pos_ms) <= MAX_POS_MS else None
+    ids = "".join([each.id for each in found]).encode()
+    show, second = found[0].show, found[0].pos_ms // 1000
+    start_ms, end_ms = second * 1000, second * 1000 + 1000
+    others = {each.show for each in found if each.pos_ms < start_ms or each.pos_ms >= end_ms or each.show != show}
+    if not are_ulids(ids) or not _seen >= {show, *others}:
+        return None
+    return Fit(found, ids, None if others else (show, second))
 
 
 def _judged(event: bytes) -> dict[str, Any] | Unfit:

@@ -5,37 +5,34 @@ Everything that needs no look into Redis is done here: Redis has one core for al
 
 from __future__ import annotations
 
-from collections import Counter, deque
-from collections.abc import Sequence
-from itertools import chain
+from collections import Counter
+from itertools import chain, compress
 from typing import Any
 
 import orjson
 
-from primetime.core.event import DIGEST_LENGTH, digest, digests, unverified
+from primetime.core.event import unverified
+from primetime.core.loops import Texts, buckets
 from primetime.pipeline.shipper.classify import (
     MAX_CHOICE,
     MAX_POLL,
     MAX_USER,
     Counted,
+    Data,
+    Fit,
     Unfit,
     counted,
     kind,
     select,
     short,
-    vote_data,
 )
 from primetime.pipeline.shipper.segment_stream import Move
 
-# An identity's low bits choose its set, the others are its member there. Fewer sets: fewer calls for a batch, and each
-# addition moves more memory. Sets stay compact (9 bytes a member) up to `set-max-intset-entries`.
-TOGETHER = 100  # events that are looked at as one: more do not stay in the processor's cache
-BUCKET_BITS = 10
+TOGETHER = 250  # events that are looked at as one: more do not stay in the processor's cache
 UNVERIFIED = "/unverified"  # behind a show's name, in the keys of votes without a valid token
-_BUCKET = (1 << BUCKET_BITS) - 1
 
 Ballot = tuple[int, str, str]  # pos_ms, id, choice: the highest of a user counts
-Polls = dict[tuple[str, str], dict[str, Ballot]]  # (show, poll) → user → ballot
+Polls = dict[tuple[str, str], dict[str, str]]  # (show, poll) → user → ballot as Redis keeps it
 
 
 def encode(move: Move, source: str, keep_s: int) -> bytes:
@@ -55,6 +52,14 @@ class _Fields(dict[tuple[str, int, Any], int]):
         super().__init__()
         self.named: list[tuple[str, int, str]] = []
 
+    def numbers(self, found: Fit[Counted]) -> list[int]:
+        """The number for each event."""
+        if not found.second:
+            return [self[each.show, each.pos_ms // 1000, each.type] for each in found.events]
+        types = [each.type for each in found.events]
+        by_type = {type_: self[*found.second, type_] for type_ in dict.fromkeys(types)}
+        return list(map(by_type.__getitem__, types))
+
     def __missing__(self, place: tuple[str, int, Any]) -> int:
         show, second, type_ = place
         name = show, second, kind({"type": type_})
@@ -71,57 +76,67 @@ def _counts(move: Move) -> dict[str, Any]:
     """Identities by bucket, counts by show, second and type, votes by poll. Lists are for Lua, which counts from 1:
     `groups` has pairs of bucket and number of members, `field_of` names the entry of `fields` a member counts in."""
     fields, polls, unverified_polls = _Fields(), Polls(), Polls()
-    placed = _placed(move.events, fields, polls)  # identity → its field's number
-    if move.unverified:
-        others = _placed(move.unverified, fields, unverified_polls)
-        placed |= {int.from_bytes(unverified(own.to_bytes(DIGEST_LENGTH))): number for own, number in others.items()}
-    buckets: list[list[int]] = [[] for _ in range(_BUCKET + 1)]
-    deque(map(list.append, map(buckets.__getitem__, map(_BUCKET.__and__, placed)), placed), maxlen=0)
-    identities = list(chain.from_iterable(buckets))
-    counts = Counter(placed.values())
+    hashes, numbers = _placed(move.events, fields, polls)
+    other_hashes, other_numbers = _placed(move.unverified, fields, unverified_polls)
+    sizes, members, field_of = buckets(hashes + unverified(other_hashes), numbers + other_numbers)
+    counts = Counter(field_of)
     return {
-        "groups": [number for bucket, members in enumerate(buckets) if members for number in (bucket, len(members))],
-        "members": [str(identity >> BUCKET_BITS) for identity in identities],
-        "field_of": list(map(placed.__getitem__, identities)),
+        "groups": list(chain.from_iterable(compress(enumerate(sizes), sizes))),
+        "members": _as_strings(members),
+        "field_of": field_of,
         "fields": [
             (show, f"{second}:{type_}", counts[number]) for number, (show, second, type_) in enumerate(fields.named, 1)
         ],
         "polls": [
-            *(_ballots(show, poll, votes, True) for (show, poll), votes in polls.items()),
-            *(_ballots(show, poll, votes, False) for (show, poll), votes in unverified_polls.items()),
+            *(_ballots(show, poll, votes, True) for (show, poll), votes in polls.items() if votes),
+            *(_ballots(show, poll, votes, False) for (show, poll), votes in unverified_polls.items() if votes),
         ],
     }
 
 
-def _placed(events: list[bytes], fields: _Fields, polls: Polls) -> dict[int, int]:
-    """Digest → the number of the field that its event counts in. Votes are added to `polls`."""
-    placed: dict[int, int] = {}
+def _as_strings(numbers: list[int]) -> orjson.Fragment:
+    """JSON with numbers in quotes, because Lua's own have only 53 bits. Three times as fast as `str` for each."""
+    return orjson.Fragment(b'["%b"]' % orjson.dumps(numbers)[1:-1].replace(b",", b'","') if numbers else b"[]")
+
+
+def _placed(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[bytes, list[int]]:
+    """The digests of the events that count, and the numbers of their fields. Votes are added to `polls`."""
+    fit, numbers = list[bytes](), list[int]()
     for first in range(0, len(events), TOGETHER):
         together = events[first : first + TOGETHER]
         if found := counted(together):
-            numbers = [fields[each.show, each.pos_ms // 1000, each.type] for each in found]
-            placed.update(zip(map(int.from_bytes, digests(together)), numbers, strict=True))
-            _add_votes(polls, [each for each in found if each.type == "vote"])
-        else:
-            _add_one_by_one(together, placed, fields, polls)
-    return placed
+            fit += together
+            numbers += fields.numbers(found)
+            _add_votes(polls, found.events)
+            continue
+        for event in together:  # one may be unfit, which HBase does not store either
+            if not isinstance(selected := select(event), Unfit):
+                type_ = kind(selected)
+                fit.append(event)
+                numbers.append(fields[selected["show"], selected["pos_ms"] // 1000, type_])
+                if type_ == "vote" and (vote := vote_of(selected)):
+                    _add_vote(polls, selected["show"], *vote)
+    return Texts(fit).digests(), numbers
 
 
-def _add_one_by_one(events: Sequence[bytes], placed: dict[int, int], fields: _Fields, polls: Polls) -> None:
-    """Events of which one may be unfit: that one HBase does not store either."""
+def _add_votes(polls: Polls, events: list[Counted]) -> None:
+    """`vote_of` and `_add_vote` for many events, in half the time. Their parser has checked the lengths."""
+    show = poll = ""  # of the vote before; no show has this name
+    votes: dict[str, str] = {}
     for event in events:
-        selected = select(event)
-        if not isinstance(selected, Unfit):
-            type_ = kind(selected)
-            placed[int.from_bytes(digest(event))] = fields[selected["show"], selected["pos_ms"] // 1000, type_]
-            if type_ == "vote" and (vote := vote_of(selected)):
-                _add_vote(polls, selected["show"], *vote)
-
-
-def _add_votes(polls: Polls, votes: list[Counted]) -> None:
-    for vote, data in zip(votes, vote_data([vote.data for vote in votes]), strict=True):
-        if data and type(vote.user) is str and len(vote.user) <= MAX_USER:
-            _add_vote(polls, vote.show, data.poll, vote.user, (vote.pos_ms, vote.id, data.choice))
+        if event.type != "vote" or type(data := event.data) is not Data or (user := event.user) is None:
+            continue
+        if data.poll != poll or event.show != show:
+            if type(data.poll) is not str:
+                continue
+            show, poll = event.show, data.poll
+            votes = polls.setdefault((show, poll), {})
+        if type(choice := data.choice) is not str:
+            continue
+        if user in votes:
+            _add_vote(polls, show, poll, user, (event.pos_ms, event.id, choice))
+        else:
+            votes[user] = f"{event.pos_ms}:{event.id}:{choice}"
 
 
 def vote_of(event: dict[str, Any]) -> tuple[str, str, Ballot] | None:
@@ -137,12 +152,11 @@ def vote_of(event: dict[str, Any]) -> tuple[str, str, Ballot] | None:
 
 def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot) -> None:
     """Of a user's votes in one batch only the last can win."""
-    votes = polls.get((show, poll))
-    if votes is None:
-        votes = polls[show, poll] = {}
-    standing = votes.get(user)
-    if standing is None or ballot > standing:
-        votes[user] = ballot
+    votes = polls.setdefault((show, poll), {})
+    if user in votes:
+        pos_ms, event_id, choice = votes[user].split(":", 2)
+        ballot = max(ballot, (int(pos_ms), event_id, choice))
+    votes[user] = "{}:{}:{}".format(*ballot)
 
 
 def vote_keys(show: str, poll: str, verified: bool = True) -> tuple[str, str]:
@@ -151,7 +165,7 @@ def vote_keys(show: str, poll: str, verified: bool = True) -> tuple[str, str]:
     return f"vote:{place}", f"tally:{place}"
 
 
-def _ballots(show: str, poll: str, votes: dict[str, Ballot], verified: bool) -> dict[str, Any]:
+def _ballots(show: str, poll: str, votes: dict[str, str], verified: bool) -> dict[str, Any]:
     """`other`: where the same users may have voted without a valid token, or with one."""
     vote, tally = vote_keys(show, poll, verified)
     return {
@@ -160,5 +174,5 @@ def _ballots(show: str, poll: str, votes: dict[str, Ballot], verified: bool) -> 
         "verified": verified,
         "other": vote_keys(show, poll, not verified),
         "users": list(votes),
-        "votes": [f"{pos_ms}:{event_id}:{choice}" for pos_ms, event_id, choice in votes.values()],
+        "votes": list(votes.values()),
     }

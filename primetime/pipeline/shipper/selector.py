@@ -24,7 +24,7 @@ class Selector:
         if not events or (self._all and places(events)):
             return events
         if known := counted(events):
-            both = zip(events, known, strict=True)
+            both = zip(events, known.events, strict=True)
             return [event for event, each in both if self._takes(each.show, kind({"type": each.type}))]
         return [event for event in events if self._fits(event)]
 

@@ -1,0 +1,46 @@
+"""Compiles primetime/core/loops.c for the hosts.
+
+The compiler is Clang from Zig's wheel, locked like any other Python package. So no machine needs one of its own, and
+the library is the same whatever the control machine's system and processor. The compiler is deleted afterwards.
+"""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+from zipfile import ZipFile
+
+from primetime.artifacts.pip import run_pip
+from primetime.core import loops
+from primetime.core.build_once import build_once
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import REPO
+from primetime.core.subprocesses import bound
+
+LOCK = REPO / "requirements" / "compiler.lock"
+_COMPILE = ("clang", "--target=x86_64-linux-gnu", "-O2", "-fPIC", "-ffreestanding", "-Wall", "-Wextra", "-Werror", "-c")
+_LINK = ("ld.lld", "-shared", "--no-undefined", "--strip-all", "-z", "noexecstack")
+
+
+def ensure() -> Path:
+    """Return the library; build it if it is not cached. PrimetimeError if pip or the compiler fails."""
+
+    def build(scratch: Path) -> Path:
+        zig = _fetch_compiler(scratch)
+        for words in ((*_COMPILE, str(loops.SOURCE), "-o", "loops.o"), (*_LINK, "loops.o", "-o", "loops.so")):
+            done = subprocess.run(bound([str(zig), *words]), cwd=scratch, capture_output=True, text=True)
+            if done.returncode:
+                raise PrimetimeError(f"{loops.SOURCE} could not be compiled. The compiler's output:\n{done.stderr}")
+        return scratch / "loops.so"
+
+    return build_once(loops.cached(), build)
+
+
+def _fetch_compiler(scratch: Path) -> Path:
+    """Unpack only the program: the wheel's 19,000 other files are libraries, which the loops do not use."""
+    run_pip(["download", "--require-hashes", "--only-binary=:all:", "--dest", str(scratch)], LOCK, scratch)
+    [wheel] = scratch.glob("*.whl")
+    with ZipFile(wheel) as archive:
+        zig = Path(archive.extract("ziglang/zig", scratch))
+    zig.chmod(0o700)
+    return zig

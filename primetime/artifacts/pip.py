@@ -1,0 +1,46 @@
+"""Runs pip on a lock file, and explains its failures."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from primetime.core.errors import PrimetimeError
+from primetime.core.subprocesses import bound
+
+
+def run_pip(words: Sequence[str], lock: Path, scratch: Path, **variables: str) -> None:
+    """Run a command of pip with more environment `variables`. PrimetimeError if it fails.
+
+    A killed pip leaves its temporary files in `scratch`, which the caller removes.
+    """
+    done = subprocess.run(
+        bound([sys.executable, "-m", "pip", *words, "--quiet", "--disable-pip-version-check", "-r", str(lock)]),
+        env={**os.environ, "TMPDIR": str(scratch), **variables},
+        capture_output=True,
+        text=True,
+        stdin=subprocess.DEVNULL,
+    )
+    if done.returncode != 0:
+        _refuse_other_bytes(done.stderr, lock)
+        said = "\n".join(done.stderr.splitlines()[-5:])
+        raise PrimetimeError(
+            f"pip could not install the wheels of {lock}. Fix this and run the command again. pip's output:\n{said}"
+        )
+
+
+def _refuse_other_bytes(said: str, lock: Path) -> None:
+    """Raise PrimetimeError if pip reports that a wheel does not match its hash in the lock file."""
+    expected = re.findall(r"Expected(?: +or| sha256) ([0-9a-f]{64})", said)
+    got, wheel = re.search(r"Got +([0-9a-f]{64})", said), re.search(r"([\w.+-]+\.whl)", said)
+    if expected and got:
+        raise PrimetimeError(
+            f"{wheel[1] if wheel else 'a wheel'}: {lock} expects sha256 {' or '.join(expected)}, but pip downloaded "
+            f"{got[1]}: empty pip's cache ({sys.executable} -m pip cache purge) and run the command again. If the "
+            "digest still differs, the package index serves another file than the one that was locked: find out why "
+            "before you use it"
+        )

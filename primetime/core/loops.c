@@ -1,0 +1,154 @@
+/* The loops that every event passes through. loops.py calls them, and checks all sizes before.
+ *
+ * They only hash, sort and copy: none parses an event, allocates memory or needs a C library.
+ * A column of texts is their bytes one after the other, and their lengths.
+ */
+
+typedef __UINT8_TYPE__ u8;
+typedef __UINT32_TYPE__ u32;
+typedef __UINT64_TYPE__ u64;
+
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "BLAKE2b's words are read as they lie in memory");
+
+enum { ID_LENGTH = 26, DIGEST_LENGTH = 8, SALTS = 64 }; /* as in event.py */
+
+static u8 *put(u8 *to, const u8 *from, u64 size) {
+    for (; size >= 8; size -= 8, to += 8, from += 8) __builtin_memcpy(to, from, 8);
+    while (size--) *to++ = *from++;
+    return to;
+}
+
+static u8 *put_big_endian(u8 *to, u32 number) {
+    for (int shift = 24; shift >= 0; shift -= 8) *to++ = (u8)(number >> shift);
+    return to;
+}
+
+/* BLAKE2b without a key. The constants are those of RFC 7693. */
+
+enum { BLOCK = 128, ROUNDS = 12 };
+
+static const u64 INITIAL[8] = {
+    0x6a09e667f3bcc908, 0xbb67ae8584caa73b, 0x3c6ef372fe94f82b, 0xa54ff53a5f1d36f1,
+    0x510e527fade682d1, 0x9b05688c2b3e6c1f, 0x1f83d9abfb41bd6b, 0x5be0cd19137e2179,
+};
+/* The order of a block's words in each round, a hexadecimal digit for each word. */
+static const u64 SCHEDULE[10] = {
+    0x0123456789abcdef, 0xea489fd61c02b753, 0xb8c052fdae367194, 0x7931dcbe265a40f8, 0x905724afe1bc683d,
+    0x2c6a0b834d75fe19, 0xc51fed4a0763928b, 0xdb7ec13950f4862a, 0x6fe9b308c2d714a5, 0xa2847615fb9e3cd0,
+};
+
+static void compress(u64 *state, const u64 *words, u64 hashed, int is_last) {
+    u64 work[16];
+    for (int i = 0; i < 8; i++) work[i] = state[i], work[8 + i] = INITIAL[i];
+    work[12] ^= hashed;
+    if (is_last) work[14] = ~work[14];
+    /* Unrolled, all indexes are constants. Two steps mix a column, or from the eighth step on a diagonal. */
+#pragma unroll
+    for (int round = 0; round < ROUNDS; round++) {
+#pragma unroll
+        for (int step = 0; step < 16; step++) {
+            int slant = step / 8, a = step / 2 % 4;
+            int b = 4 + (a + slant) % 4, c = 8 + (a + 2 * slant) % 4, d = 12 + (a + 3 * slant) % 4;
+            work[a] += work[b] + words[SCHEDULE[round % 10] >> (60 - 4 * step) & 15];
+            work[d] = __builtin_rotateright64(work[d] ^ work[a], step % 2 ? 16 : 32);
+            work[c] += work[d];
+            work[b] = __builtin_rotateright64(work[b] ^ work[c], step % 2 ? 63 : 24);
+        }
+    }
+    for (int i = 0; i < 8; i++) state[i] ^= work[i] ^ work[8 + i];
+}
+
+/* Writes DIGEST_LENGTH bytes for each text of a column. */
+void digests(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
+    for (u64 n = 0; n < count; n++) {
+        u64 state[8], size = lengths[n], hashed = 0;
+        for (int i = 0; i < 8; i++) state[i] = INITIAL[i];
+        state[0] ^= 0x01010000 | DIGEST_LENGTH; /* depth 1, fanout 1 */
+        do {
+            u64 words[BLOCK / 8], part = size - hashed < BLOCK ? size - hashed : BLOCK;
+            for (int i = 0; i < BLOCK / 8; i++) words[i] = 0;
+            put((u8 *)words, texts + hashed, part);
+            hashed += part;
+            compress(state, words, hashed, hashed == size);
+        } while (hashed < size);
+        texts += size;
+        out = put(out, (const u8 *)state, DIGEST_LENGTH);
+    }
+}
+
+/* zlib's CRC-32. */
+
+static u32 crc_of_byte[256];
+
+__attribute__((constructor)) static void fill_crc_table(void) {
+    for (u32 byte = 0; byte < 256; byte++) {
+        u32 crc = byte;
+        for (int bit = 0; bit < 8; bit++) crc = crc >> 1 ^ (crc & 1) * 0xedb88320;
+        crc_of_byte[byte] = crc;
+    }
+}
+
+/* Writes a byte for each id. */
+void salts(u64 count, const u8 *ids, u8 *out) {
+    for (u64 n = 0; n < count; n++) {
+        u32 crc = ~0u;
+        for (int i = 0; i < ID_LENGTH; i++) crc = crc >> 8 ^ crc_of_byte[(crc ^ *ids++) & 255];
+        out[n] = ~crc % SALTS;
+    }
+}
+
+/* Identities in Redis. */
+
+enum { BUCKET_BITS = 10, BUCKETS = 1 << BUCKET_BITS }; /* as in event.py */
+
+static u64 identity(const u8 *hashes, u64 n) {
+    u64 bytes;
+    __builtin_memcpy(&bytes, hashes + n * DIGEST_LENGTH, DIGEST_LENGTH);
+    return __builtin_bswap64(bytes);
+}
+
+/* Sorts distinct digests by bucket. Writes the size of each bucket, then up to `count` members and their labels. */
+void buckets(u64 count, const u8 *hashes, const u64 *labels, u64 *sizes, u64 *members, u64 *member_labels) {
+    u64 first[BUCKETS], room = 0, kept = 0;
+    for (int bucket = 0; bucket < BUCKETS; bucket++) sizes[bucket] = 0;
+    for (u64 n = 0; n < count; n++) sizes[identity(hashes, n) % BUCKETS]++;
+    for (int bucket = 0; bucket < BUCKETS; bucket++) first[bucket] = room, room += sizes[bucket], sizes[bucket] = 0;
+    for (u64 n = 0; n < count; n++) {
+        u64 bucket = identity(hashes, n) % BUCKETS, member = identity(hashes, n) >> BUCKET_BITS;
+        u64 at = first[bucket], end = at + sizes[bucket];
+        while (at < end && members[at] != member) at++;
+        members[at] = member, member_labels[at] = labels[n];
+        sizes[bucket] += at == end;
+    }
+    /* Repeated digests have left gaps. */
+    for (int bucket = 0; bucket < BUCKETS; bucket++)
+        for (u64 at = first[bucket]; at < first[bucket] + sizes[bucket]; at++, kept++)
+            members[kept] = members[at], member_labels[kept] = member_labels[at];
+}
+
+/* HBase's KeyValues, as `encoded` of pipeline/hbase/multi_request.py writes them. */
+
+enum { LENGTHS = 12, STAMP_LENGTH = 9, AFTER_START = ID_LENGTH + DIGEST_LENGTH + STAMP_LENGTH };
+
+/* Writes the cell of each event at `places[row]` in `out`, and moves that place behind it. The keys of a row begin
+ * with the bytes of `starts` from its offset to the next row's. Without `out`, it only moves the places.
+ */
+void cells(u64 count, const u64 *rows, const u8 *starts, const u64 *start_offsets, const u8 *ids, const u8 *hashes,
+           const u8 *stamps, const u8 *values, const u64 *lengths, u64 *places, u8 *out) {
+    for (u64 n = 0; n < count; n++) {
+        u64 row = rows[n], at = places[row];
+        u64 start = start_offsets[row + 1] - start_offsets[row], value = lengths[n];
+        u64 key = start + AFTER_START;
+        places[row] += LENGTHS + key + value;
+        if (!out) continue;
+        u8 *to = put_big_endian(out + at, (u32)(4 + 4 + key + value));
+        to = put_big_endian(to, (u32)key);
+        to = put_big_endian(to, (u32)value);
+        to = put(to, starts + start_offsets[row], start);
+        to = put(to, ids + n * ID_LENGTH, ID_LENGTH);
+        to = put(to, hashes + n * DIGEST_LENGTH, DIGEST_LENGTH);
+        to = put(to, stamps + n * STAMP_LENGTH, STAMP_LENGTH);
+        put(to, values, value);
+        values += value;
+    }
+}

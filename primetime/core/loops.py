@@ -1,0 +1,141 @@
+"""Hashes, sorts and encodes many events at once, with the compiled loops of loops.c.
+
+The shipper's bundle contains their library, and the control machine has it in its cache once it has built a bundle
+(primetime.artifacts.loops). Without it, Python computes the same results in several times as long.
+"""
+
+from __future__ import annotations
+
+import ctypes
+from array import array
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import cache
+from hashlib import sha256
+from itertools import accumulate, pairwise
+from pathlib import Path
+
+from primetime.core import paths
+from primetime.core.event import BUCKET_BITS, DIGEST_LENGTH, ID_LENGTH, digest, salt
+
+SOURCE = paths.PACKAGE / "core" / "loops.c"
+BUNDLED = SOURCE.with_name("libloops.so")
+STAMP_LENGTH = 9
+_Memory = ctypes.c_char * 0  # passed as a pointer to a buffer of any length
+
+
+class Texts:
+    """A column of texts: their bytes one after the other, and their lengths."""
+
+    def __init__(self, texts: Sequence[bytes] = ()) -> None:
+        self.joined, self.lengths = bytearray().join(texts), _numbers(list(map(len, texts)))
+
+    def __iter__(self) -> Iterator[bytes]:
+        return (bytes(self.joined[start:end]) for start, end in pairwise(accumulate(self.lengths, initial=0)))
+
+    def extend(self, other: Texts) -> None:
+        self.joined += other.joined
+        self.lengths += other.lengths
+
+    def digests(self) -> bytes:
+        """The `digest` of each text, one after the other."""
+        if not library():
+            return b"".join(map(digest, self))
+        out = bytearray(len(self.lengths) * DIGEST_LENGTH)
+        _call("digests", len(self.lengths), self.joined, self.lengths, out)
+        return bytes(out)
+
+
+@dataclass
+class CellColumns:
+    """Cells of events: the number of each one's row, and its id, digest, stamp (time and type) and value."""
+
+    rows: list[int] = field(default_factory=list)
+    ids: bytearray = field(default_factory=bytearray)
+    digests: bytearray = field(default_factory=bytearray)
+    stamps: bytearray = field(default_factory=bytearray)
+    values: Texts = field(default_factory=Texts)
+
+
+def cached() -> Path:
+    """The path of this version's library in the cache, whether it exists or not."""
+    return paths.cache() / "loops" / f"{sha256(SOURCE.read_bytes()).hexdigest()[:12]}.so"
+
+
+@cache
+def library() -> ctypes.CDLL | None:
+    """The compiled loops, or None if they are not built or this machine is not Linux on x86-64."""
+    try:
+        return ctypes.PyDLL(str(BUNDLED if BUNDLED.exists() else cached()))
+    except OSError:
+        return None
+
+
+def salts(ids: bytes) -> bytes:
+    """The `salt` of each id. `ids` has them one after the other."""
+    if not library():
+        return bytes(map(salt, cut(ids, ID_LENGTH)))
+    out = bytearray(len(ids) // ID_LENGTH)
+    _call("salts", len(out), ids, out)
+    return bytes(out)
+
+
+def buckets(hashes: bytes, labels: Sequence[int]) -> tuple[list[int], list[int], list[int]]:
+    """Sort distinct digests, each with a label, by bucket: (size of each bucket, members, their labels)."""
+    count, number = len(labels), 1 << BUCKET_BITS
+    if len(hashes) != count * DIGEST_LENGTH:
+        raise ValueError(f"{len(hashes)} bytes of digests for {count} labels")
+    sizes = _zeros(number)
+    if library():
+        members, theirs = _zeros(count), _zeros(count)
+        _call("buckets", count, hashes, _numbers(labels), sizes, members, theirs)
+        kept = sum(sizes)
+        return sizes.tolist(), members[:kept].tolist(), theirs[:kept].tolist()
+    labelled = dict(zip(map(int.from_bytes, cut(hashes, DIGEST_LENGTH)), labels, strict=True))
+    identities = sorted(labelled, key=lambda identity: identity % number)
+    for identity in identities:
+        sizes[identity % number] += 1
+    return sizes.tolist(), [each >> BUCKET_BITS for each in identities], [labelled[each] for each in identities]
+
+
+def cells(starts: Sequence[bytes], columns: CellColumns) -> list[memoryview] | None:
+    """HBase's block of cells for each row, or None without the library. `starts` begin the keys of each row.
+
+    ValueError if the columns do not fit each other.
+    """
+    count = len(columns.values.lengths)
+    sizes = [len(columns.rows), len(columns.ids), len(columns.digests), len(columns.stamps)]
+    if sizes != [count * each for each in (1, ID_LENGTH, DIGEST_LENGTH, STAMP_LENGTH)]:
+        raise ValueError(f"columns of {sizes} items for {count} cells")
+    if max(columns.rows, default=-1) >= len(starts):
+        raise ValueError(f"a cell beyond the {len(starts)} rows")
+    if not library():
+        return None
+    start_offsets = _numbers(list(accumulate(map(len, starts), initial=0)))
+    given = (_numbers(columns.rows), b"".join(starts), start_offsets, columns.ids, columns.digests, columns.stamps)
+    values, lengths = (columns.values.joined, columns.values.lengths), _zeros(len(starts))
+    _call("cells", count, *given, *values, lengths, None)
+    offsets = list(accumulate(lengths, initial=0))
+    out = bytearray(offsets[-1])
+    _call("cells", count, *given, *values, _numbers(offsets), out)
+    view = memoryview(out)
+    return [view[start:end] for start, end in pairwise(offsets)]
+
+
+def cut(joined: bytes | bytearray, length: int) -> list[bytes]:
+    """Split items of the same length."""
+    whole = bytes(joined)
+    return [whole[at : at + length] for at in range(0, len(whole), length)]
+
+
+def _numbers(numbers: Sequence[int]) -> array[int]:
+    return array("Q", numbers)
+
+
+def _zeros(count: int) -> array[int]:
+    return array("Q", [0]) * count
+
+
+def _call(name: str, count: int, *buffers: bytes | bytearray | array[int] | None) -> None:
+    pointers = [each if each is None or isinstance(each, bytes) else _Memory.from_buffer(each) for each in buffers]
+    getattr(library(), name)(ctypes.c_uint64(count), *pointers)

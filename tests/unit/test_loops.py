@@ -1,0 +1,126 @@
+"""The compiled loops, and Python in their place, give the results of hashlib, zlib and the encoder of single cells."""
+
+from __future__ import annotations
+
+import json
+from hashlib import blake2b
+from itertools import product
+from random import Random
+from zlib import crc32
+
+import pytest
+
+from primetime.artifacts.loops import ensure
+from primetime.core import loops
+from primetime.core.event import qualifier, ulid
+from primetime.pipeline.hbase.cell_blocks import CellBlocks
+from primetime.pipeline.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES
+from primetime.pipeline.hbase.multi_request import encoded
+from primetime.pipeline.shipper import classify, counting
+from primetime.pipeline.shipper.segment_stream import Move
+
+
+@pytest.fixture(autouse=True, params=["compiled", "python"])
+def implementation(request, monkeypatch):
+    if request.param == "python":
+        monkeypatch.setattr(loops, "library", lambda: None)
+    else:
+        ensure()
+        loops.library.cache_clear()
+        assert loops.library()
+
+
+def test_digests_are_blake2b_at_every_length():
+    chance = Random(1)
+    texts = [chance.randbytes(length) for length in (*range(520), 256 * 1024, 0)]
+    assert loops.Texts(texts).digests() == b"".join(blake2b(text, digest_size=8).digest() for text in texts)
+
+
+def test_salts_are_the_crc_of_the_id():
+    chance = Random(2)
+    ids = [chance.randbytes(26) for _ in range(2000)]
+    assert list(loops.salts(b"".join(ids))) == [crc32(each) % 64 for each in ids]
+
+
+def test_no_events_give_empty_results():
+    assert (loops.Texts().digests(), loops.salts(b""), list(CellBlocks().encoded())) == (b"", b"", [])
+    assert loops.buckets(b"", []) == ([0] * 1024, [], [])
+
+
+@pytest.mark.parametrize("low_bits", [0, 1023], ids=["spread", "all in the last bucket"])
+def test_each_distinct_digest_is_once_in_its_bucket(low_bits):
+    chance = Random(3)
+    labels = {chance.getrandbits(64) | low_bits: label for label in range(2000)} | {0: 7, 2**64 - 1: 8}
+    sent = [*labels, *chance.choices(list(labels), k=1500)]
+    chance.shuffle(sent)
+    sizes, members, theirs = loops.buckets(b"".join(each.to_bytes(8) for each in sent), [labels[each] for each in sent])
+    places = [bucket for bucket, size in enumerate(sizes) for _ in range(size)]
+    found = [(member << 10 | bucket, label) for bucket, member, label in zip(places, members, theirs, strict=True)]
+    assert sorted(found) == sorted(labels.items())
+
+
+def test_cells_are_those_of_the_encoder_for_single_cells():
+    chance, blocks, rows = Random(4), CellBlocks(), {}
+    keys = [chance.randbytes(length) for length in (*range(1, 70), 300)]
+    for _ in range(3000):
+        key, id_, time_ms = chance.choice(keys), chance.randbytes(26), chance.getrandbits(48)
+        value = chance.randbytes(chance.randrange(400))
+        blocks.add([blocks.row(key)], id_, [value], time_ms)
+        rows.setdefault(key, []).append((qualifier(id_, value), value, time_ms))
+    assert dict(blocks) == rows
+    assert list(blocks.encoded()) == [encoded(key, cells) for key, cells in rows.items()]
+
+
+def one_row(values):
+    blocks = CellBlocks()
+    blocks.add([blocks.row(b"row")] * len(values), bytes(26 * len(values)), values, 1)
+    return blocks
+
+
+def test_a_row_that_exceeds_a_call_is_sent_in_parts():
+    blocks = one_row([bytes(2000)] * 3000)
+    parts = list(blocks.encoded())
+    assert max(len(part.block) for part in parts) <= CALL_BYTES
+    assert sum(part.cells for part in parts) == 3000
+    assert b"".join(part.block for part in parts) == encoded(b"row", blocks[b"row"]).block
+
+
+def test_a_cell_that_hbase_cannot_store_is_refused():
+    with pytest.raises(ValueError, match="HBase takes"):
+        list(one_row([bytes(MAX_CELL_BYTES)]).encoded())
+
+
+@pytest.mark.parametrize(("rows", "ids", "digests"), [([1], 26, 8), ([], 26, 8), ([0], 25, 8), ([0], 26, 0)])
+def test_columns_that_do_not_fit_are_refused(rows, ids, digests):
+    with pytest.raises(ValueError, match="cell"):
+        loops.cells(
+            [b"start"], loops.CellColumns(rows, bytearray(ids), bytearray(digests), bytearray(9), loops.Texts([b"x"]))
+        )
+
+
+def test_fewer_digests_than_labels_are_refused():
+    with pytest.raises(ValueError, match="2 labels"):
+        loops.buckets(bytes(8), [1, 2])
+
+
+def test_events_count_the_same_together_and_one_by_one(monkeypatch):
+    def vote(number, **changes):
+        usual = {"id": ulid(1, number), "show": "ab"[number % 2], "pos_ms": number * 7 % 5 * 400, "type": "vote"}
+        usual |= {"user": f"u{number % 3}", "data": {"poll": f"q{number // 8}", "choice": str(number)}}
+        return json.dumps(usual | changes).encode()
+
+    def counts(move):
+        found = json.loads(counting.encode(move, "source", 1))
+        return found | {"polls": {poll["vote"]: poll for poll in found["polls"]}}
+
+    values = ["q0", "", "é" * 64, "x" * 65, "x" * 257, "\ud83d", 7, 1.5, 10**30, True, None, ["a"], {"a": 1}]
+    odd = [{name: value} for name, value in product(("user", "type", "data"), values)]
+    odd += [{"data": {"poll": poll, "choice": choice}} for poll, choice in product(values, values)]
+    usual = [vote(number) for number in range(20)]
+    moves = [Move("", "1:9", [vote(22, **each), *usual, usual[0]], unverified=usual[:1]) for each in odd]
+    for event in usual:
+        classify.select(event)
+    assert classify.counted(usual)
+    together = [counts(move) for move in moves]
+    monkeypatch.setattr(counting, "counted", lambda events: None)
+    assert together == [counts(move) for move in moves]
