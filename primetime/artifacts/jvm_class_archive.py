@@ -36,13 +36,14 @@ done
 
 LIST = REPO / "jars/classes.xz"
 # $0 is the folder with the jars, followed by the units. Standard input: the names of the classes.
+# At a random address, each daemon would rewrite the pointers in the archive, and keep a copy of its pages.
 _DUMP = """
 cat > /run/classes
 mkdir -p {folder}
 list=-XX:SharedClassListFile=/run/classes archive=-XX:SharedArchiveFile={folder}/all.jsa
 java -Xshare:dump $list $archive -cp "$0/*" >/run/said 2>&1 || {{ grep -v 'Preload Warning' /run/said; exit 1; }}
 for unit in "$@"; do
-    echo "CLASSES=$archive" > {folder}/$unit.env
+    echo "CLASSES=$archive -XX:ArchiveRelocationMode=0" > {folder}/$unit.env
 done
 """
 DUMP = _DUMP.format(folder=FOLDER)

@@ -2,55 +2,59 @@
 
     python -m primetime.machines.class_list TOPOLOGY
 
-Restarts the daemons of a running local topology and records the classes that they load. Put load on the cluster
-meanwhile (for example `bin/primetime rehearse`), so that the list includes the classes that serving needs.
+The local topology must have no hosts yet. Its daemons record the classes that they load during a first demo, and during
+a second one after a restart. The hosts are removed at the end.
 """
 
 from __future__ import annotations
 
 import lzma
+import subprocess
 import sys
-import time
 
 from primetime.artifacts import jvm_class_archive
 from primetime.artifacts.jvm_class_archive import FOLDER, LIST
 from primetime.core import ssh
 from primetime.inventory.live import live
-from primetime.topology import load
+from primetime.machines import local
+from primetime.topology import Topology, load
 
-WORK_S = 120.0
-_BEGIN = """
-mkdir -p {folder}
-for unit in {units}; do
-    if test -f {folder}/$unit.env; then mv {folder}/$unit.env {folder}/$unit.kept; fi
-    echo "CLASSES=-XX:DumpLoadedClassList=/dev/shm/$unit.classes" > {folder}/$unit.env
-done
-systemctl restart {units}
-"""
-_END = """
-for unit in {units}; do
-    cat /dev/shm/$unit.classes; echo
-    rm -f {folder}/$unit.env /dev/shm/$unit.classes
-    if test -f {folder}/$unit.kept; then mv {folder}/$unit.kept {folder}/$unit.env; fi
-done
-systemctl restart --no-block {units}
-"""
+_RECORD = 'for unit in {units}; do echo "CLASSES=-XX:DumpLoadedClassList=/dev/shm/%p.classes" >{folder}/$unit.env; done'
+_RESTART = "systemctl restart {units}"
+_READ = "systemctl stop {units}; cat /dev/shm/*.classes"
+# Classes with the old instruction `jsr`, which `javap -p -c` shows. Java 17 rewrites it when it links the class, and
+# crashes in `Rewriter` if that is in an archive, which is read-only.
+LEFT_OUT = ("com/google/protobuf/DescriptorProtos",)
 
 
-def main(topology: str) -> None:
-    inventory = live(load(topology))
-    hosts = {node.name: jvm_class_archive.units(node.groups) for node in inventory.topology.nodes}
-    for program in (_BEGIN, _END):
-        found = set[str]()
-        for name, units in hosts.items():
-            if units:
-                script = program.format(folder=FOLDER, units=" ".join(units))
-                output = ssh.run(inventory.located[name].ssh_config, name, script, within_s=600)
-                found.update(line for line in output.splitlines() if line and not line.startswith("#"))
-        if program is _BEGIN:
-            print(f"recording loaded classes for {WORK_S:.0f} s: put some load on {topology} now", file=sys.stderr)
-            time.sleep(WORK_S)
-    LIST.write_bytes(lzma.compress("".join(f"{line}\n" for line in sorted(found)).encode(), preset=9))
+def main(name: str) -> None:
+    topology = load(name)
+    if local.found(topology):
+        sys.exit(f"{name} has hosts: remove them first, with {topology.command('down')}")
+
+    def primetime(*words: str) -> None:
+        subprocess.run([sys.executable, "-m", "primetime", *words, "-t", name], check=True)
+
+    try:
+        primetime("up", "--yes")
+        for script in (_RECORD, _RESTART):
+            _on_hosts(topology, script)
+            primetime("demo", "--no-stage")
+        found = {line for line in _on_hosts(topology, _READ).splitlines() if line and not line.startswith("#")}
+    finally:
+        primetime("down", "--yes")
+    kept = sorted(line for line in found if not line.startswith(LEFT_OUT))
+    LIST.write_bytes(lzma.compress("".join(f"{line}\n" for line in kept).encode(), preset=9))
+
+
+def _on_hosts(topology: Topology, script: str) -> str:
+    """Run a script on each host with JVM daemons, and return the output of all."""
+    located = live(topology).located
+    return "\n".join(
+        ssh.run(located[node.name].ssh_config, node.name, script.format(folder=FOLDER, units=" ".join(units)), 600)
+        for node in topology.nodes
+        if (units := jvm_class_archive.units(node.groups))
+    )
 
 
 if __name__ == "__main__":

@@ -79,7 +79,6 @@ def hbase_thrift() -> None:
         serves=f"tcp:{{}}:{this_host.mine(HbaseThrift).port}",
         after=(*BELOW, *_alone("hbase_regionserver")),
         young_share=0.5,  # it stores nothing
-        pages_in_jars=True,
     )
     java.install(daemon)
     config = _configure(daemon, "thrift")

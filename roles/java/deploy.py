@@ -75,7 +75,6 @@ class Daemon:
     open_files: int = 65_536  # each region has many files, and each client a socket; HBase needs at least 10,000
     young_share: float = 0  # share of the heap for short-lived objects; 0: chosen by the JVM, as always with G1
     options: tuple[str, ...] = ()  # of its JVM, besides those of all daemons
-    pages_in_jars: bool = False  # its jars contain web pages, so the empty folder that hides them must come first
 
     @property
     def role(self) -> str:
@@ -152,7 +151,6 @@ def define(daemon: Daemon) -> OperationMeta:
         mode="644",
         daemon=daemon,
         java=" ".join(("/usr/bin/java", *flags(daemon))),
-        archived=not daemon.pages_in_jars,
         classes=f"{jvm_class_archive.FOLDER}/{daemon.unit.removesuffix('.service')}.env",
         wait_for=WAIT_FOR,
         within=this_host.network(),
@@ -201,8 +199,6 @@ def keep(group: str, *restarted: OperationMeta, beside: Sequence[str] = (), serv
 def flags(daemon: Daemon) -> list[str]:
     """Return the JVM's flags: a quick start for a small heap, short pauses for a large one."""
     heap_mb = this_host.heap_mb(daemon.group)
-    # Java ignores a class archive if a folder with files comes before the jars.
-    first, then = (daemon.configuration, f"{_jars()}/*")[:: 1 if daemon.pages_in_jars else -1]
     large = heap_mb >= LARGE_HEAP_MB
     return [
         *OPENS,
@@ -214,6 +210,7 @@ def flags(daemon: Daemon) -> list[str]:
         *([f"-Xmn{int(heap_mb * daemon.young_share)}m"] if daemon.young_share and not large else []),
         *(["-XX:TieredStopAtLevel=1"] if heap_mb < SMALL_HEAP_MB else [] if large else RARELY_OPTIMIZED),
         "-Xss512k",
+        "-XX:MetaspaceSize=128m",  # otherwise the classes of a start cause several full garbage collections
         "-XX:+ExitOnOutOfMemoryError",  # systemd starts it again; otherwise it would run on half broken
         "-XX:+ErrorFileToStdout",  # to the journal, not into a file for each crash
         "-XX:+UnlockDiagnosticVMOptions",
@@ -221,7 +218,7 @@ def flags(daemon: Daemon) -> list[str]:
         "-XX:-UsePerfData",  # its file in /tmp delays garbage collections when the disk is busy
         "-Djava.net.preferIPv4Stack=true",
         *daemon.options,
-        f"-cp {first}:{then}",
+        f"-cp {_jars()}/*:{daemon.configuration}",  # Java ignores a class archive if a folder with files comes first
     ]
 
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -IS
 # Managed by primetime (roles/java); edits are lost
 """wait-for SECONDS CONDITION...: waits until all hold; at the timeout, prints the others and exits with 1.
 

@@ -14,7 +14,7 @@ from primetime.pipeline.hbase.encoding import FAMILY
 from primetime.pipeline.hbase.thrift_gateway import Gateway, HbaseUnavailable
 
 TIMEOUT_S = 120  # creating a table waits until all of its regions are open
-LOOK_S = 0.15
+LOOK_S = 0.3  # each look scans hbase:meta, which delays the table
 
 
 def tables(host: str, port: int) -> list[str]:
