@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import shutil
+import subprocess
+import sys
+import sysconfig
 import tarfile
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -20,6 +23,7 @@ from primetime.core.build_once import build_once
 from primetime.core.loops import BUNDLED, SOURCE
 from primetime.core.paths import PACKAGE, REPO, cache
 from primetime.core.progress import Progress
+from primetime.core.subprocesses import bound
 
 PYTHON = distributions.python(distributions.DEFAULT)
 PLATFORMS = ("manylinux2014_x86_64", "manylinux_2_17_x86_64", "manylinux_2_28_x86_64")
@@ -34,6 +38,7 @@ class Bundle:
     code: tuple[str, ...]
     also: tuple[Path, ...] = ()  # more lock files, with the same versions
     builder: Path | None = None  # lock file of the build tool, for packages that are published as source only
+    precompiled: bool = False  # with bytecode, if this machine has the hosts' version of Python
 
     def path(self, python: str = PYTHON) -> Path:
         """The path of the tar for a version of Python, whether it exists or not."""
@@ -66,6 +71,8 @@ class Bundle:
             shutil.copyfile(path, target)
             if path == SOURCE:
                 shutil.copyfile(loops.ensure(), target.with_name(BUNDLED.name))
+        if self.precompiled and python == sysconfig.get_python_version():
+            _compile(tree)
         pack(tree, tar)
 
     def _sources(self) -> Iterator[Path]:
@@ -93,6 +100,7 @@ SHIPPER = Bundle(
     "shipper",
     _LOCKS / "shipper.lock",
     (*_EACH, *_SHIPPER, "core/loops.py", "core/loops.c", "pipeline/hbase", *_AWS, "drivers/kinesis.py"),
+    precompiled=True,
 )
 STREAMING_SHIPPER = replace(SHIPPER, also=(_LOCKS / "guard.lock",))  # with the dependencies of the AWS client
 STREAM = Bundle(
@@ -176,6 +184,12 @@ def install_wheels(tree: Path, lock: Path, python: str, hashed: bool, builder: P
     else:
         words += ["--only-binary=:all:", "--python-version", python, *(f"--platform={each}" for each in PLATFORMS)]
         run_pip(words, lock, tree.parent)
+
+
+def _compile(tree: Path) -> None:
+    """Write bytecode beside the modules. A module that fails here is compiled on the host, if it is ever imported."""
+    words = ["-qq", "--invalidation-mode", "checked-hash", "-s", str(tree), str(tree)]
+    subprocess.run(bound([sys.executable, "-I", "-m", "compileall", *words]), capture_output=True, check=False)
 
 
 def pack(tree: Path, tar: Path) -> None:

@@ -35,6 +35,7 @@ class Shipper(RoleSettings):
     redis_nice: int = 19  # storing in HBase has priority over counting
     redis_waits_s: float = 10.0  # maximum wait while HBase is behind, since nice has no effect on other hosts
     redis_share: float = 0.1  # share of time for Redis after that wait, if HBase is still behind
+    redis_rest_s: float = 0.2  # pause after a small batch, which costs Redis three calls for nearly each event
     warehouse_nice: int = 19
     warehouse_waits_s: float = 10.0  # maximum wait while HBase or Redis is behind
     warehouse_share: float = 0.1
