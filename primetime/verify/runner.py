@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import zip_longest
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -18,7 +19,7 @@ from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.role_settings import RoleSettings
 from primetime.rolespec.settings import from_data, known
-from primetime.topology import NodeSpec, load
+from primetime.topology import NodeSpec, Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 from primetime.verify import collect, ssh_backend
@@ -59,7 +60,11 @@ class LiveNode:
         return int(self.data["memory_mb"]), bool(self.data["heap_mb"])
 
     def secret(self, name: str) -> Value:
-        return secrets.value(load(self.data["topology"]), name)
+        return secrets.value(self._topology, name)
+
+    @cached_property
+    def _topology(self) -> Topology:
+        return load(self.data["topology"])
 
 
 @dataclass(frozen=True)
@@ -128,12 +133,15 @@ def _run_checks(
             here = [node for node in answering if node.name in names]
             by_node = [[(node, check) for check in _checks_of(node, known().items(), wanted)] for node in here]
             checks = [pair for turn in zip_longest(*by_node) for pair in turn if pair]  # all hosts work at once
-            checks.sort(
-                key=lambda pair: "network" in pair[1].arguments
-            )  # last, since probing the network takes longest
+            checks.sort(key=lambda pair: _rank(pair[1]))
             results += pool.map(lambda pair: _run(pair[0], pair[1], seen[pair[0].name], network), checks)
             network.result()
     return results
+
+
+def _rank(check: Check) -> int:
+    """Probes of sandboxes come first, since they take longest. The network is probed meanwhile, and judged last."""
+    return 0 if check.function.__name__ == "test_cannot_leave_its_sandbox" else 2 if "network" in check.arguments else 1
 
 
 def _node(inventory: Inventory, spec: NodeSpec) -> LiveNode:

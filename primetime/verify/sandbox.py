@@ -53,7 +53,7 @@ def send(address, port):
     socket.socket(socket.AF_INET, socket.SOCK_DGRAM).sendto(bytes(1), (address, port))
 def connect(address, port):
     tcp = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-    tcp.settimeout(1)
+    tcp.settimeout(0.25)  # the kernel of the other host answers, however busy its programs are
     tcp.connect((address, port))
 for folder in asked["system"]:
     refused(f"wrote to {folder}", lambda: write(folder), errno.EROFS, *([errno.EACCES] if folder == "/root" else []))
@@ -83,17 +83,18 @@ class Found:
 
 
 def tried(host: Any, node: Any, unit: str, ssh_port: int) -> Found:
-    """The result of the probe in a sandbox like the unit's. It runs once per verify."""
+    """The result of the probe in a sandbox like the unit's. It runs once for units with the same sandbox."""
+
+    wanted = {
+        "system": SYSTEM_FOLDERS,
+        "others": others_data(host, node, unit),
+        "beyond": [[NOWHERE, NAMES]] if fenced(host, node, unit) else [],
+        **unreachable(node, ssh_port),
+    }
+    start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_properties(host, node, unit)]
+    command = shlex.join([*start, "/usr/bin/python3", "-IS", "-c", f"asked = {wanted}{PROBE}"])
 
     def probe() -> Found:
-        wanted = {
-            "system": SYSTEM_FOLDERS,
-            "others": others_data(host, node, unit),
-            "beyond": [[NOWHERE, NAMES]] if fenced(host, node, unit) else [],
-            **unreachable(node, ssh_port),
-        }
-        start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_properties(host, node, unit)]
-        command = shlex.join([*start, "/usr/bin/python3", "-IS", "-c", f"asked = {wanted}{PROBE}"])
         valid_for = json.dumps([command, active_rules(host), survey(host, node).systemd])
         place = f"{REMEMBERED}/{sha256(valid_for.encode()).hexdigest()}"
         done = host.run("cat %s", place)
@@ -107,7 +108,7 @@ def tried(host: Any, node: Any, unit: str, ssh_port: int) -> Found:
             host.run(write, REMEMBERED, done.stdout, place, place, place)
         return Found(did, beyond, _state(*state))
 
-    return once(host, f"tried {unit}", probe)
+    return once(host, command, probe)
 
 
 def active_rules(host: Any) -> str:

@@ -109,7 +109,7 @@ def survey(host: Any, node: Any) -> Survey:
         classes: list[Any] = [known()[group] for group in node.groups if group in known()]
         names = dict.fromkeys(full_name(name) for cls in classes for name in getattr(cls, "services", ()))
         words = " ".join(["%s"] * len(names))
-        said = json.loads(host.check_output(f"/usr/bin/python3 -I -c %s {words}", _SURVEY, *names))
+        said = json.loads(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
         units = {name: Unit(**unit) for name, unit in said.pop("units").items()}
         return Survey(units, **said)
 
