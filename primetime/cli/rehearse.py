@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -97,17 +98,12 @@ def again(inventory: Inventory, run: str) -> Certificate:
 def burst(inventory: Inventory, plan: Plan, console: Console, *, plain: bool = False) -> Certificate:
     """Run one rehearsal, over HTTPS if phones use it, and save its record in PRIMETIME_HOME."""
     entrance, trust = phones.way_in(inventory, plain=plain)
-    certificate = rehearse(
-        plan,
-        entrance,
-        hbase_of(inventory),
-        runs(inventory.topology),
-        console.progress,
-        trust,
-        phones.token(inventory.topology, plan.show),
-    )
-    folder = runs(inventory.topology) / certificate.run
-    environment.current(inventory).save(folder)
+    records, token = runs(inventory.topology), phones.token(inventory.topology, plan.show)
+    with ThreadPoolExecutor(max_workers=1) as pool:
+        circumstances = pool.submit(environment.current, inventory)
+        certificate = rehearse(plan, entrance, hbase_of(inventory), records, console.progress, trust, token)
+    folder = records / certificate.run
+    circumstances.result().save(folder)
     write_page(folder, certificate)
     return certificate
 

@@ -26,6 +26,7 @@ ASK_AGAIN_MIN_S, ASK_AGAIN_MAX_S = 0.1, 3.0
 LEDGER_MAX_S = 0.25  # the ledger answers in milliseconds
 WATCH_EVERY_S = 0.25
 AT_ONCE = 1000  # events whose digests are computed together
+MOST_PREPARED = 1_000_000  # events; more would delay the burst
 LEDGER_LAG_S = 15.0  # a segment is sealed after 10 s at the latest
 
 
@@ -38,6 +39,18 @@ class Found:
         self.dead = bytearray(burst.plan.updates)  # 1: its bytes, as sent, are a dead letter
         self.others: set[bytes] = set()  # identities of this run's ids with bytes that were never sent
         self._show = burst.plan.show.encode()
+        self._digests = b""  # of all events, if they are prepared
+
+    def prepare(self) -> None:
+        """Compute the digests of all events in advance, unless they are too many. Reading then takes less time."""
+        every = range(self.burst.plan.updates)
+        if len(every) <= MOST_PREPARED:
+            self._digests = b"".join([self._digests_of(every[first : first + AT_ONCE]) for first in every[::AT_ONCE]])
+
+    def _digests_of(self, numbers: Sequence[int]) -> bytes:
+        if not (known := self._digests):
+            return Texts(self.burst.events(numbers)).digests()
+        return b"".join([known[number * DIGEST_LENGTH : (number + 1) * DIGEST_LENGTH] for number in numbers])
 
     def missing(self, numbers: Iterable[int]) -> list[int]:
         """Those of `numbers` that are neither stored nor dead letters."""
@@ -47,7 +60,7 @@ class Found:
     @property
     def identities(self) -> int:
         """The number of distinct events that were found, including dead letters and conflicts."""
-        known = sum(1 for stored, dead in zip(self.stored, self.dead, strict=True) if stored or dead)
+        known = (int.from_bytes(self.stored) | int.from_bytes(self.dead)).bit_count()
         return known + len(self.others)
 
     def read(self, hbase: Hbase, slices: Iterable[int] = range(SALTS), beside: Sequence[Hbase] = ()) -> None:
@@ -87,8 +100,12 @@ class Found:
         """Compare the digests of this run's events with those of the bytes that were sent."""
         run, updates, stored = self.burst.run_bytes, self.burst.plan.updates, self.stored
         ours = numbers_of(run, identities)
+        if max(ours) < updates and self._digests_of(ours) == b"".join([each[ID_LENGTH:] for each in identities]):
+            for number in ours:
+                stored[number] = 1
+            return
         known = [(number, identity) for number, identity in zip(ours, identities, strict=True) if number < updates]
-        sent = cut(Texts(self.burst.events([number for number, _ in known])).digests(), DIGEST_LENGTH)
+        sent = cut(self._digests_of([number for number, _ in known]), DIGEST_LENGTH)
         for (number, identity), digest_ in zip(known, sent, strict=True):
             if identity[ID_LENGTH:] == digest_:
                 stored[number] = 1

@@ -47,14 +47,15 @@ def rehearse(
     try:
         shipped = patiently(partial(Shipped, hbase, plan.show), time.monotonic() + BEFORE_S, progress)
         burst = Burst(new_run(time.time_ns() // 1_000_000), plan)
+        found = Found(burst)
         with shipped.watched():
-            tally = worker_pool.send(burst, collectors, progress, trust, token)
+            tally = worker_pool.send(burst, collectors, progress, trust, token, meanwhile=found.prepare)
         record = Record.of(burst, tally, https=trust is not None)
         record.save(run_dir / burst.run)
         for sentence, requests in record.refusals.items():
             progress(f"collectors refused {requests} requests: {sentence}")
         try:
-            record, found = _read_back(record, tally, shipped, hbase, progress)
+            record = _read_back(record, found, tally, shipped, hbase, progress)
         except HbaseUnavailable as error:
             raise PrimetimeError(
                 f"{error}; the responses of run {burst.run} are saved: when HBase is back, check them with "
@@ -69,10 +70,9 @@ def rehearse(
 
 
 def _read_back(
-    record: Record, tally: Tally, shipped: Shipped, hbase: Hbase, progress: Callable[[str], None]
-) -> tuple[Record, Found]:
-    """Wait until acknowledged events are readable. Returns the record with the duration, and the events found."""
-    found = Found(record.burst)
+    record: Record, found: Found, tally: Tally, shipped: Shipped, hbase: Hbase, progress: Callable[[str], None]
+) -> Record:
+    """Wait until acknowledged events are readable. Returns the record with the duration."""
     probes = [record.burst.numbers(request)[-1] for _, request in tally.latest[:PROBES]]
     until, acked = time.monotonic() + record.burst.plan.stored_deadline_s, record.numbers(ACKED)
     with ExitStack() as connections:
@@ -83,4 +83,4 @@ def _read_back(
         stored_seconds = round(readable_at - tally.first_sent, 3)
     duplicates = count_duplicates(found, shipped, progress)
     shipped_at = [(round(when - (tally.first_sent or when), 2), events) for when, events in shipped.seen]
-    return replace(record, stored_seconds=stored_seconds, duplicates=duplicates, shipped=shipped_at), found
+    return replace(record, stored_seconds=stored_seconds, duplicates=duplicates, shipped=shipped_at)

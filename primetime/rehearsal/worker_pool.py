@@ -58,9 +58,11 @@ def send(
     progress: Callable[[str], None],
     trust: Trust | None = None,
     token: str = "",
+    meanwhile: Callable[[], None] = lambda: None,
 ) -> Tally:
     """Send a burst. With `trust`, it uses HTTPS. `progress` is also called from other threads.
 
+    `meanwhile` runs while the generators prepare their requests.
     Raises PrimetimeError, before anything is sent, if no collector is reachable.
     """
     parts = shares(burst, collectors, processes(burst.plan, os.cpu_count() or 1), trust, token)
@@ -70,6 +72,7 @@ def send(
             for share in parts:
                 crowd.append(pipes.enter_context(_process()))
                 _send_line(crowd[-1], share.to_json())
+            meanwhile()
             standing = sum(int(_read_line(process)) for process in crowd)
             if not standing:
                 where = ", ".join(f"{host}:{port}" for host, port in collectors)

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import orjson
 import redis
 
 from primetime.core.event import SALTS, qualifier, row_key, rows_of_show, split_row_key
@@ -81,7 +82,7 @@ def stored(hbase: Hbase, show: str) -> Iterator[Cell]:
 def cells_of(show: str, events: Iterable[bytes]) -> Iterator[Cell]:
     """The expected cells for events."""
     for event in events:
-        fields = json.loads(event)
+        fields = orjson.loads(event)
         id_ = fields["id"].encode()
         yield row_key(id_, show.encode(), fields["pos_ms"]), qualifier(id_, event), event
 
@@ -90,7 +91,7 @@ def counts_of(show: str, events: Iterable[bytes]) -> dict[str, str | Mapping[str
     """The expected counts in Redis for events."""
     counted = Counter[str]()
     polls: dict[str, dict[str, Ballot]] = {}
-    for fields in map(json.loads, events):
+    for fields in map(orjson.loads, events):
         counted[f"{fields['pos_ms'] // 1000}:{fields['type']}"] += 1
         if fields["type"] == "vote" and (vote := vote_of(fields)):
             poll, user, ballot = vote
