@@ -1,6 +1,6 @@
 """Reading a show back: what was stored, in the order of the show.
 
-A show is spread over 64 slices of the `events` table, so a range of it is 64 scans, put in order second by second. Two
+A show is spread over 64 slices of the `events` table, so a range of it is 64 scans, put in order second by second. Four
 run at a time, over a window of seconds, so that HBase reads while events are taken apart here; 64 at once would each
 hold a page in the gateway's heap. Events fall into slices evenly, so the keys of the first slice say how many seconds
 make a window. Memory holds one window, which is WINDOW_EVENTS or one second of the show, whatever is more.
@@ -23,9 +23,9 @@ from primetime.pipeline.hbase import Hbase, HbaseUnavailable, side_by_side
 from primetime.pipeline.hbase.paging import Paging
 from primetime.pipeline.shipper.classify import Unfit, positions, select
 
-WINDOW_EVENTS = 100_000
+WINDOW_EVENTS = 200_000
 SAMPLE = WINDOW_EVENTS // SALTS * 3 // 4  # events of the first slice in a window; a quarter less than would fit
-READERS = 2
+READERS = 4
 PATIENCE_S = 60.0  # longer than a dead RegionServer's regions need to come up elsewhere
 _CLOCK = re.compile(r"(?:(\d+):(?=\d\d:))?(\d+):([0-5]\d)")
 _TIME = re.compile(r"(\d+)([smh])")
