@@ -86,6 +86,7 @@ def main() -> NoReturn:
         code = 1
     if console.log:
         console.log.end(code)
+    gc.freeze()  # otherwise Python searches all objects for garbage before it exits
     sys.exit(code)
 
 

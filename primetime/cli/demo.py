@@ -9,6 +9,7 @@ import argparse
 import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from functools import cache
 from typing import Any
 
 from primetime import artifacts
@@ -17,9 +18,9 @@ from primetime.cli import converge as converge_verb
 from primetime.cli import rehearse as rehearse_verb
 from primetime.cli import verify as verify_verb
 from primetime.cli.parser import reading
-from primetime.cli.stage import PORT
 from primetime.converge import converge
 from primetime.converge.report import ConvergeReport
+from primetime.converge.run import Runner, started
 from primetime.core.console import Console, table
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.quantities import count, span
@@ -195,18 +196,18 @@ def _print_seeded(console: Console, planted: dict[str, Any] | None) -> None:
 
 
 def _everything(topology: Topology, arguments: argparse.Namespace, console: Console) -> tuple[int, dict[str, Any]]:
-    with console.stage("machines"), ThreadPoolExecutor(max_workers=2) as pool:
-        groups = topology.all_groups()
-        built = pool.submit(artifacts.ensure, groups, topology.image, console.progress)
-        made = local.up(topology, console.progress)
-        built.result()
-    inventory = live(topology)
-    with console.stage("converge"):
-        report = converge(arguments.topology, progress=console.progress)
+    with started() as runner:
+        with console.stage("machines"), ThreadPoolExecutor(max_workers=2) as pool:
+            groups = topology.all_groups()
+            built = pool.submit(artifacts.ensure, groups, topology.image, console.progress)
+            made = local.up(topology, console.progress)
+            built.result()
+        inventory = live(topology)
+        report, seeded = _converged_and_seeded(topology, arguments, runner, console)
     _require_no_failures(report)
     served = _ensure_app(topology, inventory, console)
     certificate = None
-    verified, planted = _verified_and_planted(inventory, arguments, console)
+    verified, planted = _verified_and_planted(inventory, arguments, seeded, console)
     if planted is not None:
         with console.stage("rehearse"):
             plan = Plan(show=topology.shows[0], updates=arguments.updates, seconds=5.0)
@@ -232,6 +233,21 @@ def _everything(topology: Topology, arguments: argparse.Namespace, console: Cons
     return (0 if certificate.passed else 3), {**result, "certificate": certificate.to_json()}
 
 
+def _converged_and_seeded(
+    topology: Topology, arguments: argparse.Namespace, runner: Runner, console: Console
+) -> tuple[ConvergeReport, Seeded]:
+    """Converge, and compute the seed's events from its first message on, when this process only waits."""
+    seed = seed_events.SEED if arguments.seed is None else arguments.seed
+    with console.stage("converge"), ThreadPoolExecutor(max_workers=1) as pool:
+        compute = cache(lambda: pool.submit(Seeded.of, topology.seeded, seed))
+
+        def progress(text: str) -> None:
+            console.progress(text)
+            compute()
+
+        return converge(arguments.topology, progress=progress, runner=runner), compute().result()
+
+
 def _ensure_app(topology: Topology, inventory: Inventory, console: Console) -> str:
     """Deploy the topology's app if there is no release yet. Returns a line with its URL, or an empty string."""
     if topology.app is None:
@@ -246,18 +262,12 @@ def _ensure_app(topology: Topology, inventory: Inventory, console: Console) -> s
 
 
 def _verified_and_planted(
-    inventory: Inventory, arguments: argparse.Namespace, console: Console
+    inventory: Inventory, arguments: argparse.Namespace, seeded: Seeded, console: Console
 ) -> tuple[VerifyReport, dict[str, Any] | None]:
     """Verify and seed in parallel, since seeding mostly waits. Raises NotAsDeclared if a check fails."""
     hopeless, fits = threading.Event(), plant_seed.fits(inventory.topology)
-
-    def plant() -> dict[str, Any]:
-        seed = seed_events.SEED if arguments.seed is None else arguments.seed
-        seeded = Seeded.of(inventory.topology.seeded, seed)
-        return plant_seed.plant(inventory, seeded, lambda _: None, hopeless.is_set)
-
     with ThreadPoolExecutor(max_workers=1) as pool:
-        planted = pool.submit(plant) if fits else None
+        planted = pool.submit(plant_seed.plant, inventory, seeded, lambda _: None, hopeless.is_set) if fits else None
         try:
             with console.stage("verify"):
                 verified = verify(inventory, arguments.topology, console.progress)
@@ -288,7 +298,7 @@ def _print_next_steps(topology: Topology, console: Console) -> None:
 def _stage(topology: Topology, console: Console) -> str:
     """Start the live page, served until `down`, and return its URL; empty if it cannot start, which is not fatal."""
     try:
-        address = background.begin(topology, PORT, proved=True)  # the verify of this demo
+        address = background.begin(topology, background.PORT, proved=True)  # the verify of this demo
     except PrimetimeError as error:
         console.say(f"no live page: {error}")
         return ""

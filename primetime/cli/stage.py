@@ -20,6 +20,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.stage import background
 from primetime.stage.audience_curve import AudienceCurve
+from primetime.stage.background import PORT
 from primetime.stage.cluster_control import ClusterControl
 from primetime.stage.cluster_readers import Books, Counts, Hosts, Spools
 from primetime.stage.collector_metrics import Accepted
@@ -34,7 +35,6 @@ from primetime.stage.snapshot import Next
 from primetime.topology import Topology, load
 from primetime.topology.schedule import broadcasts
 
-PORT = 8300
 LOOK_AHEAD = timedelta(days=28)  # to find the next broadcast
 SCALES = {True: 1, False: 10}  # by "is on EC2": locally a burst is a tenth of a million
 

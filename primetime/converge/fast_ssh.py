@@ -136,10 +136,15 @@ class FastSSH(SSHConnector):
         channel.exec_command("exec sh")
         self._shell = RemoteShell(channel.sendall, lambda: bytes(channel.recv(65536)))
 
-    def disconnect(self) -> None:
+    def finish(self) -> None:
+        """After the host's last operation: have systemd read which units are enabled."""
         if self._shell and self._enabled:
+            self._enabled = False
             with suppress(OSError, SSHException, EOFError):  # the next converge would enable the units again
-                self._shell.run("systemctl daemon-reload")
+                self.run_shell_command(StringCommand("systemctl daemon-reload"), _shell_executable=None)
+
+    def disconnect(self) -> None:
+        self.finish()
         self._shell = None
         super().disconnect()
 

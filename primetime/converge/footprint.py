@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import lru_cache
 
 # Prefixes of our own files and units. No package installs anything there.
 OURS = (
@@ -45,6 +46,7 @@ class Footprint:
     itself: bool = False  # only the path itself, without its content
 
     @classmethod
+    @lru_cache(4096)  # operations and hosts share most commands
     def of(cls, text: str) -> Footprint:
         text = _SILENCED.sub("", text)
         paths = {path.rstrip(":,.") for path in _PATH.findall(text)}

@@ -7,12 +7,14 @@ the functions that have changed.
 from __future__ import annotations
 
 import functools
+import shlex
 import sys
 from collections.abc import Callable, Iterator
-from types import FrameType
+from copy import copy
+from types import FrameType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from pyinfra.api import arguments, facts, util
+from pyinfra.api import arguments, command, facts, util
 from pyinfra.api.host import Host, HostData
 from pyinfra.api.operation import OperationMeta
 from pyinfra.api.state import State
@@ -27,6 +29,7 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (util, "Environment"),
     (arguments, "all_global_arguments"),
     (facts, "all_global_arguments"),
+    (command, "shlex"),
 )
 _installed = False
 
@@ -46,6 +49,8 @@ def install() -> None:
     known = functools.cache(arguments.all_global_arguments)
     _replace(arguments, "all_global_arguments", known)
     _replace(facts, "all_global_arguments", known)
+    # the same few patterns of commands are split into words for each fact
+    _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
 
 
 class _Place(NamedTuple):
@@ -61,16 +66,27 @@ def _frames(frame: FrameType | None) -> Iterator[FrameType]:
         frame = frame.f_back
 
 
+class _MergedData(HostData):
+    """Finds a name like pyinfra does. Most names are missing, for which pyinfra raises four exceptions."""
+
+    def __getattr__(self, key: str) -> Any:
+        assigned, merged, of_deploy = self.__dict__["datas"]
+        for data in (assigned, merged, of_deploy()):
+            if key in data:
+                return copy(data[key])
+        raise AttributeError(f"Host `{self.__dict__['host'].name}` has no data `{key}`")
+
+
 def merge_data(host: Host) -> dict[str, Any]:
     """Merge the data of all groups of a host, since pyinfra looks up 30 names per operation in each of them."""
     merged: dict[str, Any] = dict(host.data.dict())
-    host.data = HostData(host, merged, host.get_deploy_data)
+    host.data = _MergedData(host, merged, host.get_deploy_data)
     return merged
 
 
-def _replace(module: Any, name: str, function: Callable[..., Any]) -> None:
+def _replace(module: Any, name: str, replacement: object) -> None:
     assert (module, name) in REPLACED, f"add {name} to REPLACED, which a test checks"
-    setattr(module, name, function)
+    setattr(module, name, replacement)
 
 
 def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:

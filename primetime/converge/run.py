@@ -6,9 +6,10 @@ import json
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, NamedTuple
 
 from primetime.converge import unchanged
 from primetime.converge.report import ConvergeReport, Failure, NotTried, Planned
@@ -17,6 +18,30 @@ from primetime.core.paths import REPO, child_environment
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import bound
 from primetime.topology import absolute, load
+
+
+class Runner(NamedTuple):
+    """The process that runs pyinfra, and its log."""
+
+    process: subprocess.Popen[str]
+    log: IO[str]
+
+
+@contextmanager
+def started() -> Iterator[Runner]:
+    """Start the process for a converge of a loaded topology. Its imports take a second, in which hosts can boot."""
+    command, pipe = bound([sys.executable, "-m", "primetime.converge.runner"]), subprocess.PIPE
+    with (
+        tempfile.TemporaryFile("w+") as log,
+        subprocess.Popen(
+            command, cwd=REPO, stdin=pipe, stdout=pipe, stderr=log, text=True, env=child_environment()
+        ) as process,
+    ):
+        try:
+            yield Runner(process, log)
+        finally:
+            process.terminate()
+            process.wait()
 
 
 def converge(
@@ -28,13 +53,14 @@ def converge(
     plan: str = "",
     listed: bool = True,
     progress: Progress = lambda _: None,
+    runner: Runner | None = None,
 ) -> ConvergeReport:
     """Run deploy.py on the live hosts of a topology (name or path).
 
     `dry` changes nothing; `listed` asks for its plan. `limit` names hosts; empty means all. With `here`, the node on
     which this process runs, only that node is converged, without ssh. `plan` is a file from saved_plan.save; raises
     NotAsDeclared if it is out of date. The report includes failed operations. Raises PrimetimeError, with the end of
-    pyinfra's log, if pyinfra itself fails.
+    pyinfra's log, if pyinfra itself fails. `runner` is from `started`, and serves once.
     """
     declared = load(topology)
     whole = not (limit or here or plan or declared.cloud)
@@ -42,28 +68,16 @@ def converge(
     if whole and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
         progress("nothing has changed since the last converge")
         return ConvergeReport(0, operations, (), ())
-    command = [sys.executable, "-m", "primetime.converge.runner", absolute(topology)]
-    command += ["--dry"] if dry else []
-    command += ["--limit", ",".join(limit)] if limit else []
-    command += ["--here", here] if here else []
-    command += ["--plan", str(Path(plan).resolve())] if plan else []
-    with tempfile.TemporaryFile("w+") as log:
-        process = subprocess.Popen(
-            bound(command),
-            cwd=REPO,
-            stdout=subprocess.PIPE,
-            stderr=log,
-            text=True,
-            env=child_environment(),
-        )
-        try:
-            assert process.stdout is not None
-            result = _follow(process.stdout, progress)
-            process.wait()
-        finally:
-            if process.poll() is None:
-                process.terminate()
-                process.wait()
+    words = [absolute(topology), *(["--dry"] if dry else [])]
+    words += ["--limit", ",".join(limit)] if limit else []
+    words += ["--here", here] if here else []
+    words += ["--plan", str(Path(plan).resolve())] if plan else []
+    with nullcontext(runner) if runner else started() as (process, log):
+        assert process.stdin is not None and process.stdout is not None
+        with suppress(BrokenPipeError), process.stdin:  # if it has ended, its log has the reason
+            json.dump(words, process.stdin)
+        result = _follow(process.stdout, progress)
+        process.wait()
         if result is None:
             raise PrimetimeError(f"converge of {topology} was aborted (exit code {process.returncode}):\n{_tail(log)}")
     if "error" in result:

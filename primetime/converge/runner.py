@@ -1,4 +1,4 @@
-"""Runs pyinfra: `python -m primetime.converge.runner TOPOLOGY [--dry] [--limit a,b] [--here a]`.
+"""Runs pyinfra. Standard input has the arguments as a JSON list: TOPOLOGY [--dry] [--limit a,b] [--here a].
 
 Prints JSON lines: {"progress": "..."} while it works, then the result. pyinfra's log goes to standard error.
 """
@@ -100,7 +100,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--limit", default="")
     parser.add_argument("--plan", default="")
     parser.add_argument("--here", default="")
-    return parser.parse_args()
+    return parser.parse_args(json.load(sys.stdin))
 
 
 def _sentence(error: Exception) -> str:
@@ -201,3 +201,4 @@ def _prepare(state: State) -> None:
 
 if __name__ == "__main__":
     main()
+    gc.freeze()  # otherwise Python searches all objects for garbage before it exits

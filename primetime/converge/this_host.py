@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
+from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pyinfra import host, state
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from primetime.drivers.iam import Account
 
 S = TypeVar("S", bound=RoleSettings)
+_load = cache(load)  # a converge has its own process, and asks for each secret
 
 
 @dataclass(frozen=True)
@@ -187,12 +189,12 @@ def app() -> App:
 
 def app_if_any() -> App | None:
     """The application, or None if the topology declares none."""
-    return load(host.data.topology).app
+    return _load(host.data.topology).app
 
 
 def cloud() -> tuple[Cloud, Account] | None:
     """The topology's EC2 settings and AWS account, or None for a local topology."""
-    found = load(host.data.topology).cloud
+    found = _load(host.data.topology).cloud
     if not found:
         return None
     from primetime.drivers.iam import Account  # with libcloud, which takes 0.1 s
@@ -207,9 +209,9 @@ def app_release() -> dict[str, str]:
 
 def secrets_since() -> dict[str, datetime]:
     """Names of this host's secrets, and when each was set, without values."""
-    return secrets.since(load(host.data.topology), host.groups)
+    return secrets.since(_load(host.data.topology), host.groups)
 
 
 def secret(name: str) -> Value:
     """A secret's value. It is read from the store, because pyinfra prints the host's data."""
-    return secrets.value(load(host.data.topology), name)
+    return secrets.value(_load(host.data.topology), name)

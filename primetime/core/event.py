@@ -30,7 +30,7 @@ def crockford(number: int, width: int) -> str:
     """`number` in Crockford's base 32, zero-padded to `width`; ValueError when it does not fit."""
     if number < 0 or number >> (5 * width):
         raise ValueError(f"{number} does not fit {width} characters of base 32")
-    return "".join(CROCKFORD[number >> 5 * place & 31] for place in reversed(range(width)))
+    return "".join([CROCKFORD[number >> shift & 31] for shift in range(5 * width - 5, -1, -5)])
 
 
 def ulid(time_ms: int, randomness: int) -> str:

@@ -9,11 +9,14 @@ import json
 import shutil
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from primetime.artifacts.release import Release
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory import cluster_record
 from primetime.topology import Topology
+
+if TYPE_CHECKING:
+    from primetime.artifacts.release import Release
 
 RECORD = "app"
 KEPT = 3  # releases that are kept for a rollback

@@ -14,6 +14,7 @@ from primetime.stage import session_state
 from primetime.stage.server import LOOPBACK, listening
 from primetime.topology import Topology
 
+PORT = 8300
 PORTS = 50  # number of ports to try
 LOOK_S = 0.25
 ENDS_S = 60.0  # it first repairs faults

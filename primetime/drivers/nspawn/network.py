@@ -120,10 +120,10 @@ def parse_diverting(routes: list[dict[str, Any]], cidr: IPv4Network, bridge: str
 def choose(name: str, taken: Collection[IPv4Network]) -> IPv4Network:
     """A /24 that does not overlap with `taken`. The search starts at a position computed from the name."""
     first, *others = POOLS
-    subnets = list(first.subnets(new_prefix=24))
-    start = int(sha256(name.encode()).hexdigest(), 16) % len(subnets)
+    count, start = first.num_addresses // 256, int(sha256(name.encode()).hexdigest(), 16)
+    subnets = (IPv4Network((first[(start + step) % count * 256], 24)) for step in range(count))
     rest = (pool.subnets(new_prefix=24) for pool in others)
-    for candidate in itertools.chain(subnets[start:], subnets[:start], *rest):
+    for candidate in itertools.chain(subnets, *rest):
         if not any(candidate.overlaps(net) for net in taken):
             return candidate
     raise PrimetimeError(
