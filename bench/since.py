@@ -29,7 +29,7 @@ import yaml
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
-from primetime.core.paths import REPO
+from primetime.core.paths import REPO, child_environment
 from primetime.core.quantities import count
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.live import live
@@ -37,6 +37,7 @@ from primetime.rehearsal.seeding.send import send
 from primetime.topology import load
 
 HOUR = "hour-1"  # a show with events over an hour
+STOCK = "unchanged converge, beside stock pyinfra instead"
 COMMAND_S = 3600
 Took = dict[str, tuple[float, float | None]]  # measurement → (seconds, CPU seconds if known)
 
@@ -95,9 +96,11 @@ class Side:
         return used.ru_utime + used.ru_stime + cgroup.cpu_s(f"primetime/{self.network}")
 
     def demo(self) -> Took:
-        """Measure the demo from no hosts to its certificate."""
-        self.command("down", "--yes")
-        seconds, cpu_s, said = self.command("demo", "--no-stage", "--json")
+        """Measure the demo from no hosts to its certificate, and remove it, so that the next one is alone too."""
+        try:
+            seconds, cpu_s, said = self.command("demo", "--no-stage", "--json")
+        finally:
+            self.command("down", "--yes")
         result = json.loads(said.splitlines()[-1])
         stages = {stage["name"]: stage["seconds"] for stage in result["stages"]}
         return {"demo, everything cached": (seconds, cpu_s), "of it the first converge": (stages["converge"], None)}
@@ -115,6 +118,16 @@ class Side:
             "rehearsal, after the last event is stored": (waited_s, None),
             "events of an hour": (events, events_cpu),
         }
+
+    def beside_stock(self, found: Found) -> None:
+        """Measure an unchanged converge by pyinfra's own command and by ours, with this revision's roles."""
+        inventory = self.file.with_suffix(".py")
+        inventory.write_text((REPO / "inventories/demo.py").read_text().replace('"demo"', repr(str(self.file))))
+        command = [sys.executable, "-m", "pyinfra", "-y", str(inventory), "deploy.py"]
+        began = time.monotonic()
+        subprocess.run(command, cwd=REPO, env=child_environment(), check=True, capture_output=True, timeout=COMMAND_S)
+        found[STOCK]["then"].append((time.monotonic() - began, None))
+        found[STOCK]["now"].append((self.command("converge")[0], None))
 
     def million(self) -> Took:
         """Measure a burst of a million over plain HTTP."""
@@ -185,10 +198,13 @@ def main() -> None:
         try:
             for side in sides:
                 side.command("up", "--yes")  # fills the caches
+                side.command("down", "--yes")
             measure(sides, Side.demo, arguments.demos, found)
             for side in sides:
+                side.command("demo", "--no-stage")
                 side.fill_hour(count(arguments.events))
             measure(sides, Side.look, arguments.rounds, found)
+            sides[-1].beside_stock(found)
             measure(sides, Side.million, arguments.rounds, found)
         finally:
             print(table(list(rows(found)), ("what", "unit", arguments.revision, "now", "ratio")))
