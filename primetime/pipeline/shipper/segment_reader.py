@@ -19,7 +19,7 @@ UNREADABLE_S = 10.0  # a volume's hiccup ends within that; a bad block never doe
 _CHUNK_MIN = 16 * 1024  # an idle segment is looked at many times a second
 _CHUNK_MAX = 256 * 1024  # more does not stay in the processor's cache
 _COUNTED_FROM = 1 << 20  # more than a collector commits at once in most bursts
-_MOST_BYTES = 32 << 20  # of one reading: a lane keeps several copies of it, and an event may have 256 KB
+_MOST_BYTES = 16 << 20  # of one reading: a lane keeps several copies of it, and an event may have 256 KB
 
 
 @dataclass(frozen=True)
@@ -82,7 +82,7 @@ class Tail:
         return self.finished or self.fault is not None
 
     def read(self, state: State, most: int) -> list[Record]:
-        """The next records, up to the one with which there are `most` events or 32 MB.
+        """The next records, up to the one with which there are `most` events or 16 MB.
 
         `state` was observed before the call.
         """
