@@ -31,6 +31,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.paths import REPO, child_environment
 from primetime.core.quantities import count
+from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.live import live
 from primetime.rehearsal.seeding.send import send
@@ -39,9 +40,17 @@ from primetime.topology import load
 HOUR = "hour-1"  # a show with events over an hour
 STOCK = "unchanged converge, beside stock pyinfra instead"
 COMMAND_S = 3600
+QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
 Took = dict[str, tuple[float, float | None]]  # measurement → (seconds, CPU seconds if known)
 
 Found = dict[str, dict[str, list[Any]]]  # measurement → side → results, one per round
+
+
+def _is_quiet() -> bool:
+    """Whether all local hosts together use little CPU, for a moment."""
+    before = cgroup.cpu_s("primetime")
+    time.sleep(QUIET_S)
+    return cgroup.cpu_s("primetime") - before < QUIET_CORES * QUIET_S
 
 
 class Side:
@@ -60,6 +69,7 @@ class Side:
     def command(self, *words: str) -> tuple[float, float, str]:
         """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
         environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
+        wait_for(_is_quiet, QUIET_WITHIN_S)  # hosts still count, flush and compile after the command before
         before, began = self._cpu_s(), time.monotonic()
         with (
             subprocess.Popen(
