@@ -39,6 +39,16 @@ def test_every_event_of_a_rehearsal_is_in_hbase(demo: Demo) -> None:
     )
 
 
+def test_daemons_use_the_class_archive_and_the_shipper_its_compiled_loops(demo: Demo) -> None:
+    """Without them everything works too, only slowly."""
+
+    def mapping(node: str, file: str) -> int:
+        return int(demo.run("ssh", node, "--", f"grep -ls {file} /proc/[0-9]*/maps | wc -l").stdout)
+
+    assert mapping("store-1", "all.jsa") == 6
+    assert mapping("collector-1", "libloops.so") > 0
+
+
 def test_a_posted_event_is_read_back_byte_for_byte(demo: Demo) -> None:
     event_id = ulid(time.time_ns() // 1_000_000, 7)
     event = b'{"id":"%s", "pos_ms":7200000,"show":"%s","user":"u1","type":"join","data":{"n":1.0e2}}' % (

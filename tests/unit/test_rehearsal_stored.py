@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from primetime.core.event import SALTS
+from primetime.core.event import SALTS, qualifier
 from primetime.pipeline.hbase import HbaseUnavailable
 from primetime.rehearsal import read_back
 from primetime.rehearsal.plan import Burst, Plan
@@ -53,6 +53,19 @@ def test_a_stored_run_is_read_once() -> None:
     hbase.store_numbers(BURST, EVERYTHING)
     assert wait(hbase, found) is not None
     assert len(hbase.events_scans()) == len(PROBES) + SALTS
+
+
+@pytest.mark.parametrize("prepared", [False, True])
+def test_an_event_with_other_bytes_is_missing(prepared: bool) -> None:
+    found = Found(BURST)
+    if prepared:
+        found.prepare()
+    sent = BURST.events(EVERYTHING)
+    names = [qualifier(event[7:33], event) for event in sent]
+    names[7] = qualifier(sent[7][7:33], sent[7] + b" ")
+    found._compare(names[:100])
+    found._compare(names[100:-1])
+    assert (found.missing(EVERYTHING), found.others) == ([7, 199], {names[7]})
 
 
 def test_only_the_last_acknowledged_events_are_polled() -> None:

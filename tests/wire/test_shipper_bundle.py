@@ -13,6 +13,7 @@ import pytest
 
 from bench.ports import free_port
 from primetime.artifacts import bundle
+from primetime.core.errors import PrimetimeError
 from tests.hbase_gateway import GatewayServer
 from tests.redis_server import RedisServer
 from tests.shipping import Writer, event, shipper_config
@@ -58,6 +59,12 @@ def test_it_needs_nothing_but_python(built: Path, tmp_path: Path, redis_port: in
     assert gateway.events() == [event(1)]
 
 
+def test_it_has_the_compiled_loops(built: Path, tmp_path: Path) -> None:
+    subprocess.run(["tar", "-xf", built, "-C", tmp_path], check=True)
+    command = ["/usr/bin/python3", "-S", "-c", "from primetime.core import loops; print(loops.library())"]
+    assert f"{tmp_path}/primetime/core/libloops.so" in subprocess.check_output(command, cwd=tmp_path, env={}, text=True)
+
+
 def test_two_machines_build_the_same_bytes(built: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path))
     again = bundle.SHIPPER.ensure()
@@ -75,7 +82,7 @@ def test_a_wheel_that_is_not_the_locked_one_is_refused(tmp_path: Path, monkeypat
     wrong = "0" * 64
     lock.write_text(f"async-timeout==5.0.1 --hash=sha256:{wrong}\n")
     monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path))
-    with pytest.raises(bundle.PrimetimeError) as refused:
+    with pytest.raises(PrimetimeError) as refused:
         replace(bundle.SHIPPER, lock=lock).ensure()
     said = (
         rf"async_timeout-5\.0\.1-py3-none-any\.whl: {lock} expects sha256 {wrong}, but pip downloaded "
