@@ -19,7 +19,7 @@ from pyinfra.api.host import Host, HostData
 from pyinfra.api.operation import OperationMeta
 from pyinfra.api.state import State
 
-from primetime.converge.compiled_templates import CompiledTemplates
+from primetime.core.compiled_templates import CompiledTemplates
 
 # Replaced functions of pyinfra, as (module, name).
 REPLACED: tuple[tuple[Any, str], ...] = (

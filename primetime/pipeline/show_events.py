@@ -10,11 +10,13 @@ from __future__ import annotations
 
 import re
 import time
+from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from functools import partial
 from itertools import cycle, islice
+from operator import itemgetter
 from typing import Any, TypeVar
 
 from primetime.core.errors import UsageError
@@ -64,7 +66,7 @@ def patiently(question: Callable[[], T], until: float, progress: Callable[[str],
 
 def events(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: int | None) -> Iterator[bytes]:
     """The bytes of every stored event from `from_ms` (inclusive) to `to_ms` (exclusive; None: the end of the show)."""
-    return (event for event, _ in received_events(hbase_factory, show, from_ms, to_ms))
+    return _fields(hbase_factory, show, from_ms, to_ms, itemgetter(2))
 
 
 def received_events(
@@ -75,11 +77,17 @@ def received_events(
     Ordered by position, then id, then digest; of a conflict (one id, other bytes) both come out. HbaseUnavailable when
     HBase does not answer for PATIENCE_S.
     """
+    return _fields(hbase_factory, show, from_ms, to_ms, itemgetter(2, 3))
+
+
+def _fields(
+    hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: int | None, wanted: Callable[[_Placed], T]
+) -> Iterator[T]:
     end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
     second, stop, name = from_ms // 1000, -(-end_ms // 1000), show.encode()
     readers = [hbase_factory() for _ in range(READERS)]
 
-    def ask(question: Callable[[], T]) -> T:
+    def ask(question: Callable[[], Any]) -> Any:
         return patiently(question, time.monotonic() + PATIENCE_S)
 
     try:
@@ -87,7 +95,8 @@ def received_events(
             window = ask(partial(_window, readers[0], name, second, stop))
             while (placed := ask(partial(_read, readers, name, window))) is None:
                 window = window[: max(1, len(window) // 8)]
-            yield from ((event, received_ms) for pos_ms, _, event, received_ms in placed if from_ms <= pos_ms < end_ms)
+            first, last = (bisect_left(placed, each, key=itemgetter(0)) for each in (from_ms, end_ms))
+            yield from map(wanted, islice(placed, first, last))
             second = window.stop
             del placed  # before the next window is read
     finally:
@@ -127,11 +136,9 @@ def _read(readers: Sequence[Hbase], show: bytes, window: range) -> list[_Placed]
 
 def _placed(cells: list[tuple[bytes, bytes, bytes, int]]) -> list[_Placed]:
     """Cells with the positions of their events."""
-    if not cells:
-        return []
-    rows, qualifiers, found, received_ms = zip(*cells, strict=True)
-    pos_ms = positions(found) or list(map(_pos_ms, found, rows))
-    return list(zip(pos_ms, qualifiers, found, received_ms, strict=True))
+    found = list(map(itemgetter(2), cells))
+    pos_ms = positions(found) or [_pos_ms(event, row) for row, _, event, _ in cells]
+    return list(zip(pos_ms, map(itemgetter(1), cells), found, map(itemgetter(3), cells), strict=True))
 
 
 def _pos_ms(event: bytes, row: bytes) -> int:

@@ -117,7 +117,7 @@ def certify(record: Record, found: Found) -> Certificate:
         refused=len(record.numbers(REFUSED)),
         unanswered=len(record.numbers(UNANSWERED)),
         stored=stored,
-        unacked_stored=stored - sum(found.stored[number] for number in acked),
+        unacked_stored=stored - sum(map(found.stored.__getitem__, acked)),
         duplicates=record.duplicates,
         conflicts=len({identity[:ID_LENGTH] for identity in found.others}),
         dead_lettered=found.dead.count(1),

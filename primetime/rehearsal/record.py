@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from dataclasses import asdict, dataclass, field
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -59,12 +61,11 @@ class Record:
 
     def numbers(self, outcome: int) -> list[int]:
         """Numbers of the events whose requests had this outcome."""
-        return [
-            number
-            for request, became in enumerate(self.outcomes)
-            if became == outcome
-            for number in self.burst.numbers(request)
-        ]
+        series = re.finditer(re.escape(bytes([outcome])) + b"+", self.outcomes)
+        numbers = self.burst.numbers
+        return list(
+            chain.from_iterable(range(numbers(each.start()).start, numbers(each.end() - 1).stop) for each in series)
+        )
 
     def save(self, folder: Path) -> None:
         fields = asdict(self)

@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from importlib import resources
 from typing import Any
 
-from jinja2 import Environment, PackageLoader, StrictUndefined
+from jinja2 import PackageLoader, StrictUndefined
+
+from primetime.core.compiled_templates import CompiledTemplates
 
 
 @dataclass(frozen=True)
@@ -45,7 +47,7 @@ BURST = Drawing()
 
 def render(package: str, template: str, filters: Mapping[str, Callable[[Any], str]] = {}, **values: Any) -> str:
     """Render a template of a package. Missing values are errors."""
-    environment = Environment(
+    environment = CompiledTemplates(
         loader=PackageLoader(__name__, ""),
         undefined=StrictUndefined,
         autoescape=True,

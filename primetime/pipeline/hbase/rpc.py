@@ -93,10 +93,10 @@ class Connection:
         self._sock.close()
 
     def _read(self, length: int) -> bytes:
-        data = bytearray()
-        while len(data) < length:
-            part = self._sock.recv(length - len(data))
-            if not part:
+        parts = []
+        while length:
+            parts.append(self._sock.recv(length))
+            if not parts[-1]:
                 raise Broken("it hung up")
-            data += part
-        return bytes(data)
+            length -= len(parts[-1])
+        return b"".join(parts)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from struct import Struct
 from typing import Any, NamedTuple
 
@@ -28,8 +27,8 @@ _REGION_BY_NAME = field(1, 1)  # RegionSpecifier.type
 ScannedCell = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, timestamp_ms
 # A cell is its length and that of its key and its value, then both. A key is the row with its length before it, the
 # family with its length, the qualifier, the time and the kind.
-_LENGTH, _BEFORE_KEY = 4, 12
-_lengths = Struct(">4xI4xH").unpack_from  # of the key and of the row
+_LENGTH = 4
+_lengths = Struct(">IIIH")  # of the cell, its key, its value and its row
 
 # Some fields have a value for each row. They would take longer to read than the cells, and are not used.
 _OF_EACH_ROW = re.compile(
@@ -72,22 +71,23 @@ def page(message: bytes) -> Page:
 def cells(data: bytes, at: int) -> list[ScannedCell]:
     """The cells in `data` from `at` on: HBase's KeyValues, each after its length."""
     found: list[ScannedCell] = []
-    end, wanted = len(data), (-1, -1)
+    end, head, layouts = len(data), _lengths.size, _Layouts()
     while at < end:
-        key, row = lengths = _lengths(data, at)
-        if lengths != wanted:  # of nearly all cells of a page they are the same
-            wanted, unpack = lengths, _cell(row, key - row - KEY_FIXED)
-        size, place, name, time_ms = unpack(data, at)
-        value_at = at + _BEFORE_KEY + key
-        at += _LENGTH + size
-        found.append((place, name, data[value_at:at], time_ms))
+        unpack, size = layouts[data[at : at + head]]
+        row, name, time_ms, value = unpack(data, at)
+        found.append((row, name, value, time_ms))
+        at += size
     return found
 
 
-@lru_cache(256)
-def _cell(row: int, name: int) -> Callable[[bytes, int], tuple[Any, ...]]:
-    """Reads (length, row, qualifier, time) of a cell with a row and a qualifier of these lengths."""
-    return Struct(f">I8x2x{row}s{1 + len(FAMILY)}x{name}sq").unpack_from
+class _Layouts(dict[bytes, tuple[Callable[[bytes, int], tuple[Any, ...]], int]]):
+    """The lengths with which a cell begins → a function that reads (row, qualifier, time, value), and its size."""
+
+    def __missing__(self, head: bytes) -> tuple[Callable[[bytes, int], tuple[Any, ...]], int]:
+        size, key, value, row = _lengths.unpack(head)
+        cell = Struct(f">{_lengths.size}x{row}s{1 + len(FAMILY)}x{key - row - KEY_FIXED}sqx{value}s")
+        self[head] = cell.unpack_from, _LENGTH + size
+        return self[head]
 
 
 def _filter(prefix: bytes, keys_only: bool) -> bytes:

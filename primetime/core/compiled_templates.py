@@ -22,7 +22,7 @@ class CompiledTemplates(Environment):
             folder.mkdir(parents=True, exist_ok=True)
         kept = FileSystemBytecodeCache(str(folder))
         options = (self.trim_blocks, self.lstrip_blocks, self.keep_trailing_newline, sorted(self.extensions))
-        key = sha256(f"{name} {options} {source}".encode()).hexdigest()
+        key = sha256(f"{name} {options} {self.autoescape} {source}".encode()).hexdigest()
         bucket = kept.get_bucket(self, key, filename, source)
         if bucket.code is None:
             bucket.code = super().compile(source, name, filename)
