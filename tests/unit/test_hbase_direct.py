@@ -67,6 +67,20 @@ def test_each_row_goes_to_the_server_that_has_its_region(
     assert other.calls == [[region_name("events", b"m")]]
 
 
+@pytest.mark.parametrize("refusing", [b"", b"m"])
+def test_a_large_put_uses_several_connections_and_needs_the_answer_on_each(
+    gateway: GatewayServer, hbase: DirectHbase, refusing: bytes
+) -> None:
+    server = gateway.regionserver
+    gateway.regions["events"] = {start: ("OPEN", server.port) for start in (b"", b"m")}
+    rows = {row: [(b"q", bytes(1_000_000), 1)] for row in (b"a", b"z")}
+    hbase.put("events", rows)
+    assert (stored(gateway), len(server.headers)) == (rows, 2)
+    server.refuse[region_name("events", refusing)] = MOVED
+    with pytest.raises(HbaseUnavailable, match="RegionMovedException"):
+        hbase.put("events", rows)
+
+
 def test_a_large_put_is_split_into_calls(gateway: GatewayServer, hbase: DirectHbase) -> None:
     rows = {b"row %d" % row: [(b"%04d" % n, bytes(5_000), n) for n in range(600)] for row in range(3)}
     hbase.put("events", rows)

@@ -22,6 +22,7 @@ class Server(NamedTuple):
 
     host: str
     port: int
+    connection: int = 0  # its number, for a client that uses several at once
 
 
 class Region(NamedTuple):

@@ -19,6 +19,10 @@ from primetime.pipeline.hbase.regions import Server
 from primetime.pipeline.hbase.rpc import Broken, Refused
 from primetime.pipeline.hbase.thrift_gateway import Address, HbaseUnavailable
 
+CONNECTION_BYTES = 768 * 1024  # of cells, for each further connection to a server
+
+Shares = dict[Server, dict[bytes, list[EncodedPut]]]  # server → name of a region there → its cells
+
 
 class DirectHbase(Hbase):
     """An Hbase that puts by itself, as `user`. RegionServers are found by the names they have for each other."""
@@ -63,7 +67,7 @@ class DirectHbase(Hbase):
 
     def _send(self, table: str, part: list[EncodedPut]) -> list[Server]:
         """Who has been sent some of it, and owes an answer."""
-        shares = self._by_server(table, part)
+        shares = _by_connection(self._by_server(table, part))
         for server, regions in shares.items():
             blocks = [put.block for found in regions.values() for put in found]
             try:
@@ -78,10 +82,9 @@ class DirectHbase(Hbase):
                 if refused := self._answer(server):
                     raise _unavailable(server, refused)
 
-    def _by_server(self, table: str, part: list[EncodedPut]) -> dict[Server, dict[bytes, list[EncodedPut]]]:
-        """Server → name of a region there → what belongs into it."""
+    def _by_server(self, table: str, part: list[EncodedPut]) -> Shares:
         regions = self._servers.regions(table)
-        shares: dict[Server, dict[bytes, list[EncodedPut]]] = {}
+        shares: Shares = {}
         for put in part:
             region = regions.of_row(put.row)
             shares.setdefault(region.server, {}).setdefault(region.name, []).append(put)
@@ -96,6 +99,21 @@ class DirectHbase(Hbase):
             return f"no answer for {self._servers.timeout_s:g} s"
         except (OSError, Broken, ValueError) as error:
             return f"lost the connection ({error})"
+
+
+def _by_connection(shares: Shares) -> Shares:
+    """Spread large shares over several connections.
+
+    A server stores the regions of a call one after the other, and waits for its log's sync after each. Calls that run
+    side by side share those syncs.
+    """
+    spread: Shares = {}
+    for server, regions in shares.items():
+        size = sum(len(put.block) for found in regions.values() for put in found)
+        connections = max(1, size // CONNECTION_BYTES)
+        for number, (name, found) in enumerate(regions.items()):
+            spread.setdefault(server._replace(connection=number % connections), {})[name] = found
+    return spread
 
 
 def _unavailable(server: Server, reason: str) -> HbaseUnavailable:
