@@ -1,7 +1,7 @@
 """Bundles of the project's own programs for hosts: code and locked wheels in one tar, built on this machine.
 
 Hosts need no package index and no compiler: a role unpacks the tar and runs it with the host's Python. The
-same input gives the same bytes, and a bundle's file name contains its version.
+same input and Python give the same bytes, and a bundle's file name contains its version.
 """
 
 from __future__ import annotations

@@ -64,7 +64,8 @@ class Main(Parser):
         self.add_argument("--version", action=Version, nargs=0, help="print the version and revision")
         added = self.add_subparsers(dest="verb", required=True, metavar="COMMAND", parser_class=Parser)
         self._used = used = next((word for word in words if word in verbs), None)
-        for name in words[:1] if words[:1] == [used] and "_ARGCOMPLETE" not in os.environ else verbs:
+        is_chosen = words[:1] == [used] and "_ARGCOMPLETE" not in os.environ  # then no other parser is needed
+        for name in words[:1] if is_chosen else verbs:
             does = verbs[name]
             about = f"{does[0].upper()}{does[1:]}."
             sub = added.add_parser(name, help=does, description=about, epilog=_examples(name))

@@ -39,7 +39,7 @@ def ulid(time_ms: int, randomness: int) -> str:
 
 
 def are_ulids(joined: bytes) -> bool:
-    """Whether ids of ID_LENGTH characters each, one after the other, all match ULID. Ten times as fast as that."""
+    """Whether ids of ID_LENGTH characters each, one after the other, all match ULID."""
     return not joined.translate(None, _ALPHABET) and not joined[::ID_LENGTH].translate(None, _ALPHABET[:8])
 
 

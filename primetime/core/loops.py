@@ -1,7 +1,7 @@
 """Hashes, sorts and encodes many events at once, with the compiled loops of loops.c.
 
 The shipper's bundle contains their library, and the control machine has it in its cache once it has built a bundle
-(primetime.artifacts.loops). Without it, Python computes the same results in several times as long.
+(primetime.artifacts.loops). Without it, Python computes the same results more slowly.
 """
 
 from __future__ import annotations

@@ -111,3 +111,12 @@ def test_the_reader_can_jump_to_another_position(tmp_path: Path) -> None:
     moves(tmp_path, feed)
     feed.go("")
     assert events_of(moves(tmp_path, feed)) == [event(1)]
+
+
+def test_moves_are_full_while_events_wait(tmp_path: Path) -> None:
+    """A lane rests after one that is not."""
+    events, writer = [event(number) for number in range(18)], Writer(tmp_path)
+    for first in range(0, 18, 3):
+        writer.write(*events[first : first + 3])
+    found = moves(tmp_path, Feed(Spool(tmp_path), SOURCE, ""), most=5)
+    assert [move.events for move in found] == [events[:5], events[5:10], events[10:15], events[15:]]

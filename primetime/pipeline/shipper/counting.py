@@ -95,7 +95,7 @@ def _counts(move: Move) -> dict[str, Any]:
 
 
 def _as_strings(numbers: list[int]) -> orjson.Fragment:
-    """JSON with numbers in quotes, because Lua's own have only 53 bits. Three times as fast as `str` for each."""
+    """JSON with numbers in quotes, because Lua's own have only 53 bits. Faster than `str` for each."""
     return orjson.Fragment(b'["%b"]' % orjson.dumps(numbers)[1:-1].replace(b",", b'","') if numbers else b"[]")
 
 
@@ -120,7 +120,7 @@ def _placed(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[bytes, 
 
 
 def _add_votes(polls: Polls, events: list[Counted]) -> None:
-    """`vote_of` and `_add_vote` for many events, in half the time. Their parser has checked the lengths."""
+    """`vote_of` and `_add_vote` for many events, without calls for each. Their parser has checked the lengths."""
     show = poll = ""  # of the vote before; no show has this name
     votes: dict[str, str] = {}
     for event in events:

@@ -95,8 +95,9 @@ class Feed:
             return Move(self.position, f"{self.number + 1}:0", gap=True)
         if not self._placed and not self._place(tail, segment, state):
             return None
-        if not self._queue:
-            self._queue.extend(tail.read(state, most))
+        queued = sum(record.number for record in self._queue) - self._taken
+        if queued < most:  # after a move that is not full, a lane rests
+            self._queue.extend(tail.read(state, most - queued))
         move = self._take(most)
         if tail.ended and not self._queue:
             return replace(move, end=f"{self.number + 1}:0")
