@@ -6,4 +6,6 @@ answers:
     adds:
       TargetGroups: >-
         <member><TargetGroupArn>arn:aws:elasticloadbalancing:eu-central-1:123456789012:targetgroup/x/1</TargetGroupArn><TargetGroupName>x</TargetGroupName><TargetType>lambda</TargetType></member>
-  - {actions: [DescribeTags], times: 2, code: TargetGroupNotFound, message: One or more target groups not found}
+  # Calls about several resources, or about this one. AWS never says this of a single resource that exists.
+  - &gone {actions: [DescribeTags], times: 2, when: {ResourceArns.member.2: "."}, code: TargetGroupNotFound, message: One or more target groups not found}
+  - {<<: *gone, when: {ResourceArns.member.1: "targetgroup/x/"}}
