@@ -112,7 +112,7 @@ def listening(nodes: Mapping[str, tuple[str, str]]) -> Network:
 def _probers(nodes: Mapping[str, tuple[str, str]], deadline_s: float) -> list[Prober]:
     text = PROBER.read_text()
     return [
-        Prober(name, address, ssh(name, config, f"timeout {deadline_s:.0f} python3 -c", text))
+        Prober(name, address, ssh(name, config, f"timeout {deadline_s:.0f} python3 -IS -c", text))
         for name, (address, config) in nodes.items()
     ]
 

@@ -12,17 +12,20 @@ UDP probes get no answer, so each host receives them on a raw socket. It gets a 
 firewall.
 """
 
-import asyncio
 import contextlib
+import errno
 import json
+import select
 import socket
 import subprocess
 import sys
+import time
 from typing import Any
 
 MARK = b"primetime verify"  # content of a probe
 AT_ONCE = 400  # parallel connections; a login may open 1,024 files
 REPEATS = 3  # of a UDP probe, since a lost one is not retransmitted
+REPEAT_S = 0.1
 
 
 def listening() -> list[list[Any]]:
@@ -34,63 +37,78 @@ def listening() -> list[list[Any]]:
     return found
 
 
-async def tcp(limit: asyncio.Semaphore, address: str, port: int, seconds: float) -> str:
-    async with limit:
-        try:
-            _, writer = await asyncio.wait_for(asyncio.open_connection(address, port), seconds)
-        except ConnectionRefusedError:
-            return "refused"
-        except (OSError, TimeoutError):
-            return "silent"
-        writer.close()
-        return "open"
+class Receiver:
+    """Collects the sources of UDP probes whenever this process waits. asyncio takes long to import."""
+
+    def __init__(self) -> None:
+        self.received: set[tuple[str, int]] = set()
+        self._raw: socket.socket | None = None
+        with contextlib.suppress(PermissionError):  # on the control machine without root
+            self._raw = socket.socket(socket.AF_INET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_UDP)
+
+    def wait(self, readable: list[Any], writable: list[Any], seconds: float | None) -> list[Any]:
+        """The files that are ready. Also returns, perhaps with none, when a packet arrives."""
+        reads, writes, _ = select.select([*readable, *filter(None, [self._raw])], writable, [], seconds)
+        with contextlib.suppress(OSError):
+            while self._raw and (packet := self._raw.recv(65535)):
+                segment = packet[(packet[0] & 15) * 4 :]
+                if segment[8:].startswith(MARK):
+                    self.received.add((socket.inet_ntoa(packet[12:16]), int.from_bytes(segment[2:4], "big")))
+        return [each for each in reads + writes if each is not self._raw]
+
+    def read_request(self) -> str:
+        """The next line. Each is sent after the answer to the one before, so none waits in a buffer."""
+        while not self.wait([sys.stdin], [], None):
+            pass
+        return sys.stdin.readline()
 
 
-async def udp(limit: asyncio.Semaphore, address: str, port: int, seconds: float) -> str:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-        for _ in range(REPEATS):
-            with contextlib.suppress(OSError):  # EPERM: blocked by its own firewall
-                sender.sendto(MARK, (address, port))
-            await asyncio.sleep(0.1)
-    return "sent"
+def send(probes: list[list[Any]], receiver: Receiver) -> list[str]:
+    """Send all probes, and return the outcome of each."""
+    outcomes = ["sent" if probe[0] == "udp" else "silent" for probe in probes]
+    to_open = [number for number, probe in enumerate(probes) if probe[0] == "tcp"]
+    opening: dict[socket.socket, tuple[int, float]] = {}  # → number of its probe, deadline
+    repeats, repeat_at = REPEATS, 0.0
+    while to_open or opening or repeats or time.monotonic() < repeat_at:
+        if repeats and time.monotonic() >= repeat_at:
+            send_udp([(address, port) for transport, address, port, _ in probes if transport == "udp"])
+            repeats, repeat_at = repeats - 1, time.monotonic() + REPEAT_S
+        while to_open and len(opening) < AT_ONCE:
+            _, address, port, seconds = probes[number := to_open.pop()]
+            tcp = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+            if (error := tcp.connect_ex((address, port))) == errno.EINPROGRESS:
+                opening[tcp] = number, time.monotonic() + seconds
+            else:
+                outcomes[number] = finish(tcp, error)
+        now = time.monotonic()  # before the look, so that a busy host misses no answer that came in time
+        for tcp in receiver.wait([], list(opening), REPEAT_S):
+            outcomes[opening.pop(tcp)[0]] = finish(tcp, tcp.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR))
+        for tcp in [tcp for tcp, (_, deadline) in opening.items() if now >= deadline]:
+            outcomes[opening.pop(tcp)[0]] = finish(tcp, errno.ETIMEDOUT)
+    return outcomes
 
 
-def udp_receiver() -> socket.socket | None:
-    """A raw socket for UDP, or None without permission (on the control machine without root)."""
-    with contextlib.suppress(PermissionError):
-        receiver = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
-        receiver.setblocking(False)
-        return receiver
-    return None
+def finish(tcp: socket.socket, error: int) -> str:
+    """Close the socket of a probe, and return its outcome."""
+    tcp.close()
+    return {0: "open", errno.ECONNREFUSED: "refused"}.get(error, "silent")
 
 
-def receive(receiver: socket.socket, received: set[tuple[str, int]]) -> None:
-    with contextlib.suppress(OSError):
-        while packet := receiver.recv(65535):
-            segment = packet[(packet[0] & 15) * 4 :]
-            if segment[8:].startswith(MARK):
-                received.add((socket.inet_ntoa(packet[12:16]), int.from_bytes(segment[2:4], "big")))
+def send_udp(targets: list[tuple[str, int]]) -> None:
+    for target in targets:
+        # EPERM: blocked by its own firewall
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender, contextlib.suppress(OSError):
+            sender.sendto(MARK, target)
 
 
-async def main() -> None:
-    loop, receiver = asyncio.get_running_loop(), udp_receiver()
-    received: set[tuple[str, int]] = set()
-    if receiver:
-        loop.add_reader(receiver, receive, receiver, received)
-
-    async def read_request() -> str:
-        return await loop.run_in_executor(None, sys.stdin.readline)
-
+def main() -> None:
+    receiver = Receiver()
     print(json.dumps(listening()), flush=True)
-    limit, ways = asyncio.Semaphore(AT_ONCE), {"tcp": tcp, "udp": udp}
-    while probes := await read_request():
-        tried = await asyncio.gather(*(ways[transport](limit, *rest) for transport, *rest in json.loads(probes)))
-        print(json.dumps(tried), flush=True)
-        await read_request()
-        if receiver:
-            receive(receiver, received)
-        print(json.dumps(sorted(received)), flush=True)
+    while probes := receiver.read_request():
+        print(json.dumps(send(json.loads(probes), receiver)), flush=True)
+        receiver.read_request()
+        print(json.dumps(sorted(receiver.received)), flush=True)
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    main()

@@ -1,0 +1,27 @@
+"""The program that probes firewalls tells open, closed and silent ports apart."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import ExitStack
+
+from primetime.verify import port_probe
+
+HERE = "127.0.0.1"
+
+
+def test_each_probe_has_its_own_outcome_also_beyond_those_sent_at_once(monkeypatch):
+    monkeypatch.setattr(port_probe, "AT_ONCE", 2)
+    with ExitStack() as sockets:
+        listening, closed, full = (sockets.enter_context(socket.socket()) for _ in range(3))
+        udp = sockets.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        for each in (listening, closed, full, udp):
+            each.bind((HERE, 0))
+        listening.listen()
+        full.listen(0)
+        sockets.enter_context(socket.create_connection(full.getsockname()))  # the kernel drops further ones
+        wanted = [("tcp", listening, 30), ("tcp", full, 0.2), ("udp", udp, 0), ("tcp", closed, 30)] * 2
+        receiver = port_probe.Receiver()
+        outcomes = port_probe.send([[kind, *each.getsockname(), seconds] for kind, each, seconds in wanted], receiver)
+        assert outcomes == ["open", "silent", "sent", "refused"] * 2
+        assert udp.getsockname() in receiver.received
