@@ -54,6 +54,10 @@ class Check:
         return "elected" in self.given
 
     @property
+    def is_slow(self) -> bool:
+        return bool(getattr(self.function, "is_slow", False))
+
+    @property
     def depth(self) -> int:
         """0: the process runs, 1: it listens, 2: all else. A failure explains failures at greater depths."""
         return int(getattr(self.function, "depth", 2))

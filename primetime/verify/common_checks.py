@@ -24,6 +24,12 @@ def at_depth(depth: int) -> Callable[[Function], Function]:
     return mark
 
 
+def slow(function: Function) -> Function:
+    """Mark a check that takes long, so that it starts before the others."""
+    function.__dict__["is_slow"] = True
+    return function
+
+
 @at_depth(0)
 def test_is_running(host: Any, node: Any, service: str) -> None:
     state = survey(host, node).unit(service).active
@@ -52,6 +58,7 @@ def test_has_a_low_exposure_level(host: Any, node: Any, unit: str) -> None:
     assert float(exposure) <= MAX_EXPOSURE, f"its exposure level is {exposure} of 10"
 
 
+@slow
 def test_cannot_leave_its_sandbox(host: Any, node: Any, unit: str) -> None:
     found = sandbox.tried(host, node, unit, value("base", "ssh_port", node.data))
     assert found.did == []

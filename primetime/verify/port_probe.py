@@ -22,19 +22,21 @@ import sys
 import time
 from typing import Any
 
+LIST = "ss -Hltun"
 MARK = b"primetime verify"  # content of a probe
 AT_ONCE = 400  # parallel connections; a login may open 1,024 files
 REPEATS = 3  # of a UDP probe, since a lost one is not retransmitted
 REPEAT_S = 0.1
 
 
-def listening() -> list[list[Any]]:
-    found: list[list[Any]] = []
-    for line in subprocess.run(["ss", "-Hltun"], capture_output=True, text=True, check=True).stdout.splitlines():
+def sockets(listed: str) -> tuple[tuple[str, str, int], ...]:
+    """(transport, address, port) of each socket in the output of LIST."""
+    found = []
+    for line in listed.splitlines():
         transport, _, _, _, local = line.split()[:5]
         address, _, port = local.rpartition(":")
-        found.append([transport, address.strip("[]").removeprefix("::ffff:").partition("%")[0], int(port)])
-    return found
+        found.append((transport, address.strip("[]").removeprefix("::ffff:").partition("%")[0], int(port)))
+    return tuple(found)
 
 
 class Receiver:
@@ -103,7 +105,7 @@ def send_udp(targets: list[tuple[str, int]]) -> None:
 
 def main() -> None:
     receiver = Receiver()
-    print(json.dumps(listening()), flush=True)
+    print(json.dumps(sockets(subprocess.check_output(LIST.split(), text=True))), flush=True)
     while probes := receiver.read_request():
         print(json.dumps(send(json.loads(probes), receiver)), flush=True)
         receiver.read_request()

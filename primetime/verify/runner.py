@@ -22,7 +22,7 @@ from primetime.rolespec.settings import from_data, known
 from primetime.topology import NodeSpec, Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
-from primetime.verify import collect, ssh_backend
+from primetime.verify import collect, ssh_backend, starting
 from primetime.verify.collect import Check, Skipped
 from primetime.verify.port_matrix import Network, listening, probe_network
 
@@ -140,8 +140,8 @@ def _run_checks(
 
 
 def _rank(check: Check) -> int:
-    """Probes of sandboxes come first, since they take longest. The network is probed meanwhile, and judged last."""
-    return 0 if check.function.__name__ == "test_cannot_leave_its_sandbox" else 2 if "network" in check.arguments else 1
+    """Slow checks come first. The network is probed meanwhile, and judged last."""
+    return 0 if check.is_slow else 2 if "network" in check.arguments else 1
 
 
 def _node(inventory: Inventory, spec: NodeSpec) -> LiveNode:
@@ -168,7 +168,9 @@ def _hosts(nodes: list[LiveNode], pool: ThreadPoolExecutor) -> Iterator[dict[str
 
     def see(node: LiveNode) -> Any:
         try:
-            return ssh_backend.see(node.name, node.ssh_config)
+            host = ssh_backend.see(node.name, node.ssh_config)
+            starting.wait_for_ports(host, node)
+            return host
         except ssh_backend.Unreachable as gone:
             return gone
 

@@ -121,10 +121,20 @@ class Shells(BaseBackend):  # type: ignore[misc]
                 shell.close()
 
 
+class _Host(testinfra.host.Host):  # type: ignore[misc]
+    def check_output(self, command: str, *args: str, **kwargs: Any) -> str:
+        """As testinfra's, but a failure names the command's error instead of its text."""
+        done = self.run(command, *args, **kwargs)
+        if done.rc:
+            error = (done.stderr.strip() or done.stdout.strip() or "no message").splitlines()[-1]
+            raise AssertionError(f"{command.split()[0]} ended with exit code {done.rc}: {error}")
+        return str(done.stdout.rstrip("\r\n"))
+
+
 def see(node: str, config: str) -> Any:
     """Connect testinfra to a host. Raises Unreachable if it does not answer."""
     backend = Shells(node, config)
-    host = testinfra.host.Host(backend)
+    host = _Host(backend)
     backend.set_host(host)
     host.run("true")
     return host

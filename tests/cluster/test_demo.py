@@ -14,6 +14,7 @@ from primetime.core.event import row_key, ulid
 from primetime.core.paths import REPO
 from primetime.pipeline.hbase import Hbase
 from tests.conftest import Demo
+from tests.promises.breaking import commanded, do
 from tests.waiting import CLUSTER_S, PATIENCE_S, wait_for
 
 SHOW = "quiz-20261121"
@@ -116,6 +117,15 @@ def test_verify_names_the_service_that_was_stopped_and_exits_3(demo: Demo) -> No
     assert done.returncode == 3
     assert told["failed"] == [{"node": "redis-1", "role": "redis", "promise": "primetime-redis is running"}]
     assert {"node": "redis-1", "role": "redis", "promise": "answers ping"} in told["following"]
+
+
+def test_verify_waits_for_a_service_that_opens_its_port_late(demo: Demo) -> None:
+    late = commanded("primetime-redis-exporter", """s|=|=/bin/sh -c 'sleep 4; exec "$$@"' sh |""")
+    try:
+        do(late.how, demo, "redis-1")
+        assert demo.json("verify", "--node", "redis-1", check=False)["failed"] == []
+    finally:
+        do(late.mend, demo, "redis-1")
 
 
 def test_verify_names_a_port_that_listens_and_a_firewall_that_was_opened(demo: Demo) -> None:

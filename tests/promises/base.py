@@ -50,12 +50,12 @@ BREAKS = {
     ),
     "the clock is synchronised": Break(f"printf '{HOUR_LATE}' > {DATE}; chmod 755 {DATE}", f"rm {DATE}"),
     "ports open to other hosts match the declaration": Break(
-        f"{RULE} nft add rule inet stranger in ip saddr != {CONTROLLER} {FIRST} drop", MEND
+        f"{RULE} nft add rule inet stranger in iif != lo ip saddr != {CONTROLLER} {FIRST} drop", MEND
     ),
     "ports open to the control machine match the declaration": Break(
         f"{RULE} nft add rule inet stranger in ip saddr {CONTROLLER} tcp dport != {Base().ssh_port} {FIRST} drop",
         MEND,
-        ("collector: *",),  # most of its checks send requests from the control machine
+        ("collector: *", "shipper: metrics match the status file"),  # these send requests from the control machine
     ),
     "nothing listens on undeclared ports": Break(
         f"systemd-run -q --unit=stranger python3 -c '{LISTENER}'", "systemctl stop stranger"

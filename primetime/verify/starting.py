@@ -1,0 +1,48 @@
+"""Waits for services that have only just started, before their host is checked.
+
+systemd reports most services as running as soon as their process exists. They open their ports a moment later, which
+can be after the end of a converge.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from primetime.core.waiting import patience, wait_while
+from primetime.rolespec.settings import known
+from primetime.verify import port_probe
+from primetime.verify.port_matrix import Network
+
+START_S = 10.0  # from the start of a service until it listens, on an idle machine
+LOOK_S = 0.25
+
+
+def wait_for_ports(host: Any, node: Any) -> None:
+    """Wait while a declared port is closed and a service of its group is new. The checks judge what remains."""
+    start_s = patience(START_S)
+    wait_while(lambda: _is_any_new(host, _with_closed_ports(host, node), start_s), start_s, LOOK_S)
+
+
+def _with_closed_ports(host: Any, node: Any) -> list[str]:
+    """The services of groups that do not listen on all their ports."""
+    network = Network({node.name: port_probe.sockets(host.run(port_probe.LIST).stdout)}, None)
+    groups = [node.mine(cls) for group, cls in known().items() if group in node.groups]
+    return [
+        service
+        for group in groups
+        if not all(each.leader_only or network.listens(node, each) for each in group.exposes())
+        for service in group.services
+    ]
+
+
+def _is_any_new(host: Any, services: list[str], within_s: float) -> bool:
+    if not services:
+        return False
+    now_s = host.run("python3 -IS -c 'import time; print(time.monotonic())'").stdout
+    asked = "systemctl show --property=SubState,ExecMainStartTimestampMonotonic --" + " %s" * len(services)
+    for block in host.run(asked, *services).stdout.split("\n\n") if now_s else ():
+        unit = dict(line.split("=", 1) for line in block.splitlines())
+        age_s = float(now_s) - int(unit.get("ExecMainStartTimestampMonotonic", 0)) / 1e6
+        if unit.get("SubState") == "running" and age_s < within_s:
+            return True
+    return False
