@@ -9,7 +9,7 @@ import pytest
 from primetime.rolespec.endpoints import Endpoint
 from primetime.verify.collect import Skipped
 from primetime.verify.port_matrix import Network, listening
-from primetime.verify.ssh_backend import Shell, ssh
+from primetime.verify.ssh_backend import Shell, see, ssh
 
 NODE = SimpleNamespace(name="cache-1", address="10.40.0.4")
 
@@ -41,3 +41,12 @@ def test_ports_of_other_hosts_are_skipped() -> None:
     network = Network({"cache-1": ()}, None)
     with pytest.raises(Skipped, match="cannot see the ports of cache-2"):
         network.listens(SimpleNamespace(name="cache-2", address="10.40.0.5"), Endpoint("redis", 6379))
+
+
+def test_a_failed_command_is_explained_by_its_last_error() -> None:
+    host = see("cache-1", "")
+    try:
+        with pytest.raises(AssertionError, match=r"^python3 ended with exit code 1: OSError: no route$"):
+            host.check_output("python3 -c %s", "raise OSError('no route')")
+    finally:
+        host.backend.close()
