@@ -56,6 +56,8 @@ def hbase_regionserver() -> None:
         after=(*BELOW, *_alone("hbase_master")),
         stop_s=120,
         young_share=0.25,  # the rest holds memstores and block cache
+        # The cells of a burst survive until their flush, so they are copied only once, by all cores.
+        small_heap_collector=("-XX:+UseParallelGC", "-XX:MaxTenuringThreshold=0"),
     )
     java.install(daemon)
     config = _configure(daemon, "regionserver")

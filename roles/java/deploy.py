@@ -74,6 +74,7 @@ class Daemon:
     stop_s: int = 30
     open_files: int = 65_536  # each region has many files, and each client a socket; HBase needs at least 10,000
     young_share: float = 0  # share of the heap for short-lived objects; 0: chosen by the JVM, as always with G1
+    small_heap_collector: tuple[str, ...] = ("-XX:+UseSerialGC",)  # options below LARGE_HEAP_MB
     options: tuple[str, ...] = ()  # of its JVM, besides those of all daemons
 
     @property
@@ -204,7 +205,7 @@ def flags(daemon: Daemon) -> list[str]:
         *OPENS,
         f"-Xmx{heap_mb}m",
         f"-Xms{heap_mb if large or daemon.young_share else LEAST_HEAP_MB}m",
-        "-XX:+UseG1GC" if large else "-XX:+UseSerialGC",
+        *(["-XX:+UseG1GC"] if large else daemon.small_heap_collector),
         # Reserve the whole heap, with room for short-lived objects. A heap that starts small and holds little stays
         # small, so it is collected every few requests; one that holds more is collected completely each time it grows.
         *([f"-Xmn{int(heap_mb * daemon.young_share)}m"] if daemon.young_share and not large else []),
