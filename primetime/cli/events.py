@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import gc
 
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
@@ -31,7 +30,6 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     inventory = live(load(arguments.topology))
-    gc.set_threshold(1_000_000)  # more objects than a window of events has, among which there is no garbage
     found = events(lambda: hbase_of(inventory), arguments.show, arguments.start, arguments.stop)
     number = console.pass_all(found)
     console.result({"show": arguments.show, "events": number})

@@ -1,4 +1,4 @@
-/* The loops that every event passes through. loops.py calls them, and checks all sizes before.
+/* The loops that every event passes through. loops.py and key_values.py call them, and check all sizes before.
  *
  * They only hash, sort and copy: none parses an event, allocates memory or needs a C library.
  * A column of texts is their bytes one after the other, and their lengths.
@@ -151,4 +151,78 @@ void cells(u64 count, const u64 *rows, const u8 *starts, const u64 *start_offset
         put(to, values, value);
         values += value;
     }
+}
+
+/* KeyValues that were read. The functions after `find_cells` take only starts that it has returned. */
+
+enum { SIZE_LENGTH = 4, ROW_LENGTH = 2, FAMILY_LENGTH = 2 }; /* the family is one letter, after its length */
+
+static u64 big_endian(const u8 *from, int size) {
+    u64 number = 0;
+    while (size--) number = number << 8 | *from++;
+    return number;
+}
+
+static u64 value_length(const u8 *cell) { return big_endian(cell + 8, 4); }
+static u64 value_offset(const u8 *cell) { return LENGTHS + big_endian(cell + 4, 4); }
+
+static u64 qualifier_offset(const u8 *cell) {
+    return LENGTHS + ROW_LENGTH + big_endian(cell + LENGTHS, ROW_LENGTH) + FAMILY_LENGTH;
+}
+
+/* Returns the number of cells, or -1 if a length points outside its cell or the data. Writes `starts`, if given. */
+u64 find_cells(u64 size, const u8 *data, u64 *starts) {
+    u64 count = 0;
+    for (u64 at = 0, length; at < size; at += length, count++) {
+        const u8 *cell = data + at;
+        if (size - at < LENGTHS + ROW_LENGTH) return -1;
+        length = SIZE_LENGTH + big_endian(cell, SIZE_LENGTH);
+        if (length > size - at || value_offset(cell) + value_length(cell) > length) return -1;
+        if (qualifier_offset(cell) + STAMP_LENGTH > value_offset(cell)) return -1;
+        if (starts) starts[count] = at;
+    }
+    return count;
+}
+
+/* Returns the size of the cells' values with a newline after each. Writes them to `out`, if given. */
+u64 value_lines(u64 count, const u8 *data, const u64 *starts, u8 *out) {
+    u64 size = 0;
+    for (u64 n = 0; n < count; n++) {
+        const u8 *cell = data + starts[n];
+        if (out) *put(out + size, cell + value_offset(cell), value_length(cell)) = '\n';
+        size += value_length(cell) + 1;
+    }
+    return size;
+}
+
+typedef struct {
+    u64 rank, start;
+} Ranked;
+
+static int is_before(const u8 *data, Ranked one, Ranked other) {
+    if (one.rank != other.rank) return one.rank < other.rank;
+    const u8 *a = data + one.start, *a_end = a + value_offset(a) - STAMP_LENGTH;
+    const u8 *b = data + other.start, *b_end = b + value_offset(b) - STAMP_LENGTH;
+    for (a += qualifier_offset(a), b += qualifier_offset(b); a < a_end && b < b_end; a++, b++)
+        if (*a != *b) return *a < *b;
+    return b < b_end;
+}
+
+/* Sorts `ranks` and `starts` by rank, then qualifier: a merge sort. `room` is for twice `count` items. */
+void sort_cells(u64 count, const u8 *data, u64 *ranks, u64 *starts, Ranked *room) {
+    Ranked *from = room, *to = room + count;
+    for (u64 n = 0; n < count; n++) from[n] = (Ranked){ranks[n], starts[n]};
+    for (u64 run = 1; run < count; run *= 2) {
+        for (u64 n = 0; n < count;) {
+            u64 middle = __builtin_elementwise_min(n + run, count);
+            u64 end = __builtin_elementwise_min(middle + run, count);
+            for (u64 left = n, right = middle; n < end; n++) {
+                int takes_right = left == middle || (right < end && is_before(data, from[right], from[left]));
+                to[n] = from[takes_right ? right++ : left++];
+            }
+        }
+        Ranked *merged = to;
+        to = from, from = merged;
+    }
+    for (u64 n = 0; n < count; n++) ranks[n] = from[n].rank, starts[n] = from[n].start;
 }

@@ -42,7 +42,7 @@ class Texts:
         if not library():
             return b"".join(map(digest, self))
         out = bytearray(len(self.lengths) * DIGEST_LENGTH)
-        _call("digests", len(self.lengths), self.joined, self.lengths, out)
+        call("digests", len(self.lengths), self.joined, self.lengths, out)
         return bytes(out)
 
 
@@ -76,7 +76,7 @@ def salts(ids: bytes) -> bytes:
     if not library():
         return bytes(map(salt, cut(ids, ID_LENGTH)))
     out = bytearray(len(ids) // ID_LENGTH)
-    _call("salts", len(out), ids, out)
+    call("salts", len(out), ids, out)
     return bytes(out)
 
 
@@ -85,10 +85,10 @@ def buckets(hashes: bytes, labels: Sequence[int]) -> tuple[list[int], list[int],
     count, number = len(labels), 1 << BUCKET_BITS
     if len(hashes) != count * DIGEST_LENGTH:
         raise ValueError(f"{len(hashes)} bytes of digests for {count} labels")
-    sizes = _zeros(number)
+    sizes = zeros(number)
     if library():
-        members, theirs = _zeros(count), _zeros(count)
-        _call("buckets", count, hashes, _numbers(labels), sizes, members, theirs)
+        members, theirs = zeros(count), zeros(count)
+        call("buckets", count, hashes, _numbers(labels), sizes, members, theirs)
         kept = sum(sizes)
         return sizes.tolist(), members[:kept].tolist(), theirs[:kept].tolist()
     labelled = dict(zip(map(int.from_bytes, cut(hashes, DIGEST_LENGTH)), labels, strict=True))
@@ -113,11 +113,11 @@ def cells(starts: Sequence[bytes], columns: CellColumns) -> list[memoryview] | N
         return None
     start_offsets = _numbers(list(accumulate(map(len, starts), initial=0)))
     given = (_numbers(columns.rows), b"".join(starts), start_offsets, columns.ids, columns.digests, columns.stamps)
-    values, lengths = (columns.values.joined, columns.values.lengths), _zeros(len(starts))
-    _call("cells", count, *given, *values, lengths, None)
+    values, lengths = (columns.values.joined, columns.values.lengths), zeros(len(starts))
+    call("cells", count, *given, *values, lengths, None)
     offsets = list(accumulate(lengths, initial=0))
     out = bytearray(offsets[-1])
-    _call("cells", count, *given, *values, _numbers(offsets), out)
+    call("cells", count, *given, *values, _numbers(offsets), out)
     view = memoryview(out)
     return [view[start:end] for start, end in pairwise(offsets)]
 
@@ -132,10 +132,13 @@ def _numbers(numbers: Sequence[int]) -> array[int]:
     return array("Q", numbers)
 
 
-def _zeros(count: int) -> array[int]:
+def zeros(count: int) -> array[int]:
     return array("Q", [0]) * count
 
 
-def _call(name: str, count: int, *buffers: bytes | bytearray | array[int] | None) -> None:
+def call(name: str, count: int, *buffers: bytes | bytearray | array[int] | None) -> int:
+    """Call a function of the library, which must exist. The result is meaningless if the function has none."""
     pointers = [each if each is None or isinstance(each, bytes) else _Memory.from_buffer(each) for each in buffers]
-    getattr(library(), name)(ctypes.c_uint64(count), *pointers)
+    function = getattr(library(), name)
+    function.restype = ctypes.c_int64
+    return int(function(ctypes.c_uint64(count), *pointers))

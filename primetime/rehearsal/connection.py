@@ -64,9 +64,10 @@ class Connection:
         assert self.sock
         self.request = request
         self.since = now
-        sent = 0
-        with contextlib.suppress(*LATER):
+        try:
             sent = self.sock.send(data)
+        except LATER:
+            sent = 0
         if sent < len(data):
             self.unsent = data[sent:]
             self.epoll.modify(self.sock, READABLE | WRITABLE)

@@ -15,6 +15,7 @@ from primetime.core import loops
 from primetime.core.event import qualifier, ulid
 from primetime.pipeline.hbase.cell_blocks import CellBlocks
 from primetime.pipeline.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES
+from primetime.pipeline.hbase.key_values import KeyValues, in_pages
 from primetime.pipeline.hbase.multi_request import encoded
 from primetime.pipeline.shipper import classify, counting
 from primetime.pipeline.shipper.segment_stream import Move
@@ -124,3 +125,35 @@ def test_events_count_the_same_together_and_one_by_one(monkeypatch):
     together = [counts(move) for move in moves]
     monkeypatch.setattr(counting, "counted", lambda events: None)
     assert together == [counts(move) for move in moves]
+
+
+def key_values(cells):
+    return KeyValues(b"".join(page.data for page in in_pages(cells)))
+
+
+@pytest.mark.parametrize("count", [0, 1, 2, 3, 7, 8, 9, 2500])
+def test_read_cells_are_sorted_by_rank_then_qualifier(count):
+    chance = Random(count)
+    cells = [
+        (chance.randbytes(1 + n % 9), bytes(chance.choices(b"\0a\xff", k=n % 5)), b"v%d" % n * (n % 4), n)
+        for n in range(count)
+    ]
+    ranks = chance.choices([0, 1, 86_400_000], k=count)
+    found = key_values(cells)
+    assert found.cells() == cells
+    assert list(found.sort(ranks)) == sorted(ranks)
+    cells.sort(key=lambda cell: (ranks[cell[3]], cell[1]))
+    assert found.cells() == cells
+    assert found.values(slice(1, 8)) == [value for _, _, value, _ in cells[1:8]]
+
+
+def test_a_value_with_a_newline_stays_whole():
+    assert key_values([(b"r", b"a", b"1\n2", 0), (b"r", b"b", b"", 0)]).values() == [b"1\n2", b""]
+
+
+def test_cells_that_are_cut_off_or_have_a_wrong_length_are_refused():
+    cell = key_values([(b"row", b"q", b"value", 1)]).data
+    too_long = [cell[:at] + b"\xff" + cell[at + 1 :] for at in range(14)]
+    for wrong in (*(cell[:end] for end in range(1, len(cell))), *too_long, bytes(len(cell))):
+        with pytest.raises(ValueError, match="lengths of a cell"):
+            KeyValues(cell + wrong)

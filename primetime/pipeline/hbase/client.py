@@ -10,6 +10,7 @@ from typing import Any
 
 from primetime.pipeline.hbase import gateway_api as api
 from primetime.pipeline.hbase.encoding import FAMILY, Cell, calls, checked, puts, scan_filter, size
+from primetime.pipeline.hbase.key_values import KeyValues, in_pages
 from primetime.pipeline.hbase.paging import MOST_PARTS, PART_CELLS, Paging
 from primetime.pipeline.hbase.thrift_gateway import Address, Gateway, HbaseUnavailable
 
@@ -89,6 +90,10 @@ class Hbase:
         if len(page) == asked:
             scan.startRow, scan.readType = last[0], None
             yield from (cell for cell in self._scan_on(table, scan, paging) if cell[:2] > last)
+
+    def pages(self, table: str, start: bytes, stop: bytes, paging: Paging | None = None) -> Iterator[KeyValues]:
+        """The cells of `scan`, many at a time."""
+        return in_pages(self.scan(table, start, stop, paging=paging))
 
     def _scan_on(self, table: str, scan: Any, paging: Paging) -> Iterator[tuple[bytes, bytes, bytes, int]]:
         """The cells of a scanner that stays open between pages."""

@@ -6,18 +6,18 @@ else goes through the gateway.
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import dropwhile
 
 from primetime.pipeline.hbase import scan_request
 from primetime.pipeline.hbase.client import Hbase
+from primetime.pipeline.hbase.key_values import KeyValues, ScannedCell, in_pages
 from primetime.pipeline.hbase.paging import Paging
 from primetime.pipeline.hbase.region_servers import RegionServers
 from primetime.pipeline.hbase.regions import Server
 from primetime.pipeline.hbase.rpc import Broken, Refused
-from primetime.pipeline.hbase.scan_request import Page, ScannedCell
+from primetime.pipeline.hbase.scan_request import Page
 from primetime.pipeline.hbase.thrift_gateway import Address, HbaseUnavailable
 
 CONNECT_S = 0.5  # hosts of an earlier version do not accept connections from here
@@ -54,22 +54,12 @@ class ReadingHbase(Hbase):
         paging: Paging | None = None,
     ) -> Iterator[ScannedCell]:
         """As Hbase.scan."""
-        last: ScannedCell | None = None
-        closed = self._closed
-        if self._is_direct and not (stop and start >= stop):
-            try:
-                for found in self._pages(table, start, stop, prefix, keys_only):
-                    yield from found
-                    last = found[-1]
-                return
-            except (OSError, Broken, Refused, ValueError, struct.error, HbaseUnavailable) as error:
-                if self._closed > closed:  # by another thread, for example after Ctrl-C
-                    raise HbaseUnavailable("the connection was closed") from error
-                self._servers.forget()
-                self._is_direct = not isinstance(error, OSError)  # also a timeout
-        begin = last[0] if last else start
-        rest = super().scan(table, begin, stop, prefix=prefix, keys_only=keys_only, paging=paging)
-        yield from dropwhile(lambda cell: last is not None and cell[:2] <= last[:2], rest)
+        for page in self._pages(table, start, stop, prefix, keys_only, paging):
+            yield from page.cells()
+
+    def pages(self, table: str, start: bytes, stop: bytes, paging: Paging | None = None) -> Iterator[KeyValues]:
+        """As Hbase.pages."""
+        return self._pages(table, start, stop, b"", False, paging)
 
     def close(self) -> None:
         self._closed += 1
@@ -77,8 +67,28 @@ class ReadingHbase(Hbase):
         super().close()
 
     def _pages(
+        self, table: str, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, paging: Paging | None
+    ) -> Iterator[KeyValues]:
+        last: ScannedCell | None = None
+        closed = self._closed
+        if self._is_direct and not (stop and start >= stop):
+            try:
+                for found in self._direct_pages(table, start, stop, prefix, keys_only):
+                    [last] = found.cells(slice(-1, None))
+                    yield found
+                return
+            except (OSError, Broken, Refused, ValueError, HbaseUnavailable) as error:
+                if self._closed > closed:  # by another thread, for example after Ctrl-C
+                    raise HbaseUnavailable("the connection was closed") from error
+                self._servers.forget()
+                self._is_direct = not isinstance(error, OSError)  # also a timeout
+        begin = last[0] if last else start
+        rest = super().scan(table, begin, stop, prefix=prefix, keys_only=keys_only, paging=paging)
+        yield from in_pages(dropwhile(lambda cell: last is not None and cell[:2] <= last[:2], rest))
+
+    def _direct_pages(
         self, table: str, start: bytes, stop: bytes, prefix: bytes, keys_only: bool
-    ) -> Iterator[list[ScannedCell]]:
+    ) -> Iterator[KeyValues]:
         for first, region in self._servers.regions(table).between(start, stop):
             request = scan_request.opening(region.name, first, stop, prefix, keys_only)
             page, found = self._page(region.server, request)
@@ -95,8 +105,8 @@ class ReadingHbase(Hbase):
                         self._page(region.server, scan_request.closing(page.scanner))
                 raise
 
-    def _page(self, server: Server, request: bytes) -> tuple[Page, list[ScannedCell]]:
+    def _page(self, server: Server, request: bytes) -> tuple[Page, KeyValues]:
         connection = self._servers.connected(server)
         connection.send("Scan", request, [])
         message, data, at = connection.answer_with_cells()
-        return scan_request.page(message), scan_request.cells(data, at)
+        return scan_request.page(message), KeyValues(data[at:])

@@ -1,18 +1,14 @@
-"""HBase's `Scan` call: its requests, and the cells and the end that an answer contains.
+"""HBase's `Scan` call: its requests, and whether an answer is the last one.
 
-Every event that a command reads passes through `cells`, so it does nothing else. Field numbers are those of HBase 2.6's
-Client.proto, Filter.proto and HBase.proto.
+Field numbers are those of HBase 2.6's Client.proto, Filter.proto and HBase.proto.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from struct import Struct
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from primetime.pipeline.hbase.encoding import FAMILY
-from primetime.pipeline.hbase.multi_request import KEY_FIXED
 from primetime.pipeline.protobuf import field, fields
 
 PAGE_BYTES = 4 * 1024 * 1024  # of cells in an answer, in HBase's memory
@@ -24,17 +20,11 @@ _FILTERS = b"org.apache.hadoop.hbase.filter."
 _PAGES = field(4, MOST_ROWS) + field(7, 1) + field(8, 1)
 _REGION_BY_NAME = field(1, 1)  # RegionSpecifier.type
 
-ScannedCell = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, timestamp_ms
-# A cell is its length and that of its key and its value, then both. A key is the row with its length before it, the
-# family with its length, the qualifier, the time and the kind.
-_LENGTH = 4
-_lengths = Struct(">IIIH")  # of the cell, its key, its value and its row
-
 # Some fields have a value for each row. They would take longer to read than the cells, and are not used.
 _OF_EACH_ROW = re.compile(
-    rb"(?:\x08[\x80-\xff]*[\x00-\x7f])*"  # 1, cells_per_result
+    rb"(?:\x08[\x80-\xff]*+[\x00-\x7f])*+"  # 1, cells_per_result
     rb"((?:[\x10\x18\x20\x30][\x80-\xff]*[\x00-\x7f])*)"  # 2, 3, 4 and 6 are numbers
-    rb"(?:\x38[\x00\x01])*"  # 7, partial_flag_per_result
+    rb"(?:\x38[\x00\x01])*+"  # 7, partial_flag_per_result
 )
 
 
@@ -66,28 +56,6 @@ def page(message: bytes) -> Page:
     """What the answer to one of these requests says."""
     said = dict(fields(_OF_EACH_ROW.sub(rb"\1", message, count=1)))
     return Page(int(said.get(2, 0)), bool(said.get(8, 0)) and bool(said.get(3, 1)))
-
-
-def cells(data: bytes, at: int) -> list[ScannedCell]:
-    """The cells in `data` from `at` on: HBase's KeyValues, each after its length."""
-    found: list[ScannedCell] = []
-    end, head, layouts = len(data), _lengths.size, _Layouts()
-    while at < end:
-        unpack, size = layouts[data[at : at + head]]
-        row, name, time_ms, value = unpack(data, at)
-        found.append((row, name, value, time_ms))
-        at += size
-    return found
-
-
-class _Layouts(dict[bytes, tuple[Callable[[bytes, int], tuple[Any, ...]], int]]):
-    """The lengths with which a cell begins → a function that reads (row, qualifier, time, value), and its size."""
-
-    def __missing__(self, head: bytes) -> tuple[Callable[[bytes, int], tuple[Any, ...]], int]:
-        size, key, value, row = _lengths.unpack(head)
-        cell = Struct(f">{_lengths.size}x{row}s{1 + len(FAMILY)}x{key - row - KEY_FIXED}sqx{value}s")
-        self[head] = cell.unpack_from, _LENGTH + size
-        return self[head]
 
 
 def _filter(prefix: bytes, keys_only: bool) -> bytes:

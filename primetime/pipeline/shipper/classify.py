@@ -6,7 +6,7 @@ Both sinks ask here, so that Redis counts exactly what HBase stores.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Annotated, Any, Generic, NamedTuple, TypeVar
 
@@ -83,7 +83,7 @@ class Counted(Placed, gc=False):
 
 
 _placed, _counted = msgspec.json.Decoder(Placed).decode, msgspec.json.Decoder(Counted).decode
-_positioned = msgspec.json.Decoder(_Positioned).decode
+_positioned = msgspec.json.Decoder(_Positioned).decode_lines
 P = TypeVar("P", bound=Placed)
 
 
@@ -119,12 +119,12 @@ def counted(events: list[bytes]) -> Fit[Counted] | None:
     return _all_fit(events, _counted)
 
 
-def positions(events: Iterable[bytes]) -> list[int] | None:
-    """The positions of stored events in their shows, in ms; None if some event may have none."""
+def positions(lines: bytes) -> list[int]:
+    """The positions of stored events in their shows, in ms; empty if some event may have none."""
     try:
-        return [each.pos_ms for each in map(_positioned, events)]
+        return [each.pos_ms for each in _positioned(lines)]
     except (msgspec.MsgspecError, RecursionError):
-        return None
+        return []
 
 
 def _all_fit(events: list[bytes], decode: Callable[[bytes], P]) -> Fit[P] | None:
