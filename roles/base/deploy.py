@@ -8,6 +8,7 @@ from pyinfra.operations import apt, files, systemd
 from primetime.converge import systemd_unit, this_host
 from primetime.converge.operations import finish_packages, install_debs, kernel_settings, note_version, system_user
 from primetime.converge.restart import reload_due, restart_due
+from primetime.inventory.firewall import ANY
 from primetime.rolespec.settings import packages, sysctls
 from roles.base.disk import keep_on_disk
 from roles.base.settings import Base, BaseExporter, Clock
@@ -92,6 +93,7 @@ def _called() -> list[tuple[str, str]]:
 def _firewall(settings: Base) -> None:
     apt.packages(name="Install nftables", packages=this_host.packages(Base))
     system_user(name="Create the firewall's user", user=FIREWALL)
+    public = [flow for flow in host.data.flows_in if flow["transport"] == "tcp" and ANY in flow["sources"]]
     rules = files.template(
         name="Write the firewall's rules",
         src="templates/base/firewall.nft.j2",
@@ -101,6 +103,7 @@ def _firewall(settings: Base) -> None:
         network=host.data.network,
         package_ports=settings.package_ports,
         into=host.data.flows_in,
+        public=sorted({flow["port"] for flow in public}),
         out_of=host.data.flows_out,
     )
     unit = files.template(

@@ -119,6 +119,15 @@ def test_verify_names_the_service_that_was_stopped_and_exits_3(demo: Demo) -> No
     assert {"node": "redis-1", "role": "redis", "promise": "answers ping"} in told["following"]
 
 
+def test_connections_of_phones_take_no_room_in_the_firewall_s_table(demo: Demo) -> None:
+    def tracked() -> int:
+        return int(demo.ssh("collector-1", "cat", "/proc/sys/net/netfilter/nf_conntrack_count"))
+
+    before = tracked()
+    demo.run("rehearse", "--updates", "1000", "--batch", "1", "--in", "1s", "--connections", "1000", "--plain")
+    assert tracked() < before + 500
+
+
 def test_verify_waits_for_a_service_that_opens_its_port_late(demo: Demo) -> None:
     late = commanded("primetime-redis-exporter", """s|=|=/bin/sh -c 'sleep 4; exec "$$@"' sh |""")
     try:
