@@ -23,7 +23,7 @@ from primetime.rehearsal.ids import event_id, number_of, numbers_of
 from primetime.rehearsal.plan import Burst
 
 ASK_AGAIN_MIN_S, ASK_AGAIN_MAX_S = 0.1, 3.0
-LEDGER_MAX_S = 0.25  # the ledger answers in milliseconds
+LEDGER_MAX_S = 0.1  # the ledger answers in milliseconds
 WATCH_EVERY_S = 0.25
 AT_ONCE = 1000  # events whose digests are computed together
 MOST_PREPARED = 1_000_000  # events; more would delay the burst

@@ -8,6 +8,8 @@ from __future__ import annotations
 import heapq
 from array import array
 from collections import Counter
+from itertools import compress
+from operator import sub
 
 from primetime.rehearsal.worker_messages import ACKED, LATEST, MAX_REFUSALS, REFUSED, Share, Tally
 
@@ -97,20 +99,23 @@ class RequestLog:
             heapq.heappush(self._again, (when, request))
 
     def tally(self, start: float) -> Tally:
-        acked = [request for request in range(self.total) if self.outcomes[request] == ACKED]
-        first_sent, acked_at, burst = self._first_sent, self._acked_at, self.share.burst
-        last_acked = max((acked_at[request] for request in acked), default=None)
-        per_tenth = [0] * (0 if last_acked is None else int((last_acked - start) * 10) + 1)
-        for request in acked:
-            per_tenth[int((acked_at[request] - start) * 10)] += len(burst.numbers(self.share.requests[request]))
+        """The outcome of all requests. This runs while the burst is still being stored, so it must be cheap."""
+        is_acked = [outcome == ACKED for outcome in self.outcomes]
+        acked_at, requests = list(compress(self._acked_at, is_acked)), list(compress(self.share.requests, is_acked))
+        took = map(sub, acked_at, compress(self._first_sent, is_acked))
+        tenths, burst = [int((when - start) * 10) for when in acked_at], self.share.burst
+        answered = Counter(tenths)
+        per_tenth = [answered[tenth] * burst.plan.batch for tenth in range(max(answered, default=-1) + 1)]
+        if requests:  # only the last one can have fewer events
+            per_tenth[tenths[-1]] -= burst.plan.batch - len(burst.numbers(requests[-1]))
         return Tally(
             outcomes=bytes(self.outcomes),
-            first_sent=min(first_sent[: self._next], default=None),
-            last_acked=last_acked,
+            first_sent=min(self._first_sent[: self._next], default=None),
+            last_acked=max(acked_at, default=None),
             per_second=[sum(per_tenth[tenth : tenth + 10]) for tenth in range(0, len(per_tenth), 10)],
-            latencies=dict(Counter(int((acked_at[request] - first_sent[request]) * 10_000) for request in acked)),
+            latencies=dict(Counter([int(seconds * 10_000) for seconds in took])),
             refusals=dict(self._refusals),
             resends=self._resends,
-            latest=heapq.nlargest(LATEST, [(acked_at[request], self.share.requests[request]) for request in acked]),
+            latest=heapq.nlargest(LATEST, zip(reversed(acked_at), reversed(requests), strict=True)),
             per_tenth=per_tenth,
         )
