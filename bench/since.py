@@ -41,6 +41,7 @@ HOUR = "hour-1"  # a show with events over an hour
 STOCK = "unchanged converge, beside stock pyinfra instead"
 COMMAND_S = 3600
 QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
+FLUSHED_S = 30  # after a burst, until HBase has written it to files and Redis has counted it
 Took = dict[str, tuple[float, float | None]]  # measurement → (seconds, CPU seconds if known)
 
 Found = dict[str, dict[str, list[Any]]]  # measurement → side → results, one per round
@@ -78,7 +79,6 @@ class Side:
                 cwd=self.code,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,
-                text=True,
             ) as process,
             ThreadPoolExecutor(1) as pool,
         ):
@@ -88,18 +88,18 @@ class Side:
             stuck.start()
             try:
                 output = pool.submit(process.stdout.read)
-                lines = [(time.monotonic(), line) for line in process.stderr]
+                lines = [(time.monotonic(), line.decode()) for line in process.stderr]
                 process.wait()
+                ended = time.monotonic()
             finally:  # also after Ctrl-C
                 stuck.cancel()
                 process.kill()
-        ended = time.monotonic()
         if process.returncode:
             raise PrimetimeError(
                 f"{self.name}: {' '.join(words)}: exit {process.returncode}: {''.join(line for _, line in lines[-20:])}"
             )
         self.progress = [(ended - when, line) for when, line in lines]
-        return ended - began, self._cpu_s() - before, output.result()
+        return ended - began, self._cpu_s() - before, output.result().decode()
 
     def _cpu_s(self) -> float:
         used = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -144,6 +144,7 @@ class Side:
         size = ["--updates", "1e6", "--in", "5s", "--batch", "10"]
         _, cpu_s, said = self.command("rehearse", *size, *self._plain, "--json")
         certificate = json.loads(said.splitlines()[-1])
+        time.sleep(FLUSHED_S)  # otherwise that work falls into the next burst, of either revision
         accepted = certificate["accept_seconds"]
         return {
             "a million, accepted": (accepted, cpu_s),
@@ -181,6 +182,7 @@ def measure(sides: list[Side], what: Callable[[Side], Took], rounds: int, found:
             try:
                 for name, took in what(side).items():
                     found[name][side.name].append(took)
+                    print(f"{side.name}: {name}: {took[0]:.2f} s", file=sys.stderr)
             except PrimetimeError as error:  # printed and skipped, because the other results are still useful
                 print(error, file=sys.stderr)
 
