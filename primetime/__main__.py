@@ -6,6 +6,9 @@ import signal
 if __name__ == "__main__":
     gc.set_threshold(50_000, 20, 100)  # commands create many objects that stay, and searching them takes a tenth longer
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # until main takes it: Ctrl-C this early has nothing to tell
+    from primetime.core import compiled_dataclasses
+
+    compiled_dataclasses.install()
     from primetime.cli import main
 
     main()
