@@ -37,10 +37,8 @@ class Monitoring(RoleSettings):
     alerts: dict[str, Any] = field(default_factory=dict)
     # a URL that receives alerts when they fire and when they are resolved; if empty, nobody is notified
     webhook: str = field(default="", metadata=text_shapes.URL)
-    resend_s: int = (
-        # how often firing alerts are sent to Alertmanager again; without news for four times this, an alert is resolved
-        15
-    )
+    # how often firing alerts are sent to Alertmanager again; without news for four times this, an alert is resolved
+    resend_s: int = 15
     group_wait_s: int = 10  # alerts that fire within this time are sent in one message
     repeat_h: int = 4  # how often a notification of a firing alert is repeated
 
