@@ -14,6 +14,7 @@ from primetime.pipeline.hbase.encoding import FAMILY
 from primetime.pipeline.hbase.thrift_gateway import Gateway, HbaseUnavailable
 
 TIMEOUT_S = 120  # creating a table waits until all of its regions are open
+BLOCK_BYTES = 256 * 1024  # tables are read in ranges, with a request to a DataNode for each block
 LOOK_S = 0.3  # each look scans hbase:meta, which delays the table
 
 
@@ -27,7 +28,7 @@ def create_table(host: str, port: int, name: str, splits: Sequence[bytes]) -> No
     """A table with family `e` that keeps one version, regions beginning at `splits`. One that exists is left alone."""
     if b"" in splits or len(set(splits)) < len(splits):
         raise ValueError(f"{name}: splits are different and not empty: {splits!r}")
-    table = api.Table(_named(name), [api.Family(FAMILY, maxVersions=1)])
+    table = api.Table(_named(name), [api.Family(FAMILY, blockSize=BLOCK_BYTES, maxVersions=1)])
     with _gateway(host, port) as gateway, ThreadPoolExecutor(max_workers=1) as pool, _gateway(host, port) as creating:
         if name in _tables(gateway):
             return

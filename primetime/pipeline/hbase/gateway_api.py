@@ -68,7 +68,7 @@ Scan = _structure(
     },
 )
 TableName = _structure("TableName", {1: ("ns?", BINARY), 2: ("qualifier", BINARY)})
-Family = _structure("Family", {1: ("name", BINARY), 10: ("maxVersions?", I32)})
+Family = _structure("Family", {1: ("name", BINARY), 4: ("blockSize?", I32), 10: ("maxVersions?", I32)})
 Table = _structure("Table", {1: ("tableName", TableName), 2: ("columns?", [Family])})
 Region = _structure("Region", {3: ("startKey?", BINARY)})
 RegionLocation = _structure("RegionLocation", {2: ("regionInfo", Region)})
