@@ -26,6 +26,7 @@ from primetime.artifacts import loops
 from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
+from primetime.machines import prerequisites
 from primetime.pipeline.protobuf import delimited, field, fields, read_delimited
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
@@ -155,6 +156,9 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
+    prerequisites.install(
+        prerequisites.missing({"redis-server": "redis-server"}), lambda text: print(text, file=sys.stderr)
+    )
     loops.ensure()
     took: dict[tuple[str, str], list[float]] = {}
     with tempfile.TemporaryDirectory(prefix="primetime-bench-") as name:
