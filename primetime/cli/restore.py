@@ -11,6 +11,7 @@ from pathlib import Path
 from primetime.backup import snapshot
 from primetime.cli import add_topology
 from primetime.cli.backup import add_place, record_drill, vault_of
+from primetime.converge import unchanged
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import write_text
@@ -108,3 +109,4 @@ def _scratch(topology: Topology, backup: snapshot.Backup, console: Console) -> I
         with console.stage("delete"):
             commands.run(["down", "--yes"], str(file), console.progress, even_at_the_end=True)
         Path(file).unlink()
+        unchanged.forget(name)

@@ -132,6 +132,12 @@ def operations(topology: Topology, sources: str) -> int | None:
     return int(kept["operations"]) if same else None
 
 
+def forget(name: str) -> None:
+    """Delete all that converges remember of a topology's hosts. For temporary hosts."""
+    for folder in ("unchanged", "questions"):
+        (home() / folder / f"{name}.json").unlink(missing_ok=True)
+
+
 def ask_tables(gateway: Sequence[Any] | None) -> str:
     """A hash of the names of HBase's tables; empty without a gateway. Raises OSError if it does not respond."""
     if gateway is None:

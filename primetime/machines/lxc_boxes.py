@@ -20,7 +20,7 @@ import yaml
 
 from primetime import artifacts
 from primetime.artifacts import jvm_class_archive
-from primetime.converge import converge
+from primetime.converge import converge, unchanged
 from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
@@ -100,6 +100,7 @@ def _plain_machines(topology: Topology, progress: Progress) -> Iterator[None]:
         del os.environ[project.PLAIN]
         local.down(topology, progress)
         secrets.forget(topology)
+        unchanged.forget(topology.name)
 
 
 def _on_each(topology: Topology, do: Callable[[tuple[str, ...], jvm_class_archive.Run], None]) -> None:
