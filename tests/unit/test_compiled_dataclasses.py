@@ -35,3 +35,9 @@ def test_a_cache_that_was_cut_off_is_written_again(tmp_path, length):
     [file] = tmp_path.glob("dataclasses.*")
     file.write_bytes(file.read_bytes()[:length])
     assert [run(tmp_path, "port", 1) for _ in range(2)] == ["Host(port=1) compiled", "Host(port=1) cached"]
+
+
+def test_commands_use_the_cache(tmp_path):
+    command = [sys.executable, "-X", f"pycache_prefix={tmp_path}", "-m", "primetime", "--version"]
+    subprocess.run(command, cwd=REPO, check=True, capture_output=True)
+    assert list(tmp_path.glob("dataclasses.*"))

@@ -1,7 +1,7 @@
 """Cells that stay in HBase's encoding after they are read: KeyValues, each after its length.
 
-Python objects for each cell take three times the memory, and most of the time of reading a show. The compiled loops
-(primetime.core.loops) find, sort and copy them in place. Without their library, Python gives the same results.
+The compiled loops (primetime.core.loops) find, sort and copy them in place, without Python objects for each cell.
+Without their library, Python gives the same results more slowly.
 """
 
 from __future__ import annotations
