@@ -41,7 +41,7 @@ class Proxy:
         self.latency_s = 0.0
         self.answers: dict[str, Callable[[dict[str, str]], Answer]] = {}  # of actions that moto does not know
         self.seen: list[tuple[str, str | None]] = []
-        self.slowest_s = 0.0  # that AWS took to answer
+        self.silenced: set[tuple[str, int]] = set()  # addresses of clients that wait for an answer in vain
         proxy = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -83,6 +83,7 @@ class Proxy:
         else:
             answer = self._as_aws(request, body, (action, token or uuid.uuid4().hex))
             if fault == SILENT:
+                self.silenced.add(request.client_address)
                 self._closing.wait()
             if fault:
                 self._drop(request)
@@ -103,7 +104,6 @@ class Proxy:
         if action in self.answers:
             return *self.answers[action](asked), {}
         assert self.target.hostname
-        began = time.monotonic()
         connection = http.client.HTTPConnection(self.target.hostname, self.target.port, timeout=30)
         try:
             connection.request(request.command, request.path, body, dict(request.headers))
@@ -111,7 +111,6 @@ class Proxy:
             return answer.status, answer.read(), dict(answer.getheaders())
         finally:
             connection.close()
-            self.slowest_s = max(self.slowest_s, time.monotonic() - began)
 
     def _answer(
         self, request: BaseHTTPRequestHandler, status: int, text: bytes, headers: Mapping[str, str] | None = None

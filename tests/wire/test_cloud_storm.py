@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import http.client
 import random
+import selectors
 from collections.abc import Iterator
 from typing import Any
 
@@ -19,8 +21,7 @@ from tests.wire.test_cloud import EVENING, quiet, small_bundle  # noqa: F401
 
 PATIENCE = 10  # commands that may fail before one gets through
 WAITED_FOR = {"CreateVpc", "CreateSubnet", "CreateAutoScalingGroup", "RunInstances"}  # the client has to lose patience
-SHORTEST_SILENCE_S = 0.5
-SILENCE_TO_ANSWER = 10  # a silence is longer than an answer by so much, also while the machine is busy
+MOMENT_S = 0.01
 
 
 @pytest.fixture
@@ -30,7 +31,28 @@ def proxy(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> It
     monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
     with proxy_before(moto.url) as proxy:
         monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
+        shorten_silences(proxy, monkeypatch)
         yield proxy
+
+
+def shorten_silences(proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A client's timeout expires as soon as the proxy has decided not to answer, and not for a slow answer."""
+    receive = http.client.HTTPConnection.getresponse
+
+    def getresponse(client: http.client.HTTPConnection) -> http.client.HTTPResponse:
+        if f"http://{client.host}:{client.port}" == proxy.url:
+            address = client.sock.getsockname()
+            with selectors.DefaultSelector() as answer:
+                answer.register(client.sock, selectors.EVENT_READ)
+                while address not in proxy.silenced and not answer.select(MOMENT_S):
+                    pass  # the proxy answers, closes or falls silent within its own timeout
+            if address in proxy.silenced:
+                proxy.silenced.remove(address)
+                assert client.sock.gettimeout() == connection.TIMEOUT_S
+                client.sock.settimeout(MOMENT_S)
+        return receive(client)
+
+    monkeypatch.setattr(http.client.HTTPConnection, "getresponse", getresponse)
 
 
 def storm(seed: int, **shares: int) -> Any:
@@ -72,14 +94,13 @@ def everything(url: str) -> dict[str, int]:
     }
 
 
-def calm_pass(proxy: Proxy, moto: Moto, monkeypatch: pytest.MonkeyPatch) -> dict[str, int]:  # noqa: F811
-    """What is there once all that is declared is up; then nothing again, and silence is what this pass never met."""
+def calm_pass(moto: Moto) -> dict[str, int]:  # noqa: F811
+    """Run `up` and `down` without faults. Returns what existed in between."""
     empty = everything(moto.url)
     assert until_done(up) == 0
     declared = everything(moto.url)
     assert until_done(down) == 0
     assert everything(moto.url) == empty
-    monkeypatch.setattr(connection, "TIMEOUT_S", max(SHORTEST_SILENCE_S, SILENCE_TO_ANSWER * proxy.slowest_s))
     return declared
 
 
@@ -115,10 +136,9 @@ def test_faults_of_aws_cause_no_duplicates_and_no_leftovers(
     shares: dict[str, int],
     proxy: Proxy,
     moto: Moto,  # noqa: F811
-    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     empty = everything(moto.url)
-    declared = calm_pass(proxy, moto, monkeypatch)
+    declared = calm_pass(moto)
     proxy.faults = storm(20261128, **shares)
     until_done(up)
     assert up_down.look(up_down.services(EVENING), EVENING).clear
@@ -131,11 +151,8 @@ def test_faults_of_aws_cause_no_duplicates_and_no_leftovers(
 def test_a_resource_whose_answer_was_lost_is_found_and_not_created_again(
     proxy: Proxy,
     moto: Moto,  # noqa: F811
-    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     empty = everything(moto.url)
-    calm_pass(proxy, moto, monkeypatch)
-    proxy.seen.clear()
     unheard: list[str] = []
 
     def once(action: str) -> str | None:
