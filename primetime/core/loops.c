@@ -13,6 +13,7 @@ _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "BLAKE2b's words are r
 enum { ID_LENGTH = 26, DIGEST_LENGTH = 8, SALTS = 64 }; /* as in event.py */
 
 static u8 *put(u8 *to, const u8 *from, u64 size) {
+    for (; size >= 32; size -= 32, to += 32, from += 32) __builtin_memcpy(to, from, 32);
     for (; size >= 8; size -= 8, to += 8, from += 8) __builtin_memcpy(to, from, 8);
     while (size--) *to++ = *from++;
     return to;
@@ -23,9 +24,14 @@ static u8 *put_big_endian(u8 *to, u32 number) {
     return to;
 }
 
-/* BLAKE2b without a key. The constants are those of RFC 7693. */
+/* BLAKE2b without a key, of four texts at once. The constants are those of RFC 7693. */
 
-enum { BLOCK = 128, ROUNDS = 12 };
+enum { BLOCK = 128, ROUNDS = 12, LANES = 4 };
+
+typedef u64 Lanes __attribute__((ext_vector_type(LANES))); /* a word for each text */
+
+#define INLINED static inline __attribute__((always_inline)) /* so compiled for the processor of its caller */
+#define ROTATED(words, bits) ((words) >> (bits) | (words) << (64 - (bits)))
 
 static const u64 INITIAL[8] = {
     0x6a09e667f3bcc908, 0xbb67ae8584caa73b, 0x3c6ef372fe94f82b, 0xa54ff53a5f1d36f1,
@@ -37,11 +43,11 @@ static const u64 SCHEDULE[10] = {
     0x2c6a0b834d75fe19, 0xc51fed4a0763928b, 0xdb7ec13950f4862a, 0x6fe9b308c2d714a5, 0xa2847615fb9e3cd0,
 };
 
-static void compress(u64 *state, const u64 *words, u64 hashed, int is_last) {
-    u64 work[16];
+INLINED void compress(Lanes *state, const Lanes *words, const Lanes *hashed, const Lanes *is_last) {
+    Lanes work[16];
     for (int i = 0; i < 8; i++) work[i] = state[i], work[8 + i] = INITIAL[i];
-    work[12] ^= hashed;
-    if (is_last) work[14] = ~work[14];
+    work[12] ^= *hashed;
+    work[14] ^= -*is_last;
     /* Unrolled, all indexes are constants. Two steps mix a column, or from the eighth step on a diagonal. */
 #pragma unroll
     for (int round = 0; round < ROUNDS; round++) {
@@ -50,30 +56,70 @@ static void compress(u64 *state, const u64 *words, u64 hashed, int is_last) {
             int slant = step / 8, a = step / 2 % 4;
             int b = 4 + (a + slant) % 4, c = 8 + (a + 2 * slant) % 4, d = 12 + (a + 3 * slant) % 4;
             work[a] += work[b] + words[SCHEDULE[round % 10] >> (60 - 4 * step) & 15];
-            work[d] = __builtin_rotateright64(work[d] ^ work[a], step % 2 ? 16 : 32);
+            work[d] = ROTATED(work[d] ^ work[a], step % 2 ? 16 : 32);
             work[c] += work[d];
-            work[b] = __builtin_rotateright64(work[b] ^ work[c], step % 2 ? 63 : 24);
+            work[b] = ROTATED(work[b] ^ work[c], step % 2 ? 63 : 24);
         }
     }
     for (int i = 0; i < 8; i++) state[i] ^= work[i] ^ work[8 + i];
 }
 
+/* Hashes up to LANES texts. The lane of a text that has ended runs on, and its result is not used again. */
+INLINED void hash_together(u64 count, const u8 **texts, const u64 *lengths, u8 *out) {
+    Lanes state[8];
+    for (int i = 0; i < 8; i++) state[i] = INITIAL[i];
+    state[0] ^= 0x01010000 | DIGEST_LENGTH; /* depth 1, fanout 1 */
+    for (u64 at = 0, ended = 0; ended < count; at += BLOCK) {
+        u64 blocks[LANES][BLOCK / 8];
+        Lanes words[BLOCK / 8], hashed = 0, is_last = 0;
+        __builtin_memset_inline(blocks, 0, sizeof blocks);
+        for (u64 n = 0; n < count; n++) {
+            if (at > 0 && at >= lengths[n]) continue;
+            u64 end = __builtin_elementwise_min(at + BLOCK, lengths[n]);
+            put((u8 *)blocks[n], texts[n] + at, end - at);
+            hashed[n] = end, is_last[n] = end == lengths[n];
+        }
+        for (int i = 0; i < BLOCK / 8; i++) words[i] = (Lanes){blocks[0][i], blocks[1][i], blocks[2][i], blocks[3][i]};
+        compress(state, words, &hashed, &is_last);
+        for (u64 n = 0; n < count; n++) {
+            u64 digest = state[0][n];
+            if (is_last[n]) put(out + n * DIGEST_LENGTH, (const u8 *)&digest, DIGEST_LENGTH), ended++;
+        }
+    }
+}
+
+INLINED void hash_column(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
+    for (u64 first = 0; first < count; first += LANES) {
+        const u8 *starts[LANES];
+        u64 together = __builtin_elementwise_min(count - first, (u64)LANES);
+        for (u64 n = 0; n < together; n++) starts[n] = texts, texts += lengths[first + n];
+        hash_together(together, starts, lengths + first, out + first * DIGEST_LENGTH);
+    }
+}
+
+int has_avx2; /* exported, so that tests can run the code for other processors */
+
+/* The processor must have AVX2, and the kernel must save its registers. */
+__attribute__((constructor)) static void detect_avx2(void) {
+    enum { OSXSAVE = 1 << 27, SSE_AND_AVX_STATE = 6, AVX2 = 1 << 5 };
+    u32 leaves, a, b, c, d;
+    __asm__("cpuid" : "=a"(leaves), "=b"(b), "=c"(c), "=d"(d) : "a"(0));
+    __asm__("cpuid" : "=a"(a), "=b"(b), "=c"(c), "=d"(d) : "a"(1));
+    if (leaves < 7 || !(c & OSXSAVE)) return;
+    __asm__ volatile("xgetbv" : "=a"(a), "=d"(d) : "c"(0));
+    if ((a & SSE_AND_AVX_STATE) != SSE_AND_AVX_STATE) return;
+    __asm__("cpuid" : "=a"(a), "=b"(b), "=c"(c), "=d"(d) : "a"(7), "c"(0));
+    has_avx2 = (b & AVX2) != 0;
+}
+
+__attribute__((target("avx2"))) static void hash_with_avx2(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
+    hash_column(count, texts, lengths, out);
+}
+
 /* Writes DIGEST_LENGTH bytes for each text of a column. */
 void digests(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
-    for (u64 n = 0; n < count; n++) {
-        u64 state[8], size = lengths[n], hashed = 0;
-        for (int i = 0; i < 8; i++) state[i] = INITIAL[i];
-        state[0] ^= 0x01010000 | DIGEST_LENGTH; /* depth 1, fanout 1 */
-        do {
-            u64 words[BLOCK / 8], part = size - hashed < BLOCK ? size - hashed : BLOCK;
-            for (int i = 0; i < BLOCK / 8; i++) words[i] = 0;
-            put((u8 *)words, texts + hashed, part);
-            hashed += part;
-            compress(state, words, hashed, hashed == size);
-        } while (hashed < size);
-        texts += size;
-        out = put(out, (const u8 *)state, DIGEST_LENGTH);
-    }
+    if (has_avx2) hash_with_avx2(count, texts, lengths, out);
+    else hash_column(count, texts, lengths, out);
 }
 
 /* zlib's CRC-32. */

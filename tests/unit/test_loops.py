@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import json
 from hashlib import blake2b
 from itertools import product
@@ -31,10 +32,14 @@ def implementation(request, monkeypatch):
         assert loops.library()
 
 
-def test_digests_are_blake2b_at_every_length():
+@pytest.mark.parametrize("avx2", [True, False], ids=["this processor", "without AVX2"])
+def test_digests_are_blake2b_at_every_length(avx2, monkeypatch):
+    if loops.library() and not avx2:
+        monkeypatch.setattr(ctypes.c_int.in_dll(loops.library(), "has_avx2"), "value", 0)
     chance = Random(1)
-    texts = [chance.randbytes(length) for length in (*range(520), 256 * 1024, 0)]
-    assert loops.Texts(texts).digests() == b"".join(blake2b(text, digest_size=8).digest() for text in texts)
+    every = [chance.randbytes(length) for length in (*range(520), 256 * 1024, 0)]
+    for texts in (every, *(chance.sample(every, count) for count in range(50))):
+        assert loops.Texts(texts).digests() == b"".join(blake2b(text, digest_size=8).digest() for text in texts)
 
 
 def test_salts_are_the_crc_of_the_id():
