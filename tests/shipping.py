@@ -113,6 +113,9 @@ class MemoryHbase(Hbase):
         self.fail = dict(fail or {})
         self.down = False
 
+    def another(self) -> MemoryHbase:
+        return self
+
     def _call(self, method: str, table: str) -> float:
         self.calls.append((method, table))
         if self.down:

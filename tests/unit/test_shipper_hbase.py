@@ -27,7 +27,8 @@ def sink(
     if passed:
         times = {name: options.pop(name) for name in ("grace_s", "keep_s") if name in options}
         options["others"] = {"redis": Awaited(passed, **{"grace_s": 0.0, **times})}  # type: ignore[arg-type]
-    return HbaseSink(Spool(spool), hbase, **{"batch_events": 4, "settle_s": 0, **options})  # type: ignore[arg-type]
+    usual = {"for_events": hbase.another(), "batch_events": 4, "settle_s": 0}
+    return HbaseSink(Spool(spool), hbase, **usual | options)  # type: ignore[arg-type]
 
 
 def ship(shipper: HbaseSink, until: Callable[[], bool]) -> None:
@@ -195,6 +196,25 @@ def test_the_next_batch_is_read_while_hbase_stores_the_last(tmp_path: Path) -> N
     for _ in range(4):
         shipper.step()
     assert hbase.events() == events
+
+
+@pytest.mark.parametrize("refused", [False, True])
+def test_the_next_batch_is_sent_before_the_ledger_is_written(tmp_path: Path, refused: bool) -> None:
+    class Sending(MemoryHbase):
+        def begin_put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> Callable[[], None]:
+            ledger_when_sent.append(self.ledger(FIRST).get("stored"))
+            if refused and len(ledger_when_sent) == 2:
+                raise HbaseUnavailable("as the test asked")
+            return super().begin_put(table, rows)
+
+    ledger_when_sent: list[str | None] = []
+    events = [event(number) for number in range(8)]
+    Writer(tmp_path).write(*events[:4]).write(*events[4:])
+    hbase = Sending()
+    shipper = sink(tmp_path, hbase)
+    assert [shipper.step(), shipper.step()] == [4, 4]
+    assert ledger_when_sent == ([None, None, "4"] if refused else [None, None])
+    assert (hbase.events(), hbase.ledger(FIRST)["stored"]) == (events, "8")
 
 
 def test_a_segment_is_marked_done_with_its_last_batch(tmp_path: Path) -> None:

@@ -37,6 +37,12 @@ class DirectHbase(Hbase):
     ) -> None:
         super().__init__(host, port, timeout_s, others)
         self._servers = RegionServers(self._gateway, timeout_s, user)
+        self._user = user
+
+    def another(self) -> DirectHbase:
+        """As Hbase.another."""
+        host, port, timeout_s, others = self._where
+        return DirectHbase(host, port, timeout_s, self._user, others)
 
     def put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> None:
         """As Hbase.put. After an error it looks anew for where the regions are."""

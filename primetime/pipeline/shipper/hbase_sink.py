@@ -10,12 +10,14 @@ import logging
 import os
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
 from primetime.pipeline.hbase import Hbase, HbaseUnavailable
 from primetime.pipeline.hbase.regionserver_client import DirectHbase
 from primetime.pipeline.shipper import forgotten
+from primetime.pipeline.shipper.allocator import keep_freed_memory
 from primetime.pipeline.shipper.batch import Batch
 from primetime.pipeline.shipper.deadletters import MOST, DeadLetters
 from primetime.pipeline.shipper.forgotten import Kept
@@ -71,6 +73,7 @@ class Settings(SinkSettings):
 
 
 def make(part: Part, settings: Settings) -> HbaseSink:
+    keep_freed_memory()
     (host, port), *others = ((host, settings.port) for host in settings.hosts)
     awaited = {
         name: Awaited(Progress(part.run, name, sink.lanes).passed, sink.grace_s, sink.keep_s)
@@ -81,6 +84,7 @@ def make(part: Part, settings: Settings) -> HbaseSink:
     return HbaseSink(
         part.spool,
         hbase,
+        for_events=hbase.another(),
         mine=part.has,
         batch_events=settings.batch_events,
         others=awaited,
@@ -90,7 +94,10 @@ def make(part: Part, settings: Settings) -> HbaseSink:
 
 
 class HbaseSink:
-    """Ships the segments for which `mine` says so. After any of `retryable`, call `step` again: it repeats itself."""
+    """Ships the segments for which `mine` says so. After any of `retryable`, call `step` again: it repeats itself.
+
+    With `for_events`, a second client, HBase stores the next batch while the ledger is written for the last one.
+    """
 
     retryable: tuple[type[Exception], ...] = (HbaseUnavailable,)
 
@@ -99,6 +106,7 @@ class HbaseSink:
         spool: Spool,
         hbase: Hbase,
         *,
+        for_events: Hbase | None = None,
         mine: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         others: Mapping[str, Awaited] | None = None,
@@ -106,7 +114,8 @@ class HbaseSink:
         settle_s: float = SETTLE_S,
         forgotten: Kept | None = None,
     ) -> None:
-        self._spool, self._hbase, self._mine = spool, hbase, mine
+        self._spool, self._hbase, self._mine = spool, for_events or hbase, mine
+        self._sends_ahead = for_events is not None
         self._batch_events = batch_events
         self._forgotten = forgotten
         self._ledger = Ledger(hbase)
@@ -118,6 +127,7 @@ class HbaseSink:
         self._kept: dict[SegmentId, str] = {}  # corrupt or gated: shipped as far as it goes, never removed
         self._pending: Batch | None = None  # being stored
         self._ahead: Batch | None = None  # read while HBase was at work, to be stored next
+        self._sent: Callable[[], None] | None = None  # waits for the next batch to be stored, if that is sent already
         self._learned = False  # what was lost before this process began
         self._turn = 0
         self._batches = self._events = self._dead = 0
@@ -246,9 +256,10 @@ class HbaseSink:
 
     def _store(self, batch: Batch, found: _Found) -> None:
         """Events first, then the ledger: what is interrupted in between is done again."""
-        stored = self._hbase.begin_put(TABLE, batch.rows)
+        stored, self._sent = self._sent or self._hbase.begin_put(TABLE, batch.rows), None
         self._ahead = self._ahead or self._gather(found)
         stored()
+        sent = self._send_ahead()
         refused = self._letters.store(batch.dead) if batch.dead else []
         gated = Counter(letter.segment for letter in refused)
         rows = {
@@ -256,6 +267,7 @@ class HbaseSink:
             for segment, progress in batch.progress.items()
         }
         self._ledger.write(rows)
+        self._sent = sent  # not earlier: after an error, `batch` is the next one again
         self._batches += 1
         self._events += batch.events
         self._dead += len(batch.dead)
@@ -263,6 +275,12 @@ class HbaseSink:
             self._shipments[segment].row = row
             if row.state != OPEN:
                 self._finish(segment, row)
+
+    def _send_ahead(self) -> Callable[[], None] | None:
+        if self._ahead and self._sends_ahead:
+            with suppress(HbaseUnavailable):  # it is sent again in its own step
+                return self._hbase.begin_put(TABLE, self._ahead.rows)
+        return None
 
     def _finish(self, segment: SegmentId, row: Row) -> None:
         self._shipments.pop(segment).close()
