@@ -12,6 +12,7 @@ from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
+from primetime.core.files import write_bytes
 from primetime.core.quantities import count, seconds
 from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
@@ -23,7 +24,7 @@ from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.certificate_page import page
 from primetime.rehearsal.environment import Circumstances
 from primetime.rehearsal.plan import USUAL
-from primetime.rehearsal.record import Record, runs, write_whole
+from primetime.rehearsal.record import Record, runs
 from primetime.rehearsal.run import Plan, rehearse
 from primetime.topology import Topology, load
 
@@ -112,7 +113,7 @@ def write_page(folder: Path, certificate: Certificate) -> None:
     """Write the certificate as an HTML page, beside the JSON one."""
     record = Record.load(folder)
     text = page(certificate, record.per_tenth, Circumstances.load(folder), record.shipped)
-    write_whole(folder / PAGE, text.encode())
+    write_bytes(folder / PAGE, text.encode())
 
 
 def last_certificate(topology: Topology) -> dict[str, Any] | None:

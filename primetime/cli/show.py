@@ -13,6 +13,7 @@ from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
+from primetime.core.files import write_bytes
 from primetime.core.paths import home
 from primetime.core.quantities import count, seconds
 from primetime.machines.ec2.prices import cost
@@ -244,13 +245,13 @@ def _report(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.core.version import revision
     from primetime.ledger.show_report.collect import gather
     from primetime.ledger.show_report.page import page, verdict
-    from primetime.rehearsal.record import runs, write_whole
+    from primetime.rehearsal.record import runs
 
     topology, now = load(arguments.topology), datetime.now(UTC)
     evening = gather(topology, arguments.show, (arguments.since, arguments.until), runs(topology), now)
     path = Path(arguments.output) if arguments.output else home() / "reports" / f"{arguments.show}.html"
     path.parent.mkdir(parents=True, exist_ok=True)
-    write_whole(path, page(evening, now, revision()).encode())
+    write_bytes(path, page(evening, now, revision()).encode())
     summary = verdict(evening)
     console.say(f"{summary.headline}: {summary.sentence}")
     for sentence in evening.unknown:

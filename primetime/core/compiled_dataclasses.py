@@ -8,12 +8,13 @@ from __future__ import annotations
 import atexit
 import dataclasses
 import marshal
-import os
 import sys
 from contextlib import suppress
 from pathlib import Path
 from types import CodeType
 from typing import Any
+
+from primetime.core.files import write_bytes
 
 
 def install() -> None:
@@ -37,10 +38,5 @@ def install() -> None:
 def _save(file: Path, compiled: dict[str, CodeType], loaded: int) -> None:
     if len(compiled) == loaded:
         return
-    new = file.with_name(f".{file.name}.{os.getpid()}")
     with suppress(OSError):  # without a cache, they are compiled again next time
-        try:
-            new.write_bytes(marshal.dumps(compiled))
-            new.replace(file)
-        finally:
-            new.unlink(missing_ok=True)
+        write_bytes(file, marshal.dumps(compiled))

@@ -1,4 +1,4 @@
-"""Atomic writes of text and JSON files."""
+"""Atomic writes of files."""
 
 from __future__ import annotations
 
@@ -9,20 +9,24 @@ from pathlib import Path
 from typing import Any
 
 
-def write_text(path: Path, text: str, mode: int = 0o644) -> None:
-    """Replace a file atomically. Readers see either the old or the new text, even after a crash."""
+def write_bytes(path: Path, data: bytes, mode: int = 0o644) -> None:
+    """Replace a file atomically. Readers see either the old or the new content, even after a crash."""
     new = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         new.touch(mode=0o600)
         new.chmod(mode)
-        with new.open("w") as file:
-            file.write(text)
+        with new.open("wb") as file:
+            file.write(data)
             file.flush()
             os.fsync(file.fileno())
         new.rename(path)
-    except OSError:  # for example a full disk
+    except BaseException:  # for example a full disk, or Ctrl-C
         new.unlink(missing_ok=True)
         raise
+
+
+def write_text(path: Path, text: str, mode: int = 0o644) -> None:
+    write_bytes(path, text.encode(), mode)
 
 
 def write_json(path: Path, value: Mapping[str, object]) -> None:

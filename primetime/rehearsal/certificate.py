@@ -13,10 +13,11 @@ from typing import Any
 
 from primetime.core import program
 from primetime.core.event import ID_LENGTH
+from primetime.core.files import write_bytes
 from primetime.pipeline.hbase import Hbase
 from primetime.rehearsal.ids import event_id, started_ms
 from primetime.rehearsal.read_back import Found
-from primetime.rehearsal.record import Record, write_whole
+from primetime.rehearsal.record import Record
 from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED
 
 NAMED = 20  # missing ids in a certificate
@@ -62,7 +63,7 @@ class Certificate:
         return asdict(self)
 
     def save(self, path: Path) -> None:
-        write_whole(path, (json.dumps(self.to_json(), indent=1) + "\n").encode())
+        write_bytes(path, (json.dumps(self.to_json(), indent=1) + "\n").encode())
 
     def sentences(self) -> list[str]:
         """The certificate as text, with the verdict on the last line."""

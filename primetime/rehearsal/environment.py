@@ -13,11 +13,11 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from primetime.core import ssh
+from primetime.core.files import write_bytes
 from primetime.core.paths import REPO
 from primetime.core.version import UNKNOWN, revision
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import provider_of
-from primetime.rehearsal.record import write_whole
 
 _NAMES = {"hbase": "HBase", "hadoop": "Hadoop", "zookeeper": "ZooKeeper"}
 _PACKAGES = {"nginx": "collector", "redis-server": "redis"}  # Debian package → a group that has it
@@ -34,7 +34,7 @@ class Circumstances:
     nodes: list[tuple[str, int, str]]
 
     def save(self, folder: Path) -> None:
-        write_whole(folder / "circumstances.json", json.dumps(asdict(self), indent=1).encode())
+        write_bytes(folder / "circumstances.json", json.dumps(asdict(self), indent=1).encode())
 
     @classmethod
     def load(cls, folder: Path) -> Circumstances | None:

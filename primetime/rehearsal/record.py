@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import json
-import os
 import re
 from dataclasses import asdict, dataclass, field
 from itertools import chain
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.files import write_bytes
 from primetime.core.paths import home
 from primetime.rehearsal.plan import BYTES_VERSION, Burst
 from primetime.rehearsal.worker_messages import Tally
@@ -72,8 +72,8 @@ class Record:
         del fields["outcomes"]
         folder.mkdir(parents=True, exist_ok=True)
         # Outcomes first, since run.json marks a complete record.
-        write_whole(folder / "outcomes", self.outcomes)
-        write_whole(folder / "run.json", json.dumps(fields, indent=1).encode())
+        write_bytes(folder / "outcomes", self.outcomes)
+        write_bytes(folder / "run.json", json.dumps(fields, indent=1).encode())
 
     @classmethod
     def load(cls, folder: Path) -> Record:
@@ -89,16 +89,6 @@ class Record:
                 "check it with that version of primetime"
             )
         return cls(**fields | {"burst": Burst.from_fields(fields["burst"])}, outcomes=outcomes)
-
-
-def write_whole(path: Path, data: bytes) -> None:
-    """Replace a file atomically, even in case of a power failure."""
-    part = path.with_name(path.name + ".part")
-    with part.open("wb") as file:
-        file.write(data)
-        file.flush()
-        os.fsync(file.fileno())
-    part.replace(path)
 
 
 def runs(topology: Topology) -> Path:
