@@ -9,7 +9,7 @@ from primetime.cli.parser import reading
 from primetime.core.console import Console
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
-from primetime.pipeline.show_events import events, position
+from primetime.pipeline.show_events import event_lines, position
 from primetime.topology import load
 
 
@@ -30,7 +30,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     inventory = live(load(arguments.topology))
-    found = events(lambda: hbase_of(inventory), arguments.show, arguments.start, arguments.stop)
-    number = console.pass_all(found)
+    found = event_lines(lambda: hbase_of(inventory), arguments.show, arguments.start, arguments.stop)
+    number = console.pass_blocks(found)
     console.result({"show": arguments.show, "events": number})
     return 0

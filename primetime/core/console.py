@@ -7,6 +7,7 @@ object, even after a failure.
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import json
 import shutil
 import sys
@@ -14,7 +15,7 @@ import textwrap
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import Any, TextIO
 
@@ -23,6 +24,7 @@ from primetime.core.paths import home
 from primetime.core.run_log import RunLog
 from primetime.core.visible import Safe, visible
 
+PIPE_BYTES = 1 << 20  # with Linux's 64 KiB, writer and reader wait for each other in turns
 LINES_AT_ONCE = 1000
 TICK_S = 1.0  # refresh of the progress line, so that the command does not seem to hang
 
@@ -71,6 +73,16 @@ class Console:
         while some := list(islice(rest, 1 if sys.stdout.isatty() else LINES_AT_ONCE)):
             self.pass_on(*some)
             number += len(some)
+        return number
+
+    def pass_blocks(self, blocks: Iterable[bytes]) -> int:
+        """`pass_all` for blocks of lines that each end with a newline."""
+        with suppress(OSError, AttributeError):  # not a pipe, or not Linux
+            fcntl.fcntl(sys.stdout, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+        number = 0
+        for block in blocks:
+            self.pass_on(*(block[:-1].split(b"\n") if sys.stdout.isatty() else [block[:-1]]))
+            number += block.count(b"\n")
         return number
 
     def detail(self, text: str) -> None:

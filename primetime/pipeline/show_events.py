@@ -69,6 +69,11 @@ def events(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: i
     return _fields(hbase_factory, show, from_ms, to_ms, KeyValues.values)
 
 
+def event_lines(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: int | None) -> Iterator[bytes]:
+    """The same events in blocks of many, each event followed by a newline."""
+    return _fields(hbase_factory, show, from_ms, to_ms, lambda found, part: [found.lines(part)])
+
+
 def received_events(
     hbase_factory: Callable[[], Hbase], show: str, from_ms: int = 0, to_ms: int | None = None
 ) -> Iterator[tuple[bytes, int]]:
@@ -89,7 +94,8 @@ def _fields(
 ) -> Iterator[T]:
     end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
     second, stop, name = from_ms // 1000, -(-end_ms // 1000), show.encode()
-    readers = [hbase_factory() for _ in range(READERS)]
+    readers = [hbase_factory()]
+    readers += [readers[0].another() for _ in range(READERS - 1)]
 
     def ask(question: Callable[[], Any]) -> Any:
         return patiently(question, time.monotonic() + PATIENCE_S)

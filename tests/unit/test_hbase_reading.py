@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from itertools import islice
 
 import pytest
@@ -118,3 +119,9 @@ def test_closing_it_ends_the_wait_of_another_thread(gateway: GatewayServer, hbas
         hbase.close()
         with pytest.raises(HbaseUnavailable, match="closed"):
             waiting.result(timeout=20)
+
+
+def test_another_client_does_not_look_up_regions_again(hbase: ReadingHbase) -> None:
+    with closing(hbase.another()) as other:
+        assert list(hbase.scan("events", b"", b"")) == list(other.scan("events", b"", b"")) == CELLS
+        assert (hbase._gateway.connections, other._gateway.connections) == (1, 0)

@@ -11,7 +11,7 @@ import pytest
 from primetime.core.event import SALTS, qualifier, row_key, split_row_key, ulid
 from primetime.pipeline import show_events
 from primetime.pipeline.hbase import HbaseUnavailable
-from primetime.pipeline.show_events import events
+from primetime.pipeline.show_events import event_lines, events
 from tests.memory_hbase import ReadHbase
 
 SHOW = "quiz-20261121"
@@ -50,6 +50,12 @@ def test_a_range_begins_with_its_first_millisecond_and_ends_before_its_last(bord
     assert read(hbase, from_ms=border) == [at, after]
     assert read(hbase, to_ms=border) == [before]
     assert read(hbase, border, border + 1) == [at]
+
+
+def test_blocks_of_lines_have_the_events_of_a_range() -> None:
+    stored = [event(number, number) for number in range(2500)]
+    hbase = hbase_with(*stored)
+    assert b"".join(event_lines(lambda: hbase, SHOW, 7, 2400)) == b"\n".join(stored[7:2400]) + b"\n"
 
 
 def test_an_empty_range_is_empty() -> None:

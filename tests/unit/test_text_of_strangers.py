@@ -52,6 +52,15 @@ def test_a_program_gets_the_bytes_and_a_terminal_what_can_be_seen(
     assert out.written.decode() == written * 2501
 
 
+@pytest.mark.parametrize(("is_terminal", "written"), [(True, b"\\x1b[31mred\n"), (False, b"\x1b[31mred\n")])
+def test_the_same_holds_for_blocks_of_lines(is_terminal: bool, written: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+    out = Terminal(is_terminal)
+    monkeypatch.setattr(sys, "stdout", out)
+    assert Console().pass_blocks([b"\x1b[31mred\n" * 3] * 2) == 6
+    out.flush()
+    assert out.written == written * 6
+
+
 def test_a_table_and_a_sentence_show_them_too(capsys: pytest.CaptureFixture[str]) -> None:
     Console().say(table([(ATTACK, "b")], ("a", "b")))
     Console().complain(f"primetime: {ATTACK}")

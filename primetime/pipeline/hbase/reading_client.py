@@ -41,7 +41,9 @@ class ReadingHbase(Hbase):
 
     def another(self) -> ReadingHbase:
         """As Hbase.another."""
-        return ReadingHbase(*self._where, self._addresses)
+        other = ReadingHbase(*self._where, self._addresses)
+        other._servers.share_regions(self._servers)
+        return other
 
     def scan(
         self,

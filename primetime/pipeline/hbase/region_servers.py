@@ -30,9 +30,13 @@ class RegionServers:
 
     def regions(self, table: str) -> Regions:
         """The regions of a table, read once. HbaseUnavailable as from Regions.of."""
-        if table not in self._regions:
-            self._regions[table] = Regions.of(self._gateway, table)
-        return self._regions[table]
+        if (found := self._regions.get(table)) is None:
+            found = self._regions[table] = Regions.of(self._gateway, table)
+        return found
+
+    def share_regions(self, other: RegionServers) -> None:
+        """Look up and forget regions together with `other`, which may belong to another thread."""
+        self._regions = other._regions
 
     def connected(self, server: Server) -> Connection:
         """A connection that is ready for a call. OSError if the server cannot be reached."""
