@@ -34,6 +34,7 @@ from primetime.core.quantities import count
 from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.live import live
+from primetime.machines import prerequisites
 from primetime.rehearsal.seeding.send import send
 from primetime.topology import load
 
@@ -204,6 +205,8 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3, help="rounds of all other measurements (default: 3)")
     parser.add_argument("--events", default="1e5", help="events in the show of an hour (default: 1e5)")
     arguments = parser.parse_args()
+    prerequisites.require_root("bench since")
+    prerequisites.install(prerequisites.missing_for("nspawn"), partial(print, file=sys.stderr))
     found: Found = defaultdict(partial(defaultdict, list))
     with tempfile.TemporaryDirectory() as folder, revision(arguments.revision, Path(folder)) as code:
         sides = [Side("then", code, Path(folder)), Side("now", REPO, Path(folder))]
