@@ -2,7 +2,24 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from primetime.core.errors import UsageError
+
+MOST_BYTES = 10_000_000  # a topology with 5,000 shows has 600 KB
+
+
+def read_text(path: Path, kind: str, most_bytes: int = MOST_BYTES) -> str:
+    """The text of a file that should be `kind`, for example "a saved plan". Raises UsageError."""
+    try:
+        with path.open("rb") as file:
+            content = file.read(most_bytes + 1)
+    except OSError as error:
+        step = "check its owner and mode" if isinstance(error, PermissionError) else f"choose {kind}"
+        raise UsageError(f"{path} cannot be read ({error.strerror}): {step}") from error
+    if len(content) > most_bytes:
+        raise UsageError(f"{path} has more than {most_bytes // 1_000_000} MB: choose {kind}")
+    return decoded(content, str(path))
 
 
 def decoded(content: bytes, where: str) -> str:

@@ -1,4 +1,4 @@
-"""Reads a topology file as YAML and records the position of each value."""
+"""Reads a topology file, or another YAML file that people write, and records the position of each value."""
 
 from __future__ import annotations
 
@@ -10,12 +10,11 @@ from typing import Any
 import yaml
 
 from primetime.core.errors import UsageError
-from primetime.core.typed_text import decoded
+from primetime.core.typed_text import read_text
 from primetime.topology import yaml_traps
 
 _MERGE = "tag:yaml.org,2002:merge"
 _TEXT = "tag:yaml.org,2002:str"
-MOST_BYTES = 10_000_000  # 5,000 shows have 600 KB
 # libyaml is twice as fast, but crashes on deeply nested files, which the slow parser handles
 _FAST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _DEEP = 50
@@ -65,17 +64,10 @@ def _step(node: yaml.Node | None, step: str | int) -> tuple[yaml.Node | None, ya
 
 
 def read(path: Path) -> str:
-    """The text of a file. Raises UsageError."""
+    """The text of a topology file. Raises UsageError."""
     if path.is_dir():
         raise UsageError(f"{path} is a directory: choose a topology file in it, for example {path / 'demo.yml'}")
-    try:
-        with path.open("rb") as file:
-            content = file.read(MOST_BYTES + 1)
-    except OSError as error:
-        raise UsageError(f"{path} cannot be read ({error.strerror}): check its owner and mode") from error
-    if len(content) > MOST_BYTES:
-        raise UsageError(f"{path} has more than {MOST_BYTES // 1_000_000} MB: choose a topology file")
-    return decoded(content, str(path))
+    return read_text(path, "a topology file")
 
 
 def source(text: str, where: str) -> Source:

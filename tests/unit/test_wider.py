@@ -46,6 +46,12 @@ def test_it_differs_by_one_collector_and_by_nothing_else(tmp_path: Path) -> None
     assert not path.exists()
 
 
+def test_the_original_may_be_utf_16(tmp_path: Path) -> None:
+    (tmp_path / "t.yml").write_text(TEXT, "utf-16", newline="\r\n")
+    wider = load(str(extra_collector.write(load(str(tmp_path / "t.yml")))))
+    assert len(wider.in_group("collector")) == 3
+
+
 def test_declared_addresses_leave_no_room_for_a_further_one(tmp_path: Path) -> None:
     text = TEXT.replace("count: 2   # two of them", "count: 2\n    addresses: [10.20.30.10, 10.20.30.11]")
     text = text.replace("partial: true", "partial: true\nnetwork: 10.20.30.0/24")

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from primetime.core.files import read_json, write_json, write_text
 from primetime.core.paths import REPO, cache
+from primetime.core.typed_text import read_text
 from primetime.drivers.nspawn.state import Network
 
 # Set when primetime runs vagrant: the Vagrantfile then skips steps that primetime does itself.
@@ -61,7 +62,7 @@ class Project:
 
     def remember(self, topology_file: str) -> None:
         """Write the record and a copy of the current topology file. The network's folder must exist."""
-        write_text(self.topology, Path(topology_file).read_text())
+        write_text(self.topology, read_text(Path(topology_file), "a topology file"))
         write_json(_record(self.name), asdict(self))
 
     def ids(self) -> dict[str, str]:

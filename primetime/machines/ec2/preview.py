@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.core import program
 from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.typed_text import decoded
 from primetime.drivers.ebs_volumes import Volume
 from primetime.inventory.ec2_resources import Aws, Key, Thing, aws, find
 from primetime.machines.ec2 import base_images
@@ -176,7 +177,7 @@ def read_saved(topology: Topology, path: Path) -> dict[str, Any]:
     """Read a saved plan. UsageError if the file is not a plan of this topology."""
     save_command = topology.command("plan", "--save", str(path))
     try:
-        saved: dict[str, Any] = json.loads(path.read_text())
+        saved: dict[str, Any] = json.loads(decoded(path.read_bytes(), str(path)))
         named = (saved["world"], saved["steps"], saved["topology"])[2]
     except OSError as error:
         raise UsageError(f"{path} cannot be read ({error.strerror}): save one with {save_command}") from error
