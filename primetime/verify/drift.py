@@ -12,15 +12,16 @@ Exceptions are beside the topology, in `NAME.exceptions.yml`, a list of:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from datetime import date
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-import yaml
-
 from primetime.converge.report import Planned
 from primetime.core.errors import UsageError
+from primetime.core.typed_text import read_text
+from primetime.topology import yaml_source
 
 
 @dataclass(frozen=True)
@@ -58,36 +59,46 @@ def read(path: Path) -> list[Accepted]:
     """The exceptions in a file, or none if it does not exist. UsageError names an invalid entry."""
     if not path.exists():
         return []
-    try:
-        entries = yaml.safe_load(path.read_text()) or []
-    except yaml.YAMLError as error:
-        raise UsageError(f"{path}: invalid YAML: {error}") from None
-    if not isinstance(entries, list):
-        raise UsageError(f"{path}: not a list: write a list of exceptions")
-    return [_accepted(entry, f"{path}: exception {number}") for number, entry in enumerate(entries, 1)]
+    source = yaml_source.source(read_text(path, "a list of exceptions"), str(path))
+    if not isinstance(source.data, list | None):
+        raise UsageError(f"{source.at()}: not a list: write a list of exceptions, and begin each with `- `")
+    return [_accepted(source, index) for index in range(len(source.data or ()))]
 
 
-def _accepted(entry: object, where: str) -> Accepted:
-    names = [field.name for field in fields(Accepted)]
-    if not isinstance(entry, dict) or set(entry) != set(names):
-        raise UsageError(f"{where}: wrong keys: write {', '.join(names)}, and no others")
-    for name in names[:-1]:
-        if not isinstance(entry[name], str) or not entry[name].strip():
-            raise UsageError(f"{where}: {name} is empty or not text")
-    if type(entry["until"]) is not date:
-        raise UsageError(f"{where}: until is not a date: write it like 2027-01-15")
-    return Accepted(**entry)
+def _accepted(source: yaml_source.Source, index: int) -> Accepted:
+    def refuse(problem: str, *key: str) -> UsageError:
+        return UsageError(f"{source.at(index, *key)}: exception {index + 1}: {problem}")
+
+    entry, names = source.data[index], [field.name for field in fields(Accepted)]
+    given = list(entry) if isinstance(entry, dict) else []
+    if unknown := [name for name in given if name not in names]:
+        raise refuse(f"unknown key {unknown[0]}: write {', '.join(names)}, and no others", unknown[0])
+    if missing := [name for name in names if name not in given]:
+        raise refuse(f"keys are missing: add {', '.join(missing)}")
+    # as written, because YAML reads a ticket's number or the owner `no` as something else than text
+    texts = {name: "" if entry[name] is None else " ".join(source.written(index, name).split()) for name in names}
+    for name, text in texts.items():
+        if not text:
+            raise refuse(f"{name} is empty or not text", name)
+    until = texts.pop("until")
+    with suppress(ValueError):
+        return Accepted(**texts, until=date.fromisoformat(until.replace("/", "-")))
+    raise refuse(f"until is not a date: write {until} like 2027-01-15", "until")
 
 
 def drift(plan: Sequence[Planned], exceptions: Sequence[Accepted], today: date) -> Drift:
-    """Split the changes of a dry converge into accepted and other differences, without mere consequences."""
+    """Split the changes of a dry converge into accepted and other differences, without mere consequences.
+
+    An operation that depends on an earlier one is a difference if it has something to do already. Otherwise an accepted
+    difference would hide others.
+    """
     differing: list[tuple[Planned, Accepted | None]] = []
     accepted: list[tuple[Planned, Accepted]] = []
     used = set[Accepted]()
     written = set[tuple[str, str]]()  # (node, role) with a file that differs
     for planned in plan:
         of = (planned.node, planned.operation.partition(" | ")[0])
-        if planned.outcome != "changes" or planned.follows or (_restarts(planned) and of in written):
+        if planned.outcome == "same" or planned.follows or (_restarts(planned) and of in written):
             continue
         if planned.files:
             written.add(of)
