@@ -35,6 +35,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.plan and not Path(arguments.plan).is_file():
         write = topology.command("converge", "--dry-run", "--save", arguments.plan)
         raise UsageError(f"--plan {arguments.plan}: no such file", f"{write} creates it")
+    if arguments.plan:
+        saved_plan.read(Path(arguments.plan), topology.given)  # before any host is asked
     limit = [] if arguments.limit is None else [name.strip() for name in arguments.limit.split(",")]
     if not topology.cloud:  # on EC2 the hosts are known only after discovery
         topology.require_nodes(limit)
@@ -75,8 +77,7 @@ def _require_no_show(topology: Topology, during_show: bool) -> None:
 def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> None:
     """Print the changes of a converge."""
     for planned in report.plan:
-        if planned.outcome != "same":
-            console.say(str(planned))
+        (console.detail if planned.outcome == "same" else console.say)(str(planned))
     for node, operation in () if dry else report.changes:
         console.detail(f"changed {node}: {operation}")
     if report.changed or report.failures:

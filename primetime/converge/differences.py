@@ -48,14 +48,17 @@ def services(commands: Iterable[PyinfraCommand]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def digest(commands: Sequence[PyinfraCommand]) -> str:
-    """A hash of commands and the files that they write; empty without commands."""
+def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
+    """A hash of commands, the files that they write and those that they replace; empty without commands.
+
+    A diff would not do: it is masked and cut.
+    """
     if not commands:
         return ""
     found = hashlib.sha256()
     for command in commands:
         if isinstance(command, FileUploadCommand):
-            found.update(f"{command.dest} {get_file_sha256(command.src)}\0".encode())
+            found.update(f"{command.dest} {get_file_sha256(command.src)} {_remote(host, command.dest)[0]}\0".encode())
         elif isinstance(command, StringCommand):
             found.update(f"{command}\0".encode())  # with secrets masked
     return found.hexdigest()[:16]
@@ -69,7 +72,7 @@ def files(host: Host, commands: Iterable[PyinfraCommand], masks: Masks) -> Itera
 
 
 def _difference(host: Host, command: FileUploadCommand, masks: Masks) -> Sequence[str]:
-    wanted, there = _local(command.src), _remote(host, command.dest)
+    wanted, (_, there) = _local(command.src), _remote(host, command.dest)
     if there is None:
         return [f"{command.dest}: new file"]
     if wanted is None or _lines(there) is None:
@@ -88,17 +91,19 @@ def _local(source: Any) -> list[str] | None:
         return _lines(file.read())
 
 
-def _remote(host: Host, path: str) -> bytes | None:
-    """The content of a file on the host, cut after MOST_BYTES, or None if it does not exist."""
+def _remote(host: Host, path: str) -> tuple[str, bytes | None]:
+    """(SHA-256, content cut after MOST_BYTES) of a file on the host; the content is None if it does not exist."""
     where = shlex.quote(path)
     connector: Any = host.connector
     connector.reading = True
     try:
-        ask = f"test ! -e {where} || {{ echo there; head -c {MOST_BYTES + 1} {where} | base64; }}"
+        ask = f"test ! -e {where} || {{ echo $(sha256sum <{where}); head -c {MOST_BYTES + 1} {where} | base64; }}"
         _, said = host.run_shell_command(StringCommand(ask))
     finally:
         connector.reading = False
-    return base64.b64decode("".join(said.stdout_lines[1:])) if said.stdout_lines else None
+    if not said.stdout_lines:
+        return "", None
+    return said.stdout_lines[0], base64.b64decode("".join(said.stdout_lines[1:]))
 
 
 def _lines(content: bytes) -> list[str] | None:

@@ -30,7 +30,7 @@ def planned_operations(state: State, foreseen: Sequence[Foreseen], masks: Masks)
             "follows": each.follows,
             "files": list(differences.files(hosts[each.host], each.commands, masks)),
             "services": differences.services(each.commands),
-            "digest": differences.digest(each.commands),
+            "digest": differences.digest(hosts[each.host], each.commands),
         }
         for each in foreseen
     ]

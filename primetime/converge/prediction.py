@@ -30,7 +30,7 @@ BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is unk
 class Foreseen:
     """The predicted outcome of an operation on a host. With `depends`, `on` names the operation that decides.
 
-    An operation that `follows` runs only because an earlier one changes something.
+    An operation that `follows` has nothing to do unless an earlier one changes something.
     """
 
     host: str
@@ -54,8 +54,8 @@ class _Earlier:
 class _Unknown(Exception):
     """Raised in an `_if` that depends on an operation with an uncertain outcome."""
 
-    def __init__(self, key: str) -> None:
-        self.key = key
+    def __init__(self, key: str, operation: str) -> None:
+        self.key, self.operation = key, operation
 
 
 class Oracle:
@@ -88,16 +88,18 @@ class Oracle:
 
     def _predict(self, host: Host, op_hash: str, data: StateOperationHostData) -> Foreseen:
         name, part = operation_name(self._state, op_hash), self._parts[op_hash]
-        gates = self._outcomes(gates_of(data))
+        gates, deciding = self._outcomes(gates_of(data))
         if gates == {False}:
             return Foreseen(host.name, name, "same")
         commands = tuple(data.command_generator()) if data.operation_meta.will_change else ()
-        on = self._depends_on(host, part, questions(host, op_hash), commands)
-        outcome: Outcome = "depends" if on or len(gates) == 2 else "changes" if commands else "same"
+        on = deciding if len(gates) == 2 else self._depends_on(host, part, questions(host, op_hash), commands)
+        outcome: Outcome = "depends" if on else "changes" if commands else "same"
         if outcome != "same":
             touches = tuple(map(Footprint.of, map(text_of, commands))) or questions(host, op_hash)
             self._earlier.append(_Earlier(name, host.name, part, touches))
-        follows = outcome == "depends" or not self._alone(gates_of(data))
+        # A function on this machine finds nothing in a service that is down, which is not its own difference.
+        has_own = any(not isinstance(command, FunctionCommand) for command in commands)
+        follows = (outcome == "depends" and not has_own) or not self._alone(gates_of(data))
         return Foreseen(host.name, name, outcome, on, follows, commands)
 
     def _alone(self, gates: Sequence[Callable[[], bool]]) -> bool:
@@ -126,18 +128,19 @@ class Oracle:
                     return each.name
         return ""
 
-    def _outcomes(self, gates: Sequence[Callable[[], bool]]) -> set[bool]:
-        """All possible results of `_if`, over the outcomes of uncertain operations."""
-        outcomes, to_try = set[bool](), [dict[str, bool]()]
+    def _outcomes(self, gates: Sequence[Callable[[], bool]]) -> tuple[set[bool], str]:
+        """All possible results of `_if`, over the outcomes of uncertain operations, and the first of those."""
+        outcomes, to_try, first = set[bool](), [dict[str, bool]()], ""
         for _ in range(BRANCHES):
             if not to_try or len(outcomes) == 2:
-                return outcomes
+                return outcomes, first
             self._assumed = to_try.pop()
             try:
                 outcomes.add(all(gate() for gate in gates))
             except _Unknown as unknown:
+                first = first or unknown.operation
                 to_try += [{**self._assumed, unknown.key: answer} for answer in (False, True)]
-        return {False, True}
+        return {False, True}, first
 
     def _pretend(self, meta: OperationMeta, key: str, foreseen: Foreseen) -> None:
         def changed() -> bool:
@@ -146,7 +149,7 @@ class Oracle:
             if foreseen.outcome != "depends":
                 return foreseen.outcome == "changes"
             if key not in self._assumed:
-                raise _Unknown(key)
+                raise _Unknown(key, foreseen.operation)
             return self._assumed[key]
 
         pyinfra_patches.pretend_done(meta, changed)

@@ -45,18 +45,18 @@ class Planned:
     follows: bool = False
     files: tuple[str, ...] = ()
     services: tuple[str, ...] = ()
-    digest: str = ""  # of its commands and files
+    digest: str = ""  # of its commands, and of its files as declared and as on the host
 
     def __str__(self) -> str:
         if self.outcome == "depends":
-            return f"may change {self.node}: {self.operation}" + (f" (depends on: {self.on})" if self.on else "")
-        return f"would change {self.described()}"
+            return f"may change {self.described(f'depends on: {self.on}' if self.on else '')}"
+        return f"{'no change' if self.outcome == 'same' else 'would change'} {self.described()}"
 
-    def described(self) -> str:
+    def described(self, remark: str = "") -> str:
         """The node and name of the operation, with its services and diffs."""
-        services = f" ({', '.join(self.services)})" if self.services else ""
+        remarks = "; ".join(filter(None, [", ".join(self.services), remark]))
         files = "".join(f"\n    {line}" for difference in self.files for line in difference.splitlines())
-        return f"{self.node}: {self.operation}{services}{files}"
+        return f"{self.node}: {self.operation}{f' ({remarks})' if remarks else ''}{files}"
 
 
 @dataclass(frozen=True)

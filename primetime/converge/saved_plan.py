@@ -8,14 +8,17 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from primetime.core import files, program
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import PACKAGE, places
+from primetime.core.typed_text import read_text
 
 FORMAT = 1
+MOST_BYTES = 500_000_000  # the plan of a new host has about 50 KB
 MOST_LISTED = 5  # differences in the error message
 CODE = ("deploy.py", "group_data", "roles", "templates")
 
@@ -47,15 +50,19 @@ def save(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
     files.write_text(path, json.dumps(content, indent=1) + "\n", mode=0o600)
 
 
+def read(path: Path, topology: str) -> tuple[str, dict[tuple[str, str], Any]]:
+    """(hash of the code, operations by node and name) of a saved plan. UsageError if the file is not a plan."""
+    with suppress(ValueError, KeyError, TypeError, RecursionError):
+        saved = json.loads(read_text(path, "a saved plan", MOST_BYTES))
+        if saved["format"] == FORMAT:
+            return saved["code"], _by_name(saved["operations"])
+    raise UsageError(f"{path} is not a plan of this version", f"create one with {_save_command(path, topology)}")
+
+
 def require_same(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
     """Raise NotAsDeclared if a saved plan is out of date, and UsageError if the file is not a plan."""
-    saved = files.read_json(path)
-    again = program.command("converge", "--dry-run", "--save", str(path), topology=topology)
-    if saved is None or saved.get("format") != FORMAT:
-        raise UsageError(f"{path} is not a plan of this version", f"create one with {again}")
-    moved = [] if saved["code"] == code(topology) else ["the source or the topology has changed"]
-    before = {(planned["node"], planned["operation"]): planned for planned in saved["operations"]}
-    now = {(planned["node"], planned["operation"]): dict(planned) for planned in plan}
+    (saved_code, before), now = read(path, topology), _by_name(plan)
+    moved = [] if saved_code == code(topology) else ["the source or the topology has changed"]
     for node, operation in dict.fromkeys([*before, *now]):
         if before.get((node, operation)) != now.get((node, operation)):
             moved.append(f"{node}: {operation}")
@@ -63,4 +70,13 @@ def require_same(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -
         listed = "\n  ".join(
             [*moved[:MOST_LISTED], *([f"and {len(moved) - MOST_LISTED} more"] if moved[MOST_LISTED:] else [])]
         )
+        again = _save_command(path, topology)
         raise NotAsDeclared(f"{path} is out of date; nothing was changed. Create a new plan with {again}\n  {listed}")
+
+
+def _by_name(plan: Sequence[Mapping[str, Any]]) -> dict[tuple[str, str], Any]:
+    return {(planned["node"], planned["operation"]): dict(planned) for planned in plan}
+
+
+def _save_command(path: Path, topology: str) -> str:
+    return program.command("converge", "--dry-run", "--save", str(path), topology=topology)

@@ -18,7 +18,7 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import files, server
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.differences import Masks, services
+from primetime.converge.differences import Masks, digest, services
 from primetime.converge.differences import files as differences
 from primetime.converge.fast_ssh import NamedLocalConnector
 from primetime.converge.plan import performed_changes
@@ -69,7 +69,8 @@ def daemon(folder: Path, setting: str = "a") -> Callable[[], None]:
         files.directory(name="Folder", path=str(folder / "etc"), mode="755")
         written = files.put(name="Write", src=StringIO(f"x = {setting}\n"), dest=f"{folder}/etc/config", mode="644")
         server.shell(name="Restart", commands=[f"cp {folder}/etc/config {folder}/running"], _if=written.did_change)
-        files.file(name="Running", path=f"{folder}/running", mode="600")
+        running = files.file(name="Running", path=f"{folder}/running", mode="600")
+        server.shell(name="Report", commands=["true"], _if=running.did_change)
         late = bool(host.get_fact(Command, command=f"test -e {folder}/late && echo yes || true"))
         server.shell(name="Late", commands=[f"rm {folder}/late"], _if=lambda: late or written.did_change())
         files.file(name="Bystander", path=f"{folder}/bystander", mode="600")
@@ -112,6 +113,7 @@ def test_a_changed_setting_does_not_affect_unrelated_operations(tmp_path: Path) 
         "Write": "changes",
         "Restart": "changes",
         "Running": "depends",
+        "Report": "depends",
         "Late": "changes",
         "Bystander": "same",
     }
@@ -122,6 +124,33 @@ def test_consequences_of_a_change_are_distinguished_from_independent_changes(tmp
     (tmp_path / "late").touch()
     found = foresee(prepared(daemon(tmp_path, "b")))
     assert {name for name, each in found.items() if each.outcome == "changes" and not each.follows} == {"Write", "Late"}
+
+
+def test_an_uncertain_operation_names_the_one_that_decides(tmp_path: Path) -> None:
+    found = foresee(prepared(daemon(tmp_path)))
+    assert (found["Running"].on, found["Report"].on) == ("Restart", "Running")
+
+
+def test_an_uncertain_operation_only_follows_if_it_has_nothing_to_do_yet(tmp_path: Path) -> None:
+    outcomes(tmp_path)
+    assert foresee(prepared(daemon(tmp_path, "b")))["Running"].follows
+    (tmp_path / "running").chmod(0o644)
+    running = foresee(prepared(daemon(tmp_path, "b")))["Running"]
+    assert (running.outcome, running.follows) == ("depends", False)
+
+
+def test_the_digest_changes_with_a_masked_line_on_the_host(tmp_path: Path) -> None:
+    def planned(password: str) -> tuple[list[str], str]:
+        (tmp_path / "etc/config").write_text(f"password = {password}\n")
+        state = prepared(daemon(tmp_path))
+        here, commands = next(iter(state.inventory)), foresee(state)["Write"].commands
+        with ctx_host.use(here):
+            return list(differences(here, commands, Masks(list))), digest(here, commands)
+
+    outcomes(tmp_path)
+    first, again, other = planned("one"), planned("one"), planned("two")
+    assert first == again
+    assert first[0] == other[0] and first[1] != other[1]
 
 
 def test_a_difference_shows_lines_without_their_secrets(tmp_path: Path) -> None:
