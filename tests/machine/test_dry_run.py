@@ -15,6 +15,7 @@ from primetime.converge import unchanged
 from primetime.core.paths import home
 from primetime.topology import load
 from tests.conftest import Bench
+from tests.predictions import mispredicted
 from tests.waiting import wait_for
 
 TOPOLOGY = """\
@@ -51,7 +52,7 @@ def fresh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Bench, lis
     bench = Bench(path)
     try:
         bench.run("up", "--plain", "--yes")
-        yield bench, compare(bench)
+        yield bench, mispredicted(bench)
     finally:
         assert bench.json("down", "--yes")["left"] == []
 
@@ -59,16 +60,6 @@ def fresh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Bench, lis
 @pytest.fixture
 def host(fresh: tuple[Bench, list[str]]) -> Bench:
     return fresh[0]
-
-
-def compare(host: Bench) -> list[str]:
-    """Where a converge does otherwise than the dry run before it said; it must change something."""
-    said = {planned["operation"]: planned["outcome"] for planned in host.json("converge", "--dry")["plan"]}
-    done = {change["operation"] for change in host.json("converge")["changes"]}
-    assert done
-    assert set(said.values()) <= {"changes", "depends", "same"}
-    wrong = [f"no change was said of {name}" for name in done if said[name] == "same"]
-    return wrong + [f"a change was said of {name}" for name in said if said[name] == "changes" and name not in done]
 
 
 def test_the_changes_of_a_new_host_are_predicted(fresh: tuple[Bench, list[str]]) -> None:
@@ -83,7 +74,7 @@ def test_no_changes_are_predicted_for_a_converged_host(host: Bench) -> None:
 @pytest.mark.parametrize("drift", DRIFTS)
 def test_the_changes_after_drift_are_predicted(host: Bench, drift: str) -> None:
     host.ssh(NODE, "sh", "-c", DRIFTS[drift])
-    assert compare(host) == []
+    assert mispredicted(host) == []
 
 
 def test_a_converge_without_changes_is_remembered_until_something_drifts(host: Bench) -> None:
@@ -112,7 +103,7 @@ def test_the_difference_and_restart_of_a_new_setting_are_predicted(host: Bench) 
     [difference] = plan["Redis | Write redis.conf"]["files"]
     assert "-maxmemory 100mb" in difference and "+maxmemory 90mb" in difference
     assert plan["Redis | Restart Redis on its new configuration"]["services"] == ["restart primetime-redis"]
-    assert compare(host) == []
+    assert mispredicted(host) == []
 
 
 def test_a_saved_plan_is_applied_once_and_refused_if_the_host_has_changed(host: Bench, tmp_path: Path) -> None:
