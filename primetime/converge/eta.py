@@ -13,6 +13,7 @@ from contextlib import suppress
 from primetime.core.paths import home
 
 KNOWN = 5  # finished operations needed to estimate operations without a known duration
+OTHER_WORK, NOTICED_S = 10, 0.5  # an operation that takes 10 times as long, and 0.5 s more, had less to do last time
 FILE = "operations.json"
 
 
@@ -56,7 +57,8 @@ class Pace:
 
     def _slowness(self) -> float:
         """Elapsed time of this run, relative to the last durations of the finished operations."""
-        both = self.took.keys() & self._remembered.keys()
+        known = self.took.keys() & self._remembered.keys()
+        both = {each for each in known if self.took[each] < OTHER_WORK * self._remembered[each] + NOTICED_S}
         before = sum(self._remembered[operation] for operation in both)
         new = sum(self.took[operation] for operation in self.took.keys() - both)
         return (self._clock() - self._started - new) / before if before and len(both) >= KNOWN else 1.0

@@ -52,6 +52,14 @@ def test_a_slower_run_increases_the_estimate() -> None:
     assert run.pace.remaining_s() == 20.0
 
 
+def test_an_operation_that_had_nothing_to_do_last_time_does_not_make_the_run_look_slow() -> None:
+    run = Run(dict.fromkeys(QUICK, 1.0) | {"restart": 0.0}, ["restart", *QUICK], ["restart", *QUICK])
+    run.do("restart", 60.0)
+    for operation in QUICK[:10]:
+        run.do(operation, 1.0)
+    assert run.pace.remaining_s() == 10.0
+
+
 def test_only_operations_with_changes_are_recorded() -> None:
     run = Run({}, QUICK, QUICK[1:])
     run.do(QUICK[0], 0.0)
