@@ -7,7 +7,7 @@ import difflib
 import hashlib
 import re
 import shlex
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -21,7 +21,16 @@ MOST_BYTES = 256 * 1024  # larger files are not compared line by line
 MOST_LINES = 60  # of one diff
 MASK = "***"
 _NAMED_SECRET = re.compile(r"(?i)((?:pass(?:word|wd)?|secret|token|api_?key|private_?key)[\"']?\s*[:=\s]\s*)(\S.*)")
-_SERVICE = re.compile(r"\bsystemctl +(?:--?\S+ +)*(restart|reload|start|stop) +(?:--?\S+ +)*([\w@.-]+)")
+_SERVICE = re.compile(r"\bsystemctl +(?:--?\S+ +)*(restart|reload|start|stop|enable|disable) +(?:--?\S+ +)*([\w@.-]+)")
+_SECRET_FILE = re.compile(r" && mv (\S+)\.new \1$")  # the last command of `secret_file`
+# pyinfra's commands for one path, and what they do to it
+_ABOUT_A_PATH = (
+    (re.compile(r"mkdir -p (?P<path>\S+)"), "new folder"),
+    (re.compile(r"rm -r?f (?P<path>\S+)"), "removed"),
+    (re.compile(r"chmod (?:-R )?(?P<to>\S+) (?P<path>\S+)"), "mode becomes {to}"),
+    (re.compile(r"chown (?:-[Rh] )*(?P<to>\S+) (?P<path>\S+)"), "owner becomes {to}"),
+    (re.compile(r"chgrp (?:-[Rh] )*(?P<to>\S+) (?P<path>\S+)"), "group becomes {to}"),
+)
 
 
 class Masks:
@@ -64,11 +73,20 @@ def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
     return found.hexdigest()[:16]
 
 
-def files(host: Host, commands: Iterable[PyinfraCommand], masks: Masks) -> Iterator[str]:
-    """A unified diff for each file that the commands write."""
-    for command in commands:
-        if isinstance(command, FileUploadCommand):
-            yield "\n".join(_difference(host, command, masks))
+def files(host: Host, commands: Sequence[PyinfraCommand], masks: Masks) -> list[str]:
+    """A unified diff for each file that the commands write, and a line for other changes of files and folders."""
+    texts = [str(command) for command in commands if isinstance(command, StringCommand)]
+    uploads = [command for command in commands if isinstance(command, FileUploadCommand)]
+    written = ["\n".join(_difference(host, upload, masks)) for upload in uploads]
+    written += [f"{found[1]}: written (a secret, so no diff)" for found in map(_SECRET_FILE.search, texts) if found]
+    return written or list(filter(None, map(_other_change, texts)))  # beside a write, they only prepare it
+
+
+def _other_change(command: str) -> str:
+    for pattern, change in _ABOUT_A_PATH:
+        if found := pattern.fullmatch(command):
+            return f"{found['path']}: {change.format_map(found.groupdict())}"
+    return ""
 
 
 def _difference(host: Host, command: FileUploadCommand, masks: Masks) -> Sequence[str]:

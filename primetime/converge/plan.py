@@ -19,8 +19,17 @@ def changes(foreseen: Sequence[Foreseen]) -> list[tuple[str, str]]:
 
 
 def planned_operations(state: State, foreseen: Sequence[Foreseen], masks: Masks) -> list[dict[str, Any]]:
-    """All operations in execution order, with changed files and started, stopped or restarted services."""
+    """All operations in execution order, with the files and services that they change."""
     hosts: Mapping[str, Host] = {host.name: host for host in state.inventory}
+    shown = set[tuple[str, str]]()
+
+    def files(each: Foreseen) -> list[str]:
+        """Several roles of a host may declare the same file. Its difference belongs to the first one."""
+        found = differences.files(hosts[each.host], each.commands, masks)
+        new = [difference for difference in found if (each.host, difference) not in shown]
+        shown.update((each.host, difference) for difference in new)
+        return new
+
     return [
         {
             "node": each.host,
@@ -28,7 +37,7 @@ def planned_operations(state: State, foreseen: Sequence[Foreseen], masks: Masks)
             "outcome": each.outcome,
             "on": each.on,
             "follows": each.follows,
-            "files": list(differences.files(hosts[each.host], each.commands, masks)),
+            "files": files(each),
             "services": differences.services(each.commands),
             "digest": differences.digest(hosts[each.host], each.commands),
         }

@@ -66,6 +66,7 @@ class Oracle:
         every = set(parts.values())
         self._needers = {part: needing(part, every) for part in every}
         self._earlier: list[_Earlier] = []
+        self._planned = set[tuple[str, str]]()  # (host, command) of earlier operations
         self._still = False  # during an `_if`: assume that nothing has changed
         self._assumed: dict[str, bool] = {}  # during an `_if`: assumed outcomes of uncertain operations
 
@@ -98,8 +99,9 @@ class Oracle:
             touches = tuple(map(Footprint.of, map(text_of, commands))) or questions(host, op_hash)
             self._earlier.append(_Earlier(name, host.name, part, touches))
         # A function on this machine finds nothing in a service that is down, which is not its own difference.
-        has_own = any(not isinstance(command, FunctionCommand) for command in commands)
-        follows = (outcome == "depends" and not has_own) or not self._alone(gates_of(data))
+        own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
+        follows = (outcome == "depends" and own <= self._planned) or not self._alone(gates_of(data))
+        self._planned |= own
         return Foreseen(host.name, name, outcome, on, follows, commands)
 
     def _alone(self, gates: Sequence[Callable[[], bool]]) -> bool:

@@ -21,10 +21,12 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.differences import Masks, digest, services
 from primetime.converge.differences import files as differences
 from primetime.converge.fast_ssh import NamedLocalConnector
-from primetime.converge.plan import performed_changes
+from primetime.converge.operations import secret_file
+from primetime.converge.plan import performed_changes, planned_operations
 from primetime.converge.prediction import Foreseen, Oracle
 from primetime.converge.side_by_side import run_ops
 from primetime.converge.skip_dependents import parts_of
+from primetime.topology.secrets.value import Value
 
 NAME = "here"
 
@@ -145,12 +147,39 @@ def test_the_digest_changes_with_a_masked_line_on_the_host(tmp_path: Path) -> No
         state = prepared(daemon(tmp_path))
         here, commands = next(iter(state.inventory)), foresee(state)["Write"].commands
         with ctx_host.use(here):
-            return list(differences(here, commands, Masks(list))), digest(here, commands)
+            return differences(here, commands, Masks(list)), digest(here, commands)
 
     outcomes(tmp_path)
     first, again, other = planned("one"), planned("one"), planned("two")
     assert first == again
     assert first[0] == other[0] and first[1] != other[1]
+
+
+def test_a_file_that_two_operations_declare_is_one_difference(tmp_path: Path) -> None:
+    def site() -> None:
+        files.put(name="First", src=StringIO("x"), dest=f"{tmp_path}/tool", mode="755")
+        files.put(name="Second", src=StringIO("x"), dest=f"{tmp_path}/tool", mode="755")
+
+    state = prepared(site)
+    plan = planned_operations(state, list(foresee(state).values()), Masks(list))
+    assert [(each["files"], each["follows"]) for each in plan] == [([f"{tmp_path}/tool: new file"], False), ([], True)]
+
+
+def test_a_new_mode_or_folder_is_described(tmp_path: Path) -> None:
+    def described(operation: str) -> list[str]:
+        state = prepared(daemon(tmp_path))
+        return differences(next(iter(state.inventory)), foresee(state)[operation].commands, Masks(list))
+
+    assert described("Folder") == [f"{tmp_path}/etc: new folder", f"{tmp_path}/etc: mode becomes 755"]
+    outcomes(tmp_path)
+    (tmp_path / "etc/config").chmod(0o666)
+    assert described("Write") == [f"{tmp_path}/etc/config: mode becomes 644"]
+
+
+def test_a_secret_file_is_named_without_its_content(tmp_path: Path) -> None:
+    state = prepared(lambda: secret_file(name="Write", content=Value("a", "hunter2"), dest=f"{tmp_path}/a", mode="400"))
+    found = differences(next(iter(state.inventory)), foresee(state)["Write"].commands, Masks(list))
+    assert found == [f"{tmp_path}/a: written (a secret, so no diff)"]
 
 
 def test_a_difference_shows_lines_without_their_secrets(tmp_path: Path) -> None:
