@@ -9,8 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from io import StringIO
 from pathlib import Path
+from weakref import WeakKeyDictionary
 
 from pyinfra import host
+from pyinfra.api.host import Host
 from pyinfra.api.operation import OperationMeta
 from pyinfra.facts.server import Command
 from pyinfra.operations import apt, files, server, systemd
@@ -35,12 +37,14 @@ TOOL = "/opt/primetime/bin/app-slots"
 USER, FRONT = "app", "app-front"
 JVM_MB = 110  # memory of a JVM in addition to its heap
 _ESCAPED = str.maketrans({letter: f"\\{letter}" for letter in '\\"`$'})  # the escapes of systemd's EnvironmentFile
+# The operations that write each host's environment, by process. Of two processes, only the first finds it changed.
+_environments: WeakKeyDictionary[Host, dict[str, OperationMeta]] = WeakKeyDictionary()
 
 
-def keep_slots(process: str, front: AppWeb, address: str) -> None:
+def keep_slots(process: str, front: AppWeb, address: str) -> list[OperationMeta]:
     """Install a proxy on `address`, two slots for `process` of the Procfile, and the recorded release in one of them.
 
-    `front` is AppWeb or has the same fields.
+    `front` is AppWeb or has the same fields. Returns the operations that write the app's environment.
     """
     app, service, config = this_host.app(), f"primetime-app-{process}", f"{CONFIG}/{process}.cfg"
     slots = list(zip(SLOTS, front.slot_ports, strict=True))
@@ -61,7 +65,8 @@ def keep_slots(process: str, front: AppWeb, address: str) -> None:
             dest=f"{Path(TOOL).parent}/{module}",
             mode="644",
         )
-    environment = secret_file(
+    environments = _environments.setdefault(host, {})
+    environments[process] = secret_file(
         name="Write the app's environment, with its secrets",
         content=_environment(app),
         dest=f"{CONFIG}/environment",
@@ -123,7 +128,8 @@ def keep_slots(process: str, front: AppWeb, address: str) -> None:
         open_files=front.open_files,
         environment=RELEASED,
     )
-    _serve_recorded(process, environment, *units.values())
+    _serve_recorded(process, *environments.values(), *units.values())
+    return list(environments.values())
 
 
 def _serve_recorded(process: str, *changes: OperationMeta) -> None:

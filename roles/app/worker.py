@@ -18,14 +18,14 @@ JOBS = f"{CONFIG}/jobs.toml"
 @deploy("App worker")
 def app_worker() -> None:
     settings, app = this_host.mine(AppWorker), this_host.app()
-    keep_slots("worker", settings, "127.0.0.1")
+    environment = keep_slots("worker", settings, "127.0.0.1")
     tar = this_host.artifacts("worker")
     bundle = f"/opt/primetime/{Path(tar).stem}"
     unpack_tar(name="Unpack the bundle of the message service", tar=tar, into=bundle)
     urls, group = services(app), group_of(this_host.name())
     on = this_host.cloud()
     here = next((each for each in on[0].groups if each.name == group), None) if on else None
-    files.template(
+    config = files.template(
         name="Write the configuration of the message service",
         src="templates/app/jobs.toml.j2",
         dest=JOBS,
@@ -41,6 +41,8 @@ def app_worker() -> None:
     systemd_unit.keep(
         "primetime-app-jobs",
         "the message service",
+        config,
+        *environment,
         src="templates/app/primetime-app-jobs.service.j2",
         new="bundle, unit or environment",
         reads=(JOBS, f"{CONFIG}/environment"),

@@ -119,7 +119,7 @@ def _firewall(settings: Base) -> None:
         name="Load the firewall's changed rules",
         service=FIREWALL,
         restarted=True,
-        _if=restart_due(FIREWALL, rules, reads=RULES),
+        _if=restart_due(FIREWALL, rules, unit, reads=RULES),
     )
     systemd.service(name="Keep the firewall up", service=FIREWALL, running=True, enabled=True)
 

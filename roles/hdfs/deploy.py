@@ -39,7 +39,7 @@ def hdfs_journalnode() -> None:
     config = _configure(daemon, journal.FOLDER, "journal")
     journal.join(name="Join the journal of the other JournalNodes")
     log = java.log_to_journal(daemon)
-    java.begin(daemon, config, log, java.define(daemon))
+    java.begin(daemon, *config, log, java.define(daemon))
 
 
 @deploy("HDFS JournalNode")
@@ -69,14 +69,14 @@ def hdfs_namenode() -> None:
         lone=not paired(),
         stored=stored(),
     )
-    files.put(
+    core = files.put(
         name="Write an empty core-site.xml for its tools",
         src=StringIO("<configuration/>\n"),
         dest=f"{daemon.configuration}/core-site.xml",
         mode="644",
     )
     log = java.log_to_journal(daemon)
-    java.begin(daemon, config, log, java.define(daemon))
+    java.begin(daemon, *config, core, log, java.define(daemon))
     merge.hourly(daemon, due=not paired())
 
 
@@ -141,7 +141,7 @@ def hdfs_zkfc() -> None:
     java.install(daemon)
     config = _configure(daemon, CONTROLLER, "")
     log = java.log_to_journal(daemon)
-    java.begin(daemon, config, log, java.define(daemon))
+    java.begin(daemon, *config, log, java.define(daemon))
 
 
 @deploy("HDFS ZKFC")
@@ -167,7 +167,7 @@ def hdfs_datanode() -> None:
     java.install(daemon)
     config = _configure(daemon, BLOCKS, "datanode")
     log = java.log_to_journal(daemon)
-    java.begin(daemon, config, log, java.define(daemon))
+    java.begin(daemon, *config, log, java.define(daemon))
 
 
 @deploy("HDFS DataNode")
@@ -175,18 +175,21 @@ def hdfs_datanode_runs() -> None:
     java.keep("hdfs_datanode")
 
 
-def _configure(daemon: java.Daemon, data: str, web: str) -> OperationMeta:
+def _configure(daemon: java.Daemon, data: str, web: str) -> list[OperationMeta]:
+    """Create a daemon's folders, and return the operations that write its configuration."""
     files.directory(name="Create its data folder", path=data, user=daemon.user, group=daemon.user, mode="700")
+    written = []
     if web:
         # The jars contain no web pages, but the servers of /jmx and /prom exit if their folder is missing.
-        files.put(
+        pages = files.put(
             name="Write which of its web pages are accessible",
             src="templates/hdfs/web.xml",
             dest=f"{daemon.configuration}/webapps/{web}/WEB-INF/web.xml",
             mode="644",
         )
+        written.append(pages)
     copies, least_copies = replication()
-    return java.configure(
+    site = java.configure(
         daemon,
         "hdfs-site.xml",
         node_name=this_host.name(),
@@ -200,3 +203,4 @@ def _configure(daemon: java.Daemon, data: str, web: str) -> OperationMeta:
         dn=this_host.mine(HdfsDatanode),
         **values(),
     )
+    return [*written, site]

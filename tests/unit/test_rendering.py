@@ -3,69 +3,28 @@
 from __future__ import annotations
 
 import hashlib
-import runpy
 from collections.abc import Iterator
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pyinfra
 import pytest
 import yaml
-from pyinfra.api.config import Config
-from pyinfra.api.connect import connect_all
-from pyinfra.api.inventory import Inventory as Hosts
 from pyinfra.api.operations import run_ops
 from pyinfra.api.state import StateStage
-from pyinfra.connectors.base import BaseConnector
-from pyinfra.connectors.util import CommandOutput, OutputLine
-from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+from pyinfra.context import ctx_config, ctx_inventory, ctx_state
 
 from primetime import artifacts
-from primetime.converge.operation_order import OrderedState
 from primetime.core.distributions import DISTRIBUTIONS
-from primetime.core.paths import REPO
-from primetime.inventory.host_data import groups_of
 from primetime.inventory.model import Inventory, Located
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
+from tests.noted_hosts import Noting, Told, prepare
 
 pytestmark = pytest.mark.long  # pyinfra looks at every operation of every role: three seconds of CPU a release
 
 UNPROVED = [release for release, each in DISTRIBUTIONS.items() if not each.proved]
 ROLES = ["redis", "zookeeper", "collector", "shipper", "jenkins", "nagios", "collectd/receiver"]
-
-
-@dataclass
-class Told:
-    commands: list[str] = field(default_factory=list)
-    files: dict[str, str] = field(default_factory=dict)
-
-
-class Noting(BaseConnector):
-    """A host that has nothing yet: it answers every question with nothing, and notes what it is told."""
-
-    handles_execution = True
-    told = Told()
-
-    def connect(self) -> None:
-        pass
-
-    @staticmethod
-    def make_names_data(name: str) -> Iterator[Any]:
-        yield f"@fake/{name}", {}, []
-
-    def put_file(self, filename: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
-        text = filename.read() if hasattr(filename, "read") else Path(filename).read_bytes()
-        self.told.files[remote_filename] = text if isinstance(text, str) else text.decode(errors="replace")
-        return True
-
-    def get_file(self, *args: Any, **kwargs: Any) -> bool:
-        return False
-
-    def run_shell_command(self, command: Any, *args: Any, **arguments: Any) -> tuple[bool, CommandOutput]:
-        self.told.commands.append(command if isinstance(command, str) else command.get_raw_value())
-        return True, CommandOutput([OutputLine("stdout", "")])
 
 
 @pytest.fixture
@@ -93,33 +52,12 @@ def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
         ("10.0.0.1",),
     )
     Noting.told = Told()
-    converge(inventory)
+    state = prepare(inventory)
+    state.set_stage(StateStage.Execute)
+    run_ops(state)
     yield Noting.told
     for context in (ctx_state, ctx_config, ctx_inventory):
         context.reset()
-
-
-def converge(inventory: Inventory) -> None:
-    named = groups_of(inventory)
-    state, config = OrderedState(check_for_changes=False), Config()
-    hosts = Hosts((named["all"], {}), **{name: (members, {}) for name, members in named.items() if name != "all"})
-    for one in hosts:
-        one.connector_cls = Noting
-    ctx_state.set(state)
-    ctx_config.set(config)
-    ctx_inventory.set(hosts)
-    config.lock_current_state()
-    state.init(hosts, config)
-    state.cwd = str(REPO)
-    state.current_deploy_filename = str(REPO / "deploy.py")
-    state.set_stage(StateStage.Connect)
-    connect_all(state)
-    state.set_stage(StateStage.Prepare)
-    for one in state.inventory.get_active_hosts():
-        with ctx_host.use(one):
-            runpy.run_path(state.current_deploy_filename)
-    state.set_stage(StateStage.Execute)
-    run_ops(state)
 
 
 def installed(told: Told) -> set[str]:
