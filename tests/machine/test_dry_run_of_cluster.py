@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
+from primetime.cli.role_matrix.hosts import topology as of_role
 from primetime.core.paths import REPO
 from tests import rotation
 from tests.conftest import Bench
@@ -45,12 +46,25 @@ def drifts_of(plan: list[dict[str, Any]]) -> dict[str, list[str]]:
     return found
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    declared = yaml.safe_load((REPO / "inventories/demo.yml").read_text()) | {"name": "test-dry-all"}
+def demo() -> dict[str, Any]:
+    declared = yaml.safe_load((REPO / "inventories/demo.yml").read_text())
     del declared["groups"]["warehouse"]["optional"]
+    return declared
+
+
+def other_roles() -> dict[str, Any]:
+    declared = of_role("app", "bookworm", "")
+    for role in ("logs", "collectd"):
+        declared["groups"] |= of_role(role, "bookworm", "")["groups"]
+    declared["groups"]["front"] = {"roles": ["collector", "shipper", "guard", "balancer"], "count": 1, "memory_mb": 640}
+    declared["groups"]["nagios"] = {"roles": ["nagios"], "count": 1, "memory_mb": 256}
+    return declared
+
+
+@pytest.fixture(scope="module", params=[demo, other_roles])
+def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     hosts = Bench(tmp_path_factory.mktemp("topology") / "t.yml")
-    hosts.topology.write_text(yaml.safe_dump(declared))
+    hosts.topology.write_text(yaml.safe_dump(request.param() | {"name": "test-dry-all"}))
     try:
         hosts.run("up", "--yes")
         plan = hosts.json("converge", "--dry")["plan"]
