@@ -11,7 +11,9 @@ def mispredicted(hosts: Bench, plan: list[dict[str, Any]] | None = None) -> list
     """Where a converge does otherwise than `plan`, by default a new dry run. It must change something."""
     plan = plan or hosts.json("converge", "--dry")["plan"]
     said = {f"{each['node']}: {each['operation']}": each["outcome"] for each in plan}
-    done = {f"{each['node']}: {each['operation']}" for each in hosts.json("converge")["changes"]}
+    result = hosts.json("converge", check=False)
+    assert not result["failed"], result["failed"]
+    done = {f"{each['node']}: {each['operation']}" for each in result["changes"]}
     assert done
     assert set(said.values()) <= {"changes", "depends", "same"}
     assert [each for each in plan if each["outcome"] == "depends" and not each["on"]] == []

@@ -39,10 +39,12 @@ def restart_due(service: str, *changes: OperationMeta, reads: str | Sequence[str
 def reload_due(service: str, written: OperationMeta) -> Callable[[], bool]:
     """For the `_if` of a daemon-reload: true if systemd has an older version of the unit, or if it was `written`.
 
-    systemd finds a new unit by itself when it is started. A reload takes 0.25 s of CPU.
+    systemd finds a new unit by itself when it is started. A reload takes 0.25 s of CPU. If the file of a running
+    unit was deleted, systemd can neither read it again nor restart the unit without a reload.
     """
     state = state_of(_unit(service))
-    late, is_new = state.get("NeedDaemonReload") == "yes", state.get("LoadState") == "not-found"
+    is_new = state.get("LoadState") == "not-found"
+    late = state.get("NeedDaemonReload") == "yes" or (is_new and state.get("ActiveState", "inactive") != "inactive")
     return lambda: late or (written.did_change() and not is_new)
 
 

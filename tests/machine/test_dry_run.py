@@ -38,6 +38,7 @@ DRIFTS = {
     "a service is down": "systemctl stop primetime-redis",
     "a service would not start at boot": "systemctl disable primetime-collector",
     "a unit was edited and not read": "echo '# by hand' >> /etc/systemd/system/primetime-redis.service",
+    "a running unit is gone": "rm /etc/systemd/system/primetime-firewall.service; systemctl daemon-reload",
     "the distribution's service runs": "systemctl enable redis-server",
     "a file was written and not read": f"touch {CONFIG}",
     "a package is gone": "dpkg --purge --force-depends redis-server",

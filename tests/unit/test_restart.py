@@ -32,6 +32,12 @@ def test_only_a_unit_that_systemd_knows_needs_a_reload(
     assert reload_due("primetime-x", written(changed))() is due
 
 
+@pytest.mark.parametrize("changed", [True, False])
+def test_a_running_unit_without_a_file_needs_a_reload(monkeypatch: Any, changed: bool) -> None:
+    monkeypatch.setattr(restart, "state_of", lambda unit: {"LoadState": "not-found", "ActiveState": "active"})
+    assert reload_due("primetime-x", written(changed))()
+
+
 def test_one_reload_is_enough_for_several_units(monkeypatch: Any) -> None:
     states = {"a.service": "not-found", "a.timer": "loaded"}
     monkeypatch.setattr(restart, "state_of", lambda unit: {"LoadState": states[unit]})
