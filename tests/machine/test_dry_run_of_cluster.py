@@ -22,7 +22,7 @@ pytestmark = pytest.mark.long
 ROUNDS = 6
 AT_ONCE = 4  # changes on each host; with more, few operations would be left without a change
 OF_FILES = ("echo >> {}", "rm -f {}", "chmod 666 {}", "touch {}")
-OF_CONFIGURATION = ("rm -rf $(dirname {})", "chmod 700 $(dirname {})", "chown nobody {}")
+OF_CONFIGURATION = ("rm -rf $(dirname {})", "chown nobody {}")  # roles declare no modes of these folders
 OF_UNITS = ("systemctl stop {}", "systemctl disable {}", "systemctl disable --now {}", "systemctl daemon-reload")
 
 
