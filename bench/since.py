@@ -19,7 +19,8 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from functools import partial
+from functools import cached_property, partial
+from operator import sub
 from pathlib import Path
 from threading import Timer
 from typing import Any
@@ -27,7 +28,7 @@ from typing import Any
 import yaml
 
 from primetime.core.console import table
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import ulid
 from primetime.core.paths import REPO, child_environment
 from primetime.core.quantities import count
@@ -35,15 +36,18 @@ from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.live import live
 from primetime.machines import prerequisites
+from primetime.rehearsal.environment import machine
 from primetime.rehearsal.seeding.send import send
 from primetime.topology import load
 
 HOUR = "hour-1"  # a show with events over an hour
 STOCK = "unchanged converge, beside stock pyinfra instead"
+PATH, SHIPPER = ("collector-1", "store-1"), "primetime-shipper.service"  # of the demo
 COMMAND_S = 3600
 QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
 FLUSHED_S = 30  # after a burst, until HBase has written it to files and Redis has counted it
-Took = dict[str, tuple[float, float | None]]  # measurement → (seconds, CPU seconds if known)
+UNITS = ("s", "CPU s")
+Took = dict[str, tuple[float | None, float | None]]  # measurement → (seconds, CPU seconds), if measured
 
 Found = dict[str, dict[str, list[Any]]]  # measurement → side → results, one per round
 
@@ -66,7 +70,11 @@ class Side:
         self.file = scratch / f"{self.network}.yml"
         self.file.write_text(yaml.safe_dump(declared, sort_keys=False))
         self.progress: list[tuple[float, str]] = []  # of the last command: seconds before its end, line
-        self._plain = ["--plain"] if code == REPO else []  # earlier revisions have only plain HTTP
+
+    @cached_property
+    def _plain(self) -> list[str]:
+        """The option for plain HTTP, unless the revision has nothing else."""
+        return ["--plain"] if "--plain" in self.command("rehearse", "--help")[2] else []
 
     def command(self, *words: str) -> tuple[float, float, str]:
         """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
@@ -106,6 +114,12 @@ class Side:
         used = resource.getrusage(resource.RUSAGE_CHILDREN)
         return used.ru_utime + used.ru_stime + cgroup.cpu_s(f"primetime/{self.network}")
 
+    def _path_cpu_s(self) -> tuple[float, float]:
+        """CPU seconds so far of the hosts that accept and store events, and of the shipper alone."""
+        hosts = f"primetime/{self.network}"
+        [shipper] = {each.relative_to(top) for top in cgroup.folders(hosts) for each in top.rglob(SHIPPER)}
+        return sum(cgroup.cpu_s(f"{hosts}/{host}") for host in PATH), cgroup.cpu_s(f"{hosts}/{shipper}")
+
     def demo(self) -> Took:
         """Measure the demo from no hosts to its certificate, and remove it, so that the next one is alone too."""
         try:
@@ -143,13 +157,17 @@ class Side:
     def million(self) -> Took:
         """Measure a burst of a million over plain HTTP."""
         size = ["--updates", "1e6", "--in", "5s", "--batch", "10"]
-        _, cpu_s, said = self.command("rehearse", *size, *self._plain, "--json")
+        plain, before = self._plain, self._path_cpu_s()
+        _, cpu_s, said = self.command("rehearse", *size, *plain, "--json")
         certificate = json.loads(said.splitlines()[-1])
         time.sleep(FLUSHED_S)  # otherwise that work falls into the next burst, of either revision
+        path_s, shipper_s = map(sub, self._path_cpu_s(), before)
         accepted = certificate["accept_seconds"]
         return {
             "a million, accepted": (accepted, cpu_s),
             "a million, from the last 204 until readable": (certificate["stored_seconds"] - accepted, None),
+            "a million, from the collector's socket to HBase's disk": (None, path_s),
+            "of it the shipper": (None, shipper_s),
         }
 
     def fill_hour(self, number: int) -> None:
@@ -169,29 +187,35 @@ def revision(name: str, scratch: Path) -> Iterator[Path]:
     """Check out a revision into a temporary worktree."""
     folder = scratch / "code"
     git = ["git", "-C", str(REPO), "worktree"]
-    subprocess.run([*git, "add", "--quiet", "--detach", str(folder), name], check=True)
+    added = subprocess.run([*git, "add", "--quiet", "--detach", str(folder), name], capture_output=True, text=True)
+    if added.returncode:
+        raise UsageError(f"{name} cannot be checked out ({added.stderr.strip()})", "choose a revision of `git log`")
     try:
         yield folder
     finally:
         subprocess.run([*git, "remove", "--force", str(folder)], check=True)
 
 
-def measure(sides: list[Side], what: Callable[[Side], Took], rounds: int, found: Found) -> None:
-    """Run both sides alternately, and change which one is first in each round."""
+def measure(sides: list[Side], what: Callable[[Side], Took], rounds: int, found: Found) -> int:
+    """Run both sides alternately, and change which one is first in each round. Returns the number of failures."""
+    failures = 0
     for number in range(rounds):
         for side in sides[:: 1 if number % 2 else -1]:
             try:
                 for name, took in what(side).items():
                     found[name][side.name].append(took)
-                    print(f"{side.name}: {name}: {took[0]:.2f} s", file=sys.stderr)
+                    figures = (f"{each:.2f} {unit}" for each, unit in zip(took, UNITS, strict=True) if each is not None)
+                    print(f"{side.name}: {name}: {', '.join(figures)}", file=sys.stderr)
             except PrimetimeError as error:  # printed and skipped, because the other results are still useful
                 print(error, file=sys.stderr)
+                failures += 1
+    return failures
 
 
 def rows(found: Found) -> Iterator[tuple[str, ...]]:
     """Yield a line for each measurement: both medians and their ratio."""
     for name, sides in found.items():
-        for unit, place in (("s", 0), ("CPU s", 1)):
+        for place, unit in enumerate(UNITS):
             then, now = ([took[place] for took in sides[side]] for side in ("then", "now"))
             if then and now and None not in then:
                 before, after = statistics.median(then), statistics.median(now)
@@ -214,20 +238,23 @@ def main() -> None:
             for side in sides:
                 side.command("up", "--yes")  # fills the caches
                 side.command("down", "--yes")
-            measure(sides, Side.demo, arguments.demos, found)
+            failures = measure(sides, Side.demo, arguments.demos, found)
             for side in sides:
                 side.command("demo", "--no-stage")
                 side.fill_hour(count(arguments.events))
-            measure(sides, Side.look, arguments.rounds, found)
+            failures += measure(sides, Side.look, arguments.rounds, found)
             sides[-1].beside_stock(found)
-            measure(sides, Side.million, arguments.rounds, found)
+            failures += measure(sides, Side.million, arguments.rounds, found)
         finally:
+            print(", ".join(f"{name}: {value}" for name, value in machine().items()))
             print(table(list(rows(found)), ("what", "unit", arguments.revision, "now", "ratio")))
             for side in sides:
                 try:
                     side.command("down", "--yes")
                 except PrimetimeError as error:  # remove the other one anyway
                     print(error, file=sys.stderr)
+    if failures:
+        raise PrimetimeError(f"{failures} measurements failed and are not in the table: see above")
 
 
 if __name__ == "__main__":

@@ -49,10 +49,11 @@ def current(inventory: Inventory) -> Circumstances:
     """The present environment."""
     topology = inventory.topology
     nodes = [(node.name, node.memory_mb, " ".join(group for group in node.groups)) for node in topology.nodes]
-    return Circumstances(topology.name, provider_of(topology), _machine(), _versions(inventory), nodes)
+    return Circumstances(topology.name, provider_of(topology), machine(), _versions(inventory), nodes)
 
 
-def _machine() -> dict[str, str]:
+def machine() -> dict[str, str]:
+    """Cores, processor, memory and kernel of this machine."""
     memory = re.search(r"MemTotal: +(\d+)", _read("/proc/meminfo"))
     cpu = re.search(r"model name\s*: (.+)", _read("/proc/cpuinfo"))
     return {
