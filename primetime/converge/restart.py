@@ -63,6 +63,15 @@ def load_due(*written: OperationMeta, reads: str, loaded: str) -> Callable[[], b
     return lambda: late or any(change.did_change() for change in written)
 
 
+def was_started(service: str, kept: OperationMeta) -> Callable[[], bool]:
+    """For an `_if`: true if `kept`, which keeps the service running and enabled, has started it.
+
+    Its change alone does not show that: it may only have enabled a service that runs on its old files.
+    """
+    was_running = state_of(_unit(service)).get("ActiveState") == "active"
+    return lambda: not was_running and kept.did_change()
+
+
 def state_of(unit: str) -> dict[str, str]:
     """Some of systemd's properties of a unit."""
     lines = str(host.get_fact(Command, command=STATE.format(unit=unit)) or "").splitlines()

@@ -2,11 +2,10 @@
 
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
-from pyinfra.operations.util import any_changed
 
 from primetime.converge import this_host
 from primetime.converge.operations import system_group, system_user
-from primetime.converge.restart import load_due, reload_due, restart_due
+from primetime.converge.restart import load_due, reload_due, restart_due, was_started
 from roles.collector import certificate
 from roles.collector.settings import Collector
 from roles.collector.volume import SERVICE, mount_spool
@@ -89,14 +88,13 @@ def collector() -> None:
         restarted=True,
         _if=restart_due("primetime-collector", lua, lua_config, config, unit, reads=CONF),
     )
-    started = systemd.service(
-        name="Keep the collector running", service="primetime-collector", running=True, enabled=True
-    )
+    kept = systemd.service(name="Keep the collector running", service="primetime-collector", running=True, enabled=True)
     if shown:
+        started = was_started("primetime-collector", kept)
         due = [load_due(written, reads=TLS, loaded=LOADED) for written in shown]
         systemd.service(  # open requests are answered; then each phone reconnects
             name="Load the collector's changed certificate",
             service="primetime-collector",
             reloaded=True,
-            _if=lambda: any(one() for one in due) and not any_changed(restarted, started)(),
+            _if=lambda: any(one() for one in due) and not restarted.did_change() and not started(),
         )

@@ -17,7 +17,7 @@ from primetime.artifacts import jvm_class_archive
 from primetime.artifacts.jars import TAR
 from primetime.converge import this_host
 from primetime.converge.operations import begin_service, system_user, unpack_tar
-from primetime.converge.restart import reload_due, restart_due
+from primetime.converge.restart import reload_due, restart_due, was_started
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.heap import LEAST_HEAP_MB
 from primetime.rolespec.settings import packages
@@ -179,7 +179,8 @@ def keep(group: str, *restarted: OperationMeta, beside: Sequence[str] = (), serv
     """
     daemon, changes = _begun[host][group]
     due = restart_due(daemon.unit, *changes, reads=daemon.configuration)
-    started = systemd.service(name="Keep it running", service=daemon.unit, running=True, enabled=True)
+    kept = systemd.service(name="Keep it running", service=daemon.unit, running=True, enabled=True)
+    started = was_started(daemon.unit, kept)
     members = beside or [peer.name for peer in this_host.peers(daemon.group)]
     others = " ".join(daemon.serves.format(name) for name in members if name != this_host.name())
     # This is one command, so that with _serial the next host waits until this one serves again. It fails if another
@@ -193,7 +194,7 @@ def keep(group: str, *restarted: OperationMeta, beside: Sequence[str] = (), serv
             + (f" && {{ {daemon.rejoin}; }}" if daemon.rejoin else "")
         ],
         _serial=True,
-        _if=lambda: due() and not any(each.did_change() for each in (started, *restarted)),
+        _if=lambda: due() and not started() and not any(each.did_change() for each in restarted),
     )
 
 

@@ -4,12 +4,11 @@ from collections.abc import Callable
 
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
-from pyinfra.operations.util import any_changed
 
 from primetime.converge import systemd_unit, this_host
 from primetime.converge.operations import rendered, secret_file, system_user
 from primetime.converge.passwords import scram
-from primetime.converge.restart import UNITS, any_reload_due, load_due, reload_due, restart_due
+from primetime.converge.restart import UNITS, any_reload_due, load_due, reload_due, restart_due, was_started
 from roles.warehouse.settings import Warehouse, WarehouseExporter
 
 DATA = "/var/lib/primetime-warehouse"
@@ -78,12 +77,13 @@ def warehouse() -> None:
         restarted=True,
         _if=restart_due("primetime-warehouse", config, access, names, start, unit, reads=SERVER),
     )
-    started = systemd.service(name="Keep PostgreSQL running", service="primetime-warehouse", running=True, enabled=True)
+    kept = systemd.service(name="Keep PostgreSQL running", service="primetime-warehouse", running=True, enabled=True)
+    started = was_started("primetime-warehouse", kept)
     systemd.service(  # a start or restart includes this
         name="Bring the database to this version",
         service="primetime-warehouse",
         reloaded=True,
-        _if=lambda: loaded() and not any_changed(restarted, started)(),
+        _if=lambda: loaded() and not restarted.did_change() and not started(),
     )
     _tidied(settings)
 

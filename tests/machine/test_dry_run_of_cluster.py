@@ -77,6 +77,14 @@ def test_the_changes_of_a_new_cluster_are_predicted(cluster: Cluster) -> None:
     assert cluster.first == []
 
 
+def test_services_that_are_only_disabled_read_their_changed_files(cluster: Cluster) -> None:
+    for node, drifts in cluster.drifts.items():
+        chosen = [each for each in drifts if each.startswith(("systemctl disable primetime", "echo >> /etc/primetime"))]
+        cluster.hosts.ssh(node, "sh", "-c", "; ".join(chosen))
+    assert mispredicted(cluster.hosts) == []
+    assert cluster.hosts.json("converge")["changes"] == []
+
+
 @pytest.mark.parametrize("number", range(ROUNDS))
 def test_the_changes_after_several_drifts_are_predicted(cluster: Cluster, number: int) -> None:
     draw = random.Random(f"{rotation.commit()} {number}")

@@ -1,4 +1,4 @@
-"""When systemd reads its files again."""
+"""When systemd reads its files again, and when a service has read its own."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from primetime.converge import restart
-from primetime.converge.restart import any_reload_due, reload_due
+from primetime.converge.restart import any_reload_due, reload_due, was_started
 
 
 def written(changed: bool) -> Any:
@@ -36,6 +36,16 @@ def test_only_a_unit_that_systemd_knows_needs_a_reload(
 def test_a_running_unit_without_a_file_needs_a_reload(monkeypatch: Any, changed: bool) -> None:
     monkeypatch.setattr(restart, "state_of", lambda unit: {"LoadState": "not-found", "ActiveState": "active"})
     assert reload_due("primetime-x", written(changed))()
+
+
+@pytest.mark.parametrize(
+    ("active", "changed", "started"), [("inactive", True, True), ("active", True, False), ("activating", False, False)]
+)
+def test_a_running_service_that_is_enabled_has_not_been_started(
+    monkeypatch: Any, active: str, changed: bool, started: bool
+) -> None:
+    monkeypatch.setattr(restart, "state_of", lambda unit: {"ActiveState": active})
+    assert was_started("primetime-x", written(changed))() is started
 
 
 def test_one_reload_is_enough_for_several_units(monkeypatch: Any) -> None:
