@@ -9,6 +9,7 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import files, server
 
 from primetime.converge import this_host
+from primetime.converge.restart import state_of
 from roles.hdfs import journal, merge
 from roles.hdfs.copies import copy_files
 from roles.hdfs.file_system import namenodes, paired, replication, takes_writes, values
@@ -168,6 +169,13 @@ def hdfs_datanode() -> None:
     config = _configure(daemon, BLOCKS, "datanode")
     log = java.log_to_journal(daemon)
     java.begin(daemon, *config, log, java.define(daemon))
+    state = state_of(daemon.unit)
+    stopped = state.get("UnitFileState") == "enabled" and state.get("ActiveState") in ("inactive", "failed")
+    server.shell(  # a NameNode that restarts stays in safe mode until it has the reports of all blocks
+        name="Start it again before the NameNodes need it",
+        commands=[f"systemctl start --no-block --job-mode=ignore-dependencies {daemon.unit}"],
+        _if=lambda: stopped,
+    )
 
 
 @deploy("HDFS DataNode")

@@ -85,6 +85,14 @@ def test_services_that_are_only_disabled_read_their_changed_files(cluster: Clust
     assert cluster.hosts.json("converge")["changes"] == []
 
 
+@pytest.mark.parametrize("cluster", [demo], indirect=True)
+def test_a_namenode_restarts_while_its_datanode_is_stopped(cluster: Cluster) -> None:
+    script = "systemctl stop primetime-hdfs-datanode; echo >> /etc/primetime/hdfs/namenode/hdfs-site.xml"
+    cluster.hosts.ssh("store-1", "sh", "-c", script)
+    assert mispredicted(cluster.hosts) == []
+    assert cluster.hosts.json("converge")["changes"] == []
+
+
 @pytest.mark.parametrize("number", range(ROUNDS))
 def test_the_changes_after_several_drifts_are_predicted(cluster: Cluster, number: int) -> None:
     draw = random.Random(f"{rotation.commit()} {number}")
