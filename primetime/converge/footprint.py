@@ -22,6 +22,7 @@ _SYSTEMCTL = re.compile(r"\bsystemctl\b((?: +[^ ;|&\n]+)+)")
 _SETTING = re.compile(r"(?<![\w/.-])[a-z_]+(?:\.[\w-]+)+(?![\w/])")  # net.core.somaxconn
 _ACCOUNT = re.compile(r"\b(?:user(?:add|mod)|groupadd|getent +\w+|id +-\w+)\b([^;|&<>\n]*)")
 _PACKAGES = re.compile(r"\b(?:apt-get|apt|dpkg|dpkg-query)\b")
+_WAIT = re.compile(r"(?:^|(?<=&& ))/opt/primetime/bin/wait-for(?= )")
 _IGNORED = ("/dev/", "/tmp/pyinfra-", "/usr/bin/", "/bin/", "/proc/")
 _TEMPORARY = ("/tmp", "/var/tmp")  # pyinfra's own files
 _VERBS = frozenset(
@@ -61,6 +62,11 @@ class Footprint:
         names |= {f"account:{word}" for words in _ACCOUNT.findall(text) for word in _words(words)}
         names |= {f"setting:{word}" for word in _SETTING.findall(text)}
         return cls(frozenset(names), bool(_PACKAGES.search(text)), bool(_STAT.match(text) or _ITSELF.match(text)))
+
+    @classmethod
+    def of_change(cls, command: str) -> Footprint:
+        """The names that a command may change. It only runs `wait-for`, which changes nothing."""
+        return cls.of(_WAIT.sub("", command))
 
 
 def _words(text: str) -> list[str]:

@@ -96,7 +96,7 @@ class Oracle:
         on = deciding if len(gates) == 2 else self._depends_on(host, part, questions(host, op_hash), commands)
         outcome: Outcome = "depends" if on else "changes" if commands else "same"
         if outcome != "same":
-            touches = tuple(map(Footprint.of, map(text_of, commands))) or questions(host, op_hash)
+            touches = tuple(map(Footprint.of_change, map(text_of, commands))) or questions(host, op_hash)
             self._earlier.append(_Earlier(name, host.name, part, touches))
         # A function on this machine finds nothing in a service that is down, which is not its own difference.
         own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
