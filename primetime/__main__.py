@@ -10,6 +10,7 @@ if __name__ == "__main__":
 
     compiled_dataclasses.install()
     deferred_packages.defer("thriftpy2")  # its parser of .thrift files imports an HTTP client: 30 ms
+    deferred_packages.defer("thriftpy2.protocol")  # four other protocols, and a parser of JSON
     from primetime.cli import main
 
     main()

@@ -81,7 +81,12 @@ class Console:
             fcntl.fcntl(sys.stdout, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
         number = 0
         for block in blocks:
-            self.pass_on(*(block[:-1].split(b"\n") if sys.stdout.isatty() else [block[:-1]]))
+            if sys.stdout.isatty():
+                self.pass_on(*block[:-1].split(b"\n"))
+            elif not self.as_json:
+                with self._one_at_a_time:
+                    self._wipe()
+                    sys.stdout.buffer.write(block)
             number += block.count(b"\n")
         return number
 

@@ -8,7 +8,7 @@ from typing import Any
 
 
 def defer(package: str) -> None:
-    """Run a top-level package's `__init__.py` when one of its names is first used. Its modules must not need it."""
+    """Run a package's `__init__.py` when one of its names is first used. Its modules must not need it."""
     if package in sys.modules or not (spec := find_spec(package)) or not (loader := spec.loader):
         return
     module = sys.modules[package] = module_from_spec(spec)
@@ -19,3 +19,5 @@ def defer(package: str) -> None:
         return getattr(module, name)
 
     vars(module)["__getattr__"] = initialize
+    if parent := package.rpartition(".")[0]:
+        setattr(sys.modules[parent], package.removeprefix(f"{parent}."), module)

@@ -15,7 +15,7 @@ def imports(*words):
 def test_commands_use_thrift_without_its_parser():
     found = imports("-m", "primetime", "events", "--help")
     assert "thriftpy2.thrift" in found
-    assert "thriftpy2.parser" not in found
+    assert not {"thriftpy2.parser", "thriftpy2.protocol.json"} & found
 
 
 def test_the_names_of_a_deferred_package_still_work():
