@@ -52,7 +52,7 @@ class _Wire(TClient):
     def __init__(self, sock: socket.socket) -> None:
         self.sock = sock
         transport = TCyBufferedTransport(_Transport(sock), READ_BUFFER)
-        super().__init__(api.Hbase, TCyBinaryProtocol(transport))  # type: ignore[no-untyped-call, arg-type]
+        super().__init__(api.Hbase, TCyBinaryProtocol(transport))  # type: ignore[arg-type]
 
     def send(self, method: str, arguments: dict[str, Any]) -> None:
         self._send(method, **arguments)
