@@ -18,7 +18,7 @@ from primetime.core.paths import PACKAGE, places
 from primetime.core.typed_text import read_text
 
 FORMAT = 1
-MOST_BYTES = 500_000_000  # the plan of a new host has about 50 KB
+MOST_BYTES = 100_000_000  # enough for thousands of operations with the longest diffs
 MOST_LISTED = 5  # differences in the error message
 CODE = ("deploy.py", "group_data", "roles", "templates")
 
