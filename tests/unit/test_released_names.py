@@ -1,4 +1,4 @@
-"""Module names of version 0.1 still work, in imports and after `python -m`."""
+"""Module names of released versions still work, in imports and after `python -m`."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from primetime.core.paths import REPO
 from primetime.released_names import RENAMED
 
-# What roles and documents imported from where.
+# Imports of the roles and documents of version 0.1.
 IMPORTED = {
     "primetime": "here alerts certificate class_archives units",
     "primetime.alerts": "Alert",
@@ -41,12 +41,41 @@ IMPORTED = {
     "primetime.verify.samples": "read samples",
     "primetime.verify.shell": "read",
 }
+# The same for version 0.2 (cbf971f): a module and its names on each line.
+RECORDED = (REPO / "tests" / "unit" / "recorded" / "released_imports.txt").read_text().splitlines()
+# Modules that were imported from their package.
+SUBMODULES = {
+    "primetime.drivers": "autoscaling ec2 iam load_balancer",
+    "primetime.guard": "adoption",
+    "primetime.pipeline": "hbase shipper",
+    "primetime.pipeline.audience": "declared",
+    "primetime.shipper": "batch counting deadletters ledger record spool",
+}
+# What units on hosts and commands run with `python -m`.
+PROGRAMS = [
+    *(f"primetime.pipeline.{name}" for name in ("shipper", "guard", "worker", "stream_reader", "audience")),
+    *("primetime.shipper", "primetime.guard", "primetime.shipper.survey", "primetime.pipeline.shipper.spool_survey"),
+]
 
 
 @pytest.mark.parametrize("module", IMPORTED)
 def test_what_was_imported_from_a_released_module_is_still_there(module: str) -> None:
     for name in IMPORTED[module].split():
         exec(f"from {module} import {name}")
+
+
+@pytest.mark.parametrize("line", RECORDED, ids=lambda line: line.split()[0])
+def test_the_imports_of_version_0_2_still_work(line: str) -> None:
+    module, *names = line.split()
+    exec(f"from {module} import {', '.join(names)}")
+
+
+@pytest.mark.parametrize("package", SUBMODULES)
+@pytest.mark.parametrize("statement", ["from {} import {}", "import {}.{}"])
+def test_a_released_module_is_found_in_its_package(package: str, statement: str) -> None:
+    """In a new process, because an earlier import by another name would hide a missing alias."""
+    program = "\n".join(statement.format(package, name) for name in SUBMODULES[package].split())
+    subprocess.run([sys.executable, "-c", program], cwd=REPO, check=True)
 
 
 @pytest.mark.parametrize("old", RENAMED)
@@ -63,7 +92,7 @@ def test_a_module_below_a_renamed_package_is_one_module() -> None:
     assert old is now
 
 
-@pytest.mark.parametrize("name", ["primetime.shipper.survey", "primetime.shipper", "primetime.guard"])
+@pytest.mark.parametrize("name", PROGRAMS)
 def test_a_module_can_be_run_by_its_released_name(name: str) -> None:
     done = subprocess.run([sys.executable, "-m", name, "--help"], cwd=REPO, capture_output=True, text=True)
     assert done.returncode == 0 and done.stdout.startswith("usage: primetime.")

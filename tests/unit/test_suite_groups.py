@@ -1,6 +1,8 @@
 """The test suite: its groups are the folders, and only one runs on a machine at a time."""
 
 import argparse
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -38,12 +40,10 @@ def test_groups_with_hosts_run_one_after_the_other_with_all() -> None:
     assert ({*hosts, "unit"}, servers) == (set(GROUPS) - {"wire"}, ("wire",))
 
 
-@pytest.mark.parametrize("together", [True, False])
-def test_no_two_files_of_one_lane_have_the_same_name(together: bool) -> None:
-    """pytest takes them for one module, and runs nothing at all."""
-    for lane in suite._lanes(list(GROUPS), together):
-        names = [path.name for group in lane for path in (REPO / "tests" / group).glob("test_*.py")]
-        assert sorted(names) == sorted(set(names)), lane
+def test_plain_pytest_collects_files_with_the_same_name() -> None:
+    files = sorted(map(str, (REPO / "tests").rglob("test_secrets.py")))
+    done = subprocess.run([sys.executable, "-m", "pytest", "--collect-only", *files], cwd=REPO, capture_output=True)
+    assert len(files) > 1 and done.returncode == 0, done.stdout
 
 
 def test_one_group_is_one_lane_and_units_are_none() -> None:
