@@ -28,13 +28,13 @@ import duckdb
 import psycopg
 
 from bench.ports import free_port
+from primetime.agents.audience import parquet, rollups
+from primetime.agents.audience.settle import settle
 from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.quantities import count, seconds
 from primetime.machines import prerequisites
-from primetime.pipeline.audience import parquet, rollups
-from primetime.pipeline.audience.declared import Audience, Config, Shows, Suggestions
-from primetime.pipeline.audience.settle import settle
+from primetime.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
 from tests.postgres_server import PostgresServer, programs
 from tests.waiting import wait_for
 
@@ -272,7 +272,7 @@ def _serving(server: PostgresServer, folder: Path) -> Iterator[tuple[int, int]]:
     """Run the role's program; yields its port and process id."""
     token, port = folder / "token", free_port()
     token.write_text("bench\n")
-    command = [sys.executable, "-m", "primetime.pipeline.audience", "serve", "--database", _as_app(server)]
+    command = [sys.executable, "-m", "primetime.agents.audience", "serve", "--database", _as_app(server)]
     command += ["--address", "127.0.0.1", "--port", str(port), "--token", str(token)]
     with subprocess.Popen(command) as process:
         try:

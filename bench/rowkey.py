@@ -24,7 +24,7 @@ from bench import salts
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import qualifier, ulid
 from primetime.core.quantities import count
-from primetime.pipeline.hbase import Cell, Hbase, admin
+from primetime.storage.hbase import Cell, Hbase, admin
 
 TABLE = "bench_rowkey"
 MOST_EVENTS = 2_000_000

@@ -27,14 +27,14 @@ from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
 from primetime.machines import prerequisites
-from primetime.pipeline.protobuf import delimited, field, fields, read_delimited
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
+from primetime.storage.protobuf import delimited, field, fields, read_delimited
 
 GROUP = 1500  # about the number of events that a collector commits at once in a burst
 SEGMENT = 300_000
 
-# Runs with the code of either revision. In version 0.1, the modules have other names.
+# Runs with the code of either revision, so it imports released names: those of version 0.2, or else of 0.1.
 _SHIP = """
 import os, sys, time
 from pathlib import Path

@@ -1,6 +1,6 @@
 """primetime: provision, scale and verify the cluster that takes a prime-time burst.
 
-Each room imports only from those below it:
+Each package imports only from those below it, and none imports agents/:
 
     cli/          one file per command
     stage/        the live page
@@ -15,7 +15,8 @@ Each room imports only from those below it:
     certificates/ this machine's own authority, ACME, and what a certificate says
     backup/       what is stored, encrypted, and its way back
     archive/      shows for others to read: as files, and in other databases
-    pipeline/     programs that run on the hosts: shipper, HBase client, EC2 guard
+    agents/       programs that run on the hosts: shipper, guard, worker, stream reader, audience
+    storage/      formats and clients for hosts and the control machine: spool, HBase, counts, warehouse
     drivers/      libcloud drivers: nspawn, vagrant, AWS
     artifacts/    jars, wheels and Debian packages, built once on the controlling machine
     rolespec/     what a role declares: endpoints, settings, dependencies, heap weights, alerts

@@ -13,8 +13,18 @@ from importlib.util import find_spec
 from types import CodeType, ModuleType
 from typing import Any
 
-# What roles and documents imported, and hosts ran, in version 0.1. Modules below a renamed package are found, too.
+# Modules that released roles and documents import, or that hosts run. Modules below a renamed package are found, too.
+# A module that left a renamed package stands under the package's new name: `from package import module` asks for that.
 RENAMED = {
+    "primetime.agents.audience.declared": "primetime.storage.warehouse.audiences",
+    "primetime.agents.guard.adoption": "primetime.storage.spool.adoption",
+    "primetime.agents.hbase": "primetime.storage.hbase",
+    "primetime.agents.shipper.batch": "primetime.storage.tables.batch",
+    "primetime.agents.shipper.counting": "primetime.storage.counts.encoding",
+    "primetime.agents.shipper.deadletters": "primetime.storage.tables.dead_letters",
+    "primetime.agents.shipper.ledger": "primetime.storage.tables.ledger",
+    "primetime.agents.shipper.record": "primetime.storage.spool.record",
+    "primetime.agents.shipper.spool": "primetime.storage.spool.directory",
     "primetime.alerts": "primetime.rolespec.alerts",
     "primetime.bundle": "primetime.artifacts.bundle",
     "primetime.calendar": "primetime.topology.schedule",
@@ -22,14 +32,18 @@ RENAMED = {
     "primetime.class_archives": "primetime.artifacts.jvm_class_archive",
     "primetime.cloud": "primetime.machines.ec2",
     "primetime.distributions": "primetime.core.distributions",
+    "primetime.drivers.autoscaling": "primetime.drivers.aws.autoscaling",
+    "primetime.drivers.ec2": "primetime.drivers.aws.ec2",
+    "primetime.drivers.iam": "primetime.drivers.aws.iam",
+    "primetime.drivers.load_balancer": "primetime.drivers.aws.load_balancer",
     "primetime.endpoints": "primetime.rolespec.endpoints",
     "primetime.errors": "primetime.core.errors",
     "primetime.event": "primetime.core.event",
     "primetime.flows": "primetime.inventory.firewall",
-    "primetime.guard": "primetime.pipeline.guard",
-    "primetime.hbase": "primetime.pipeline.hbase",
-    "primetime.hbase.gateway": "primetime.pipeline.hbase.thrift_gateway",
-    "primetime.hbase.protobuf": "primetime.pipeline.protobuf",
+    "primetime.guard": "primetime.agents.guard",
+    "primetime.hbase": "primetime.storage.hbase",
+    "primetime.hbase.gateway": "primetime.storage.hbase.thrift_gateway",
+    "primetime.hbase.protobuf": "primetime.storage.protobuf",
     "primetime.here": "primetime.converge.this_host",
     "primetime.jars": "primetime.artifacts.jars",
     "primetime.needs": "primetime.rolespec.dependencies",
@@ -37,11 +51,12 @@ RENAMED = {
     "primetime.passwords": "primetime.converge.passwords",
     "primetime.paths": "primetime.core.paths",
     "primetime.pending": "primetime.converge.restart",
+    "primetime.pipeline": "primetime.agents",
     "primetime.secrets": "primetime.topology.secrets",
     "primetime.secrets.declared": "primetime.rolespec.secret",
     "primetime.settings": "primetime.rolespec.settings",
-    "primetime.shipper": "primetime.pipeline.shipper",
-    "primetime.shipper.survey": "primetime.pipeline.shipper.spool_survey",
+    "primetime.shipper": "primetime.agents.shipper",
+    "primetime.shipper.survey": "primetime.agents.shipper.spool_survey",
     "primetime.sizing": "primetime.rolespec.heap",
     "primetime.units": "primetime.converge.systemd_unit",
     "primetime.verify.samples": "primetime.verify.prometheus_text",
@@ -54,7 +69,7 @@ def today(name: str) -> str:
     head, rest = name, ""
     while head:
         if head in RENAMED:
-            return RENAMED[head] + rest
+            return today(RENAMED[head] + rest) or RENAMED[head] + rest
         head, dot, last = head.rpartition(".")
         rest = dot + last + rest
     return ""

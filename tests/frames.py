@@ -114,7 +114,7 @@ def worker(environment: Mapping[str, str], config: Path, port: int, visible_afte
         url = environment[f"QUEUE_{name.upper()}"]
         lines += [f"[queues.{name}]", f'url = "{url}"', f"visible_after_s = {visible_after_s}"]
     config.write_text("\n".join(lines))
-    return Process(environment, "primetime.pipeline.worker", "--config", str(config))
+    return Process(environment, "primetime.agents.worker", "--config", str(config))
 
 
 def run(environment: Mapping[str, str], module: str) -> str:

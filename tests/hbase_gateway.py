@@ -13,8 +13,8 @@ from thriftpy2.rpc import make_server
 from thriftpy2.transport import TBufferedTransportFactory
 
 from bench.ports import free_port
-from primetime.pipeline.hbase import Cell
-from primetime.pipeline.hbase import gateway_api as api
+from primetime.storage.hbase import Cell
+from primetime.storage.hbase import gateway_api as api
 from tests.regionserver import Found, RegionServer
 from tests.shipping import MemoryHbase
 

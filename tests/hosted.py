@@ -7,7 +7,7 @@ from pathlib import Path
 
 from primetime.core.paths import REPO
 
-MODULES = {"telling": "pipeline/metrics_server.py", "series": "pipeline/recurrence.py"}  # as hosts call them
+MODULES = {"telling": "agents/metrics_server.py", "series": "core/recurrence.py"}  # as hosts call them
 
 
 def hosted(folder: Path, program: Path, *modules: str) -> Path:

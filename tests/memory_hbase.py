@@ -6,8 +6,8 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 
 from primetime.core.event import qualifier, row_key
-from primetime.pipeline.hbase import HbaseUnavailable
 from primetime.rehearsal.plan import Burst
+from primetime.storage.hbase import HbaseUnavailable
 from tests.shipping import RECEIVED_MS, SPOOL, MemoryHbase
 
 

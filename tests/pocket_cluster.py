@@ -6,10 +6,10 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from primetime.drivers.aws.drain_hook import DRAIN
+from primetime.drivers.aws.tags import OWNER
 from primetime.inventory import ec2_live
 from primetime.inventory.ec2_resources import Aws
-from primetime.pipeline.guard.lifecycle_hook import DRAIN
-from primetime.pipeline.guard.tags import OWNER
 from primetime.topology import Topology, ec2_names
 from tests.conftest import Bench
 from tests.nspawn_hosts import ssh

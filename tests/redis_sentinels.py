@@ -11,8 +11,8 @@ import redis
 
 from bench.ports import free_port
 from primetime.converge.operations import rendered
-from primetime.pipeline import REDIS_PRIMARY
-from primetime.pipeline.shipper.redis_sink import Login, connect, through_sentinels
+from primetime.storage import REDIS_PRIMARY
+from primetime.storage.counts.client import Login, connect, through_sentinels
 from primetime.topology.secrets.value import Value
 from roles.redis.settings import Redis, RedisSentinel
 from tests.waiting import wait_for

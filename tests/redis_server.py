@@ -9,7 +9,7 @@ from pathlib import Path
 import redis
 
 from primetime.converge.operations import rendered
-from primetime.pipeline.shipper.redis_sink import Login, connect
+from primetime.storage.counts.client import Login, connect
 from primetime.topology.secrets.value import Value
 from tests.waiting import PATIENCE_S
 

@@ -10,8 +10,8 @@ from contextlib import suppress
 from itertools import count, starmap
 from struct import pack, unpack_from
 
-from primetime.pipeline.hbase import Cell
-from primetime.pipeline.protobuf import delimited, field, fields, messages, read_delimited
+from primetime.storage.hbase import Cell
+from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
 
 Store = Callable[[str, Mapping[bytes, list[Cell]]], None]
 Found = list[tuple[bytes, bytes, bytes, int]]  # row, qualifier, value, time

@@ -11,7 +11,7 @@ from typing import Any
 from zlib import crc32
 
 from primetime.core.event import ulid
-from primetime.pipeline.hbase import Cell, Hbase, HbaseUnavailable
+from primetime.storage.hbase import Cell, Hbase, HbaseUnavailable
 
 SPOOL = ulid(1_700_000_000_000, 7)
 RECEIVED_MS = 1_700_000_000_000

@@ -68,7 +68,7 @@ class Bucket:
     """Objects in S3, accessed with the same credentials as all AWS commands."""
 
     def __init__(self, bucket: str, prefix: str, region: str) -> None:
-        from primetime.drivers.s3 import StorageDriver  # imported late: not needed for a folder
+        from primetime.drivers.aws.s3 import StorageDriver  # imported late: not needed for a folder
 
         self._driver: Any = StorageDriver(region=region) if region else StorageDriver()
         self._container = self._driver.get_container(bucket)

@@ -9,7 +9,7 @@ from itertools import islice
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
-from primetime.pipeline.stream_writer import Stream, records
+from primetime.storage.kinesis.writer import Stream, records
 
 BATCH_EVENTS = 5000
 PATIENCE_S = 60.0  # how long to retry while the stream accepts nothing

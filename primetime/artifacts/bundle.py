@@ -84,76 +84,33 @@ class Bundle:
 
 _LOCKS = REPO / "requirements"
 _EACH = (
-    "__init__.py",
-    "released_names.py",
-    "core/__init__.py",
-    "core/errors.py",
-    "core/event.py",
-    "pipeline/__init__.py",
+    *("__init__.py", "released_names.py", "agents/__init__.py", "storage/__init__.py"),
+    *("core/__init__.py", "core/errors.py", "core/event.py"),
 )
-_AWS = (
-    *("core/files.py", "core/paths.py", "core/program.py"),
-    *("drivers/__init__.py", "drivers/aws", "drivers/iam.py"),
-)
-_SHIPPER = ("pipeline/shipper", "pipeline/aggregation.py", "pipeline/protobuf.py", "pipeline/stream_writer.py")
+_AWS = ("core/files.py", "core/paths.py", "core/program.py", "drivers/__init__.py", "drivers/aws")
+_METRICS = "agents/metrics_server.py"
 SHIPPER = Bundle(
     "shipper",
     _LOCKS / "shipper.lock",
-    (*_EACH, *_SHIPPER, "core/loops.py", "core/loops.c", "pipeline/hbase", *_AWS, "drivers/kinesis.py"),
+    (*_EACH, *_AWS, "agents/shipper", "storage", "core/loops.py", "core/loops.c"),
     precompiled=True,
 )
 STREAMING_SHIPPER = replace(SHIPPER, also=(_LOCKS / "guard.lock",))  # with the dependencies of the AWS client
 STREAM = Bundle(
     "stream",
     _LOCKS / "guard.lock",
-    (
-        *_EACH,
-        *_AWS,
-        "drivers/kinesis.py",
-        "pipeline/stream_reader",
-        "pipeline/metrics_server.py",
-        "pipeline/aggregation.py",
-        "pipeline/protobuf.py",
-    ),
+    (*_EACH, *_AWS, _METRICS, "agents/stream_reader", "storage/kinesis", "storage/protobuf.py"),
 )
 WAREHOUSE = Bundle(
     "warehouse",
     _LOCKS / "warehouse.lock",
-    (*_EACH, "core/progress.py", "pipeline/audience"),
+    (*_EACH, "core/progress.py", "agents/audience", "storage/warehouse"),
 )
 SPARK = Bundle("spark", _LOCKS / "spark.lock", (), builder=_LOCKS / "build.lock")
-WORKER = Bundle(
-    "worker",
-    _LOCKS / "guard.lock",  # the dependencies of the drivers
-    (
-        "__init__.py",
-        "released_names.py",
-        "core/__init__.py",
-        "core/errors.py",
-        *_AWS,
-        "drivers/sqs.py",
-        "pipeline/__init__.py",
-        "pipeline/metrics_server.py",
-        "pipeline/worker",
-        *(f"pipeline/guard/{name}.py" for name in ("__init__", "lifecycle_hook", "member", "show_freeze", "tags")),
-        *(f"drivers/{name}.py" for name in ("autoscaling", "autoscaling_types", "load_balancer")),
-    ),
-)
+# guard.lock has the dependencies of the AWS drivers
+WORKER = Bundle("worker", _LOCKS / "guard.lock", (*_EACH, *_AWS, _METRICS, "agents/worker", "agents/guard"))
 MOTO = Bundle("moto", _LOCKS / "moto.lock", ())
-GUARD = Bundle(
-    "guard",
-    _LOCKS / "guard.lock",
-    (
-        *_EACH,
-        *_AWS,
-        "pipeline/guard",
-        "pipeline/shipper",
-        "drivers/autoscaling.py",
-        "drivers/autoscaling_types.py",
-        "drivers/load_balancer.py",
-        "drivers/ebs_volumes.py",
-    ),
-)
+GUARD = Bundle("guard", _LOCKS / "guard.lock", (*_EACH, *_AWS, "agents/guard", "agents/shipper", "storage"))
 
 
 def wheels(lock: Path, python: str = PYTHON, *, hashed: bool = True, builder: Path | None = None) -> Path:

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable, Iterator
 from struct import Struct
 
-from primetime.pipeline.hbase import Cell
+from primetime.storage.hbase import Cell
 
 Found = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, Unix time in milliseconds
 _HEAD = Struct(">HHIq")

@@ -19,10 +19,10 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SALTS
 from primetime.core.progress import Progress
-from primetime.pipeline.hbase import Cell, Hbase
-from primetime.pipeline.shipper import forgotten
-from primetime.pipeline.shipper.forgotten import Forgotten
-from primetime.pipeline.shipper.ledger import everything
+from primetime.storage.hbase import Cell, Hbase
+from primetime.storage.tables import forgotten
+from primetime.storage.tables.forgotten import Forgotten
+from primetime.storage.tables.ledger import everything
 
 VERSION = 1
 PIECE_BYTES = 16 << 20  # of uncompressed cells

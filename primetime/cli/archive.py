@@ -16,10 +16,10 @@ from primetime.core.errors import UsageError
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import DONE, everything
-from primetime.pipeline.show_events import received_events
-from primetime.pipeline.stream_writer import Stream
+from primetime.storage.hbase import Hbase
+from primetime.storage.kinesis.writer import Stream
+from primetime.storage.tables.events import received_events
+from primetime.storage.tables.ledger import DONE, everything
 from primetime.topology import load
 from primetime.topology.flows import stream_of
 
@@ -96,7 +96,7 @@ def hadoop_of(inventory: Inventory) -> Shell:
 
 def _send(arguments: argparse.Namespace, stream: str, console: Console) -> int:
     from primetime.archive import streams  # imported here, since files need no AWS client
-    from primetime.drivers.kinesis import StreamsDriver
+    from primetime.drivers.aws.kinesis import StreamsDriver
 
     topology = load(arguments.topology)
     region = arguments.region or next((flow.region for flow in topology.flows if flow.stream == stream), None)

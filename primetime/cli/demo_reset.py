@@ -28,11 +28,11 @@ from primetime.ledger import spool_survey
 from primetime.ledger.segment_status import settle
 from primetime.machines import extra_collector, local, outlived_spools
 from primetime.machines.spool_disk import SpoolDisk, image_of
-from primetime.pipeline.hbase import admin
-from primetime.pipeline.shipper.ledger import everything
 from primetime.rehearsal.seeding import state_hash
 from primetime.rehearsal.seeding.plant_seed import AGAIN_S, Hopeless, served
 from primetime.rolespec.settings import value
+from primetime.storage.hbase import admin
+from primetime.storage.tables.ledger import everything
 from primetime.topology import NodeSpec, Topology
 
 BATCH = 1_000

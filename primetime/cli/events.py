@@ -9,7 +9,7 @@ from primetime.cli.parser import reading
 from primetime.core.console import Console
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
-from primetime.pipeline.show_events import event_lines, position
+from primetime.storage.tables.events import event_lines, position
 from primetime.topology import load
 
 

@@ -63,7 +63,7 @@ def _template(topology: Topology, console: Console) -> dict[str, object]:
 def _policy(topology: Topology, account: str | None) -> dict[str, object]:
     """The policy. Without `account`, the account comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
-    from primetime.drivers.iam import Account, StsDriver
+    from primetime.drivers.aws.iam import Account, StsDriver
     from primetime.machines.ec2.operator_policy import policy
     from primetime.topology import cloud_of
 

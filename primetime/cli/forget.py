@@ -19,9 +19,9 @@ from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.inventory.warehouse_client import job, warehouse_of
 from primetime.ledger import spool_survey, viewer_removal
 from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.pipeline.hbase import admin
-from primetime.pipeline.shipper import forgotten
-from primetime.pipeline.shipper.ledger import everything
+from primetime.storage.hbase import admin
+from primetime.storage.tables import forgotten
+from primetime.storage.tables.ledger import everything
 from primetime.topology import load
 
 

@@ -18,11 +18,11 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.ledger import check, dead_letters, report, spool_survey
 from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import Ledger, Row, everything
-from primetime.pipeline.shipper.spool import SegmentId
 from primetime.rehearsal.record import runs
 from primetime.rolespec.settings import value
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.ledger import Ledger, Row, everything
 from primetime.topology import load
 
 RUNS = 5  # rehearsals to compare; a million ids take some seconds

@@ -20,7 +20,7 @@ from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.inventory.warehouse_client import job, warehouse_of
 from primetime.ledger import old_shows, show_removal
 from primetime.ledger.show_removal import Found
-from primetime.pipeline.hbase import Hbase
+from primetime.storage.hbase import Hbase
 from primetime.topology import Topology, load
 
 KEPT = "Existing backups and archives still contain it. HBase frees the disk space at its next major compaction."

@@ -25,7 +25,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 
 if TYPE_CHECKING:
-    from primetime.drivers.iam import Account
+    from primetime.drivers.aws.iam import Account
 
 S = TypeVar("S", bound=RoleSettings)
 _load = cache(load)  # a converge has its own process, and asks for each secret
@@ -197,7 +197,7 @@ def cloud() -> tuple[Cloud, Account] | None:
     found = _load(host.data.topology).cloud
     if not found:
         return None
-    from primetime.drivers.iam import Account  # with libcloud, which takes 0.1 s
+    from primetime.drivers.aws.iam import Account  # with libcloud, which takes 0.1 s
 
     return found, Account(**host.data.aws_account)
 

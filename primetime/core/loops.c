@@ -172,7 +172,7 @@ void buckets(u64 count, const u8 *hashes, const u64 *labels, u64 *sizes, u64 *me
             members[kept] = members[at], member_labels[kept] = member_labels[at];
 }
 
-/* HBase's KeyValues, as `encoded` of pipeline/hbase/multi_request.py writes them. */
+/* HBase's KeyValues, as `encoded` of storage/hbase/multi_request.py writes them. */
 
 enum { LENGTHS = 12, STAMP_LENGTH = 9, AFTER_START = ID_LENGTH + DIGEST_LENGTH + STAMP_LENGTH };
 

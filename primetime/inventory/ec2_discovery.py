@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
+from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory.prometheus_targets import endpoints, jobs, probed, probes, reached, scraped
-from primetime.pipeline.guard.tags import NAME, OWNER
 from primetime.rolespec.dependencies import label
 
 if TYPE_CHECKING:

@@ -8,13 +8,13 @@ from ipaddress import IPv4Network
 from typing import Any
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
-from primetime.drivers.ec2 import ec2_filters
+from primetime.drivers.aws.tags import DATA_DEVICE, NAME, OWNER, SPOOL_DEVICE
 from primetime.inventory import ec2_ssh
 from primetime.inventory.ec2_resources import BAKE, NODE, Aws, aws
 from primetime.inventory.ec2_ssh import Machine, SshFiles
 from primetime.inventory.model import Inventory, Located
-from primetime.pipeline.guard.tags import DATA_DEVICE, NAME, OWNER, SPOOL_DEVICE
 from primetime.topology import NodeSpec, Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.validate_values import PRIVATE

@@ -14,12 +14,12 @@ from libcloud.common.types import LibcloudError
 from libcloud.storage.types import ContainerDoesNotExistError
 
 from primetime.drivers.aws.errors import NotThere
+from primetime.drivers.aws.tags import APP, OWNER, QUEUE
 from primetime.inventory import ec2_queue_policies as policies
-from primetime.pipeline.guard.tags import APP, OWNER, QUEUE
 from primetime.topology import Topology, ec2_names
 
 if TYPE_CHECKING:
-    from primetime.drivers.autoscaling import AutoScaleGroup
+    from primetime.drivers.aws.autoscaling import AutoScaleGroup
     from primetime.inventory.ec2_resources import Aws, Thing
 
 NONE = "-"  # tag value for an app without buckets, and for a group of workers that scales by no queue

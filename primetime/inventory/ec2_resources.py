@@ -14,22 +14,22 @@ from libcloud.common.types import LibcloudError
 from libcloud.storage.base import Container
 from libcloud.storage.types import ContainerDoesNotExistError, ObjectDoesNotExistError
 
-from primetime.drivers.autoscaling import AutoScaleGroup, AutoScalingDriver, LifecycleHook
+from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, LifecycleHook
 from primetime.drivers.aws.connection import AwsDriver
+from primetime.drivers.aws.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
+from primetime.drivers.aws.iam import Account, IamDriver, StsDriver
+from primetime.drivers.aws.load_balancer import BalancingDriver, NetworkBalancer, TargetGroup
 from primetime.drivers.aws.query_protocol import untagged
-from primetime.drivers.ebs_volumes import Volume, Volumes
-from primetime.drivers.ec2 import Ec2Driver, ec2_filters
-from primetime.drivers.iam import Account, IamDriver, StsDriver
-from primetime.drivers.load_balancer import BalancingDriver, NetworkBalancer, TargetGroup
-from primetime.drivers.s3 import StorageDriver
-from primetime.drivers.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.s3 import StorageDriver
+from primetime.drivers.aws.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.tags import ADOPTED_DEVICES, LEAST, NAME, OWNER
 from primetime.inventory import ec2_queues
-from primetime.pipeline.guard.tags import ADOPTED_DEVICES, LEAST, NAME, OWNER
 from primetime.topology import ec2_names
 
 if TYPE_CHECKING:
-    from primetime.drivers.cloudwatch import AlarmsDriver
-    from primetime.drivers.sqs import QueuesDriver
+    from primetime.drivers.aws.cloudwatch import AlarmsDriver
+    from primetime.drivers.aws.sqs import QueuesDriver
 
 DIGEST, NODE = "primetime:digest", "primetime:node"
 IMAGE = "primetime:image"  # on a launch template: the declared release, and the image chosen for it
@@ -62,14 +62,14 @@ class Aws:
     @cached_property
     def queues(self) -> QueuesDriver:
         """SQS, for apps with queues."""
-        from primetime.drivers.sqs import QueuesDriver
+        from primetime.drivers.aws.sqs import QueuesDriver
 
         return QueuesDriver(region=self.ec2.region_name)
 
     @cached_property
     def alarms(self) -> AlarmsDriver:
         """CloudWatch, for groups that scale by a queue."""
-        from primetime.drivers.cloudwatch import AlarmsDriver
+        from primetime.drivers.aws.cloudwatch import AlarmsDriver
 
         return AlarmsDriver(region=self.ec2.region_name)
 

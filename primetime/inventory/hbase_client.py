@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from primetime.inventory.model import Inventory
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.hbase.reading_client import ReadingHbase
+from primetime.storage.hbase import Hbase
+from primetime.storage.hbase.reading_client import ReadingHbase
 
 
 def hbase_of(inventory: Inventory, timeout_s: float = 60) -> Hbase:

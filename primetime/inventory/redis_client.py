@@ -10,7 +10,7 @@ import redis
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
-from primetime.pipeline.shipper.redis_sink import Login, connect, through_sentinels
+from primetime.storage.counts.client import Login, connect, through_sentinels
 from primetime.topology.secrets import topology as secrets
 
 

@@ -51,7 +51,7 @@ def loads(text: str | bytes) -> Any:
 
 
 def job(inventory: Inventory, *words: str) -> list[str]:
-    """Command line that runs the warehouse's `audience` program on its host over SSH (primetime/pipeline/audience)."""
+    """Command line that runs the warehouse's `audience` program on its host over SSH (primetime/agents/audience)."""
     inventory.endpoint("warehouse", "postgresql")  # UsageError if there is none
     node = inventory.topology.in_group("warehouse")[0].name
     return ssh.command(inventory.located[node].ssh_config, node, shlex.join([PROGRAM, *words]), connect_s=CONNECT_S)

@@ -15,10 +15,10 @@ from primetime.ledger import rehearsal_check
 from primetime.ledger.report import Report
 from primetime.ledger.segment_status import Accounts, Problem, settle
 from primetime.ledger.spool_survey import Surveyed
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import CORRUPT, everything
-from primetime.pipeline.shipper.spool import SegmentId
-from primetime.pipeline.show_events import patiently
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.events import patiently
+from primetime.storage.tables.ledger import CORRUPT, everything
 
 PATIENCE_S = 30.0
 _POSITION = "position:"

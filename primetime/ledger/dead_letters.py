@@ -15,15 +15,16 @@ from itertools import islice
 import redis
 
 from primetime.core.errors import UsageError
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper import counting, deadletters
-from primetime.pipeline.shipper.batch import Batch
-from primetime.pipeline.shipper.classify import Unfit, select
-from primetime.pipeline.shipper.deadletters import REPLAYED, UNVERIFIED, DeadLetter
-from primetime.pipeline.shipper.record import Record
-from primetime.pipeline.shipper.redis_sink import FENCED, KEEP_S, script
-from primetime.pipeline.shipper.segment_stream import QUARTER_MS, Move
-from primetime.pipeline.shipper.spool import SegmentId
+from primetime.storage.classify import Unfit, select
+from primetime.storage.counts import encoding
+from primetime.storage.counts.client import FENCED, KEEP_S, script
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.spool.record import Record
+from primetime.storage.spool.segment_stream import QUARTER_MS, Move
+from primetime.storage.tables import dead_letters
+from primetime.storage.tables.batch import Batch
+from primetime.storage.tables.dead_letters import REPLAYED, UNVERIFIED, DeadLetter
 
 AT_ONCE = 500
 
@@ -68,7 +69,7 @@ def select_rows(selection: str) -> tuple[bytes, bytes]:
         return b"", b""
     source, _, place = selection.partition("/")
     if not place:
-        return deadletters.rows_of(source)
+        return dead_letters.rows_of(source)
     try:
         number, offset, index = (int(part) for part in place.replace("/", ":").split(":"))
         row = DeadLetter(SegmentId(source, number), offset, index, 0, b"", "").row()
@@ -80,7 +81,7 @@ def select_rows(selection: str) -> tuple[bytes, bytes]:
 def read(hbase: Hbase, selection: str = "") -> Iterator[Letter]:
     """The selected letters, in order."""
     row, cells = b"", dict[bytes, bytes]()
-    for key, name, value, _ in hbase.scan(deadletters.TABLE, *select_rows(selection)):
+    for key, name, value, _ in hbase.scan(dead_letters.TABLE, *select_rows(selection)):
         if key != row and cells:
             yield _letter(row, cells)
             cells = {}
@@ -91,7 +92,7 @@ def read(hbase: Hbase, selection: str = "") -> Iterator[Letter]:
 
 
 def _letter(row: bytes, cells: Mapping[bytes, bytes]) -> Letter:
-    segment, offset, index = deadletters.place(row)
+    segment, offset, index = dead_letters.place(row)
     reason, received_ms = cells.get(b"reason", b"").decode(errors="replace"), int(cells.get(b"received_ms", b"0"))
     letter = DeadLetter(segment, offset, index, received_ms, cells.get(b"event", b""), reason, UNVERIFIED not in cells)
     return Letter(letter, REPLAYED in cells)
@@ -140,7 +141,9 @@ def _store(hbase: Hbase, client: redis.Redis | None, letters: list[Letter]) -> N
     hbase.put("events", batch.rows)
     if client:
         _count(client, letters)
-    hbase.put(deadletters.TABLE, {each.letter.row(): [(REPLAYED, b"yes", each.letter.received_ms)] for each in letters})
+    hbase.put(
+        dead_letters.TABLE, {each.letter.row(): [(REPLAYED, b"yes", each.letter.received_ms)] for each in letters}
+    )
 
 
 def _count(client: redis.Redis, letters: list[Letter]) -> None:
@@ -151,7 +154,7 @@ def _count(client: redis.Redis, letters: list[Letter]) -> None:
         move = Move("", "counted", [letter.event], letter.received_ms // QUARTER_MS)
         if not letter.verified:
             move = replace(move, events=[], unverified=[letter.event])
-        answer = apply(keys=[_position(each)], args=[counting.encode(move, each.source, KEEP_S)])
+        answer = apply(keys=[_position(each)], args=[encoding.encode(move, each.source, KEEP_S)])
         if answer[0] == FENCED:
             raise redis.RedisError("`ledger reconcile` is running: replay again when it has finished")
 

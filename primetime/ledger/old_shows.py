@@ -6,8 +6,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from primetime.core.event import SALTS, rows_of_show
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import TABLE
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables.ledger import TABLE
 
 SMALL = 1000  # a show with less than this part of the largest one's events is a test or a typing mistake
 _READ = b"read:"

@@ -34,11 +34,11 @@ from primetime.ledger.recount_from_hbase import Counts, recount
 from primetime.ledger.spool_survey import Surveyed
 from primetime.ledger.uncounted_events import Event, Pending, Undecided
 from primetime.ledger.vote_store import Ballots, Vote
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.counting import UNVERIFIED, vote_keys
-from primetime.pipeline.shipper.ledger import LOST, OPEN, Row, everything
-from primetime.pipeline.shipper.segment_stream import POSITION
-from primetime.pipeline.shipper.spool import SegmentId
+from primetime.storage.counts.encoding import UNVERIFIED, vote_keys
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.spool.segment_stream import POSITION
+from primetime.storage.tables.ledger import LOST, OPEN, Row, everything
 
 NAMED = 100
 FENCE = "fence"

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from primetime.core.event import DIGEST_LENGTH, SALTS, digest, rows_of_show
 from primetime.ledger.uncounted_events import Undecided
 from primetime.ledger.vote_store import Ballots
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.classify import Unfit, kind, select
-from primetime.pipeline.shipper.counting import vote_of
+from primetime.storage.classify import Unfit, kind, select
+from primetime.storage.counts.encoding import vote_of
+from primetime.storage.hbase import Hbase
 
 
 @dataclass

@@ -10,11 +10,11 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import CROCKFORD, ULID
 from primetime.ledger.segment_status import Problem
-from primetime.pipeline.hbase import Hbase
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import RUN_LENGTH, started_ms
 from primetime.rehearsal.read_back import Found
 from primetime.rehearsal.record import Record
+from primetime.storage.hbase import Hbase
 
 _RUN = re.compile(rf"[0-7][{CROCKFORD}]{{{RUN_LENGTH - 1}}}")
 

@@ -11,8 +11,8 @@ from typing import Any
 from primetime.core.console import table
 from primetime.core.paths import page
 from primetime.ledger.segment_status import Account, Problem
-from primetime.pipeline.shipper.ledger import CORRUPT, DONE, GATED, LOST, OPEN
 from primetime.rehearsal.certificate import Certificate
+from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN
 
 _COUNTS = ("read", "stored", "dead", "gated")
 _STATES = (OPEN, DONE, GATED, CORRUPT, LOST)

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from primetime.ledger.spool_survey import Surveyed
-from primetime.pipeline.shipper.ledger import CORRUPT, DONE, GATED, LOST, OPEN, Row
-from primetime.pipeline.shipper.spool import SegmentId
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, Row
 
 _NO_ROW = Row()
 

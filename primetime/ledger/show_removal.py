@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 from primetime.core.event import SALTS, rows_of_show
 from primetime.core.progress import Progress
 from primetime.ledger.dead_letters import Letter, read
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.classify import Unfit, select
-from primetime.pipeline.shipper.deadletters import TABLE
+from primetime.storage.classify import Unfit, select
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables.dead_letters import TABLE
 
 if TYPE_CHECKING:
     import psycopg

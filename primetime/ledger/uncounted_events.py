@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from primetime.ledger.disk_partitions import Parts
-from primetime.pipeline.shipper.segment_stream import QUARTER_MS
+from primetime.storage.spool.segment_stream import QUARTER_MS
 
 
 class Pending:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 from primetime.core.event import SALTS, rows_of_show
 from primetime.core.progress import Progress
 from primetime.ledger.dead_letters import read
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.deadletters import TABLE
-from primetime.pipeline.shipper.forgotten import Forgotten, viewer_of
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables.dead_letters import TABLE
+from primetime.storage.tables.forgotten import Forgotten, viewer_of
 
 if TYPE_CHECKING:
     import psycopg

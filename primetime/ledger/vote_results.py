@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import redis
 
-from primetime.pipeline.shipper.counting import UNVERIFIED, vote_keys
+from primetime.storage.counts.encoding import UNVERIFIED, vote_keys
 
 _OWN = re.compile(r"room|q\d{1,3}|vote-\d{6}")  # polls of rehearsals, of the room and of the live page's vote
 _LETTERS = tuple("abcdefgh")  # their choices

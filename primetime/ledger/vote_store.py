@@ -10,7 +10,7 @@ from typing import NamedTuple
 import orjson
 
 from primetime.ledger.disk_partitions import Parts
-from primetime.pipeline.shipper.counting import Ballot, vote_keys
+from primetime.storage.counts.encoding import Ballot, vote_keys
 
 
 class Vote(NamedTuple):

@@ -1,6 +1,6 @@
 """Drains a collector before it is removed: it accepts no new events, and its acknowledged events are stored.
 
-On EC2 the guard does this by itself (primetime/pipeline/guard).
+On EC2 the guard does this by itself (primetime/agents/guard).
 """
 
 from __future__ import annotations

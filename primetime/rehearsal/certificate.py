@@ -14,11 +14,11 @@ from typing import Any
 from primetime.core import program
 from primetime.core.event import ID_LENGTH
 from primetime.core.files import write_bytes
-from primetime.pipeline.hbase import Hbase
 from primetime.rehearsal.ids import event_id, started_ms
 from primetime.rehearsal.read_back import Found
 from primetime.rehearsal.record import Record
 from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED
+from primetime.storage.hbase import Hbase
 
 NAMED = 20  # missing ids in a certificate
 

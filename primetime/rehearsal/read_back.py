@@ -16,11 +16,11 @@ from threading import Event, Thread
 
 from primetime.core.event import DIGEST_LENGTH, ID_LENGTH, SALTS, digest, row_key, row_prefix, salt
 from primetime.core.loops import Texts, cut
-from primetime.pipeline.hbase import Hbase, HbaseUnavailable, side_by_side
-from primetime.pipeline.hbase.paging import Paging
-from primetime.pipeline.show_events import patiently
 from primetime.rehearsal.ids import event_id, number_of, numbers_of
 from primetime.rehearsal.plan import Burst
+from primetime.storage.hbase import Hbase, HbaseUnavailable, side_by_side
+from primetime.storage.hbase.paging import Paging
+from primetime.storage.tables.events import patiently
 
 ASK_AGAIN_MIN_S, ASK_AGAIN_MAX_S = 0.1, 3.0
 LEDGER_MAX_S = 0.1  # the ledger answers in milliseconds

@@ -12,8 +12,6 @@ from pathlib import Path
 from primetime.certificates.trust import Trust
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.hbase import Hbase, HbaseUnavailable
-from primetime.pipeline.show_events import patiently
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import new_run
@@ -21,6 +19,8 @@ from primetime.rehearsal.plan import Burst, Plan
 from primetime.rehearsal.read_back import Found, Shipped, count_duplicates, wait_until_readable
 from primetime.rehearsal.record import Record
 from primetime.rehearsal.worker_messages import ACKED, Tally
+from primetime.storage.hbase import Hbase, HbaseUnavailable
+from primetime.storage.tables.events import patiently
 
 __all__ = ["Plan", "rehearse"]
 

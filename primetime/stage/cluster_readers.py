@@ -25,10 +25,10 @@ from primetime.inventory.providers import driver_for
 from primetime.inventory.redis_client import client_of
 from primetime.ledger import rehearsal_check as audit_runs
 from primetime.ledger.vote_results import poll_of, shown_choices
-from primetime.pipeline.shipper.ledger import CORRUPT, GATED, LOST, everything
 from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.record import runs
 from primetime.stage.snapshot import CUT, DOWN, UP, Node, Poll, Proof, Queue
+from primetime.storage.tables.ledger import CORRUPT, GATED, LOST, everything
 
 PATIENCE_S = 2.0
 POLLS_EVERY_S = 1.0  # interval of searches for new polls, which read a few thousand keys

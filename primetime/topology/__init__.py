@@ -15,8 +15,8 @@ from typing import Any
 from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.paths import enter_project_of, places
-from primetime.pipeline.audience.declared import Audience, Suggestions
 from primetime.rolespec.group_data import group_data
+from primetime.storage.warehouse.audiences import Audience, Suggestions
 from primetime.topology import (
     app,
     audiences,

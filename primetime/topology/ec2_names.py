@@ -6,7 +6,7 @@ import hashlib
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from primetime.drivers.iam import Account
+    from primetime.drivers.aws.iam import Account
 
 SIGNING, SSH = "up/signing", "up/ssh"  # parameters that no machine may read: the operators' keys
 BUNDLES, FILES, HOSTS, RECORDS = "bundles", "files", "hosts", "records"  # folders in the bucket

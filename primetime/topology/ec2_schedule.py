@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from primetime.drivers.autoscaling_types import ScheduledAction
+from primetime.drivers.aws.autoscaling_types import ScheduledAction
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.schedule import Broadcast, Change, broadcasts, changes, collectors

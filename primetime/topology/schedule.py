@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 
-from primetime.pipeline.recurrence import instants, named
+from primetime.core.recurrence import instants, named
 from primetime.topology.capacity import Crowd, Figure, capacity
 from primetime.topology.shows import Show
 

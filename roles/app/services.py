@@ -16,7 +16,7 @@ from roles.balancer.settings import Balancer
 from roles.moto.settings import Moto
 
 if TYPE_CHECKING:
-    from primetime.drivers.iam import Account
+    from primetime.drivers.aws.iam import Account
 
 ACCOUNT = "123456789012"  # moto's default account
 REGION = "us-east-1"

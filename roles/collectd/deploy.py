@@ -24,7 +24,7 @@ def collectd_receiver() -> None:
     )
     telling = files.put(
         name="Install its module for Prometheus",
-        src="primetime/pipeline/metrics_server.py",
+        src="primetime/agents/metrics_server.py",
         dest=f"{RECEIVER}/telling.py",
         mode="644",
     )

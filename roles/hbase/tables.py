@@ -17,8 +17,8 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import host, state
 
 from primetime.core.waiting import wait_for
-from primetime.pipeline.hbase import HbaseUnavailable, admin
-from primetime.pipeline.hbase.thrift_gateway import Gateway
+from primetime.storage.hbase import HbaseUnavailable, admin
+from primetime.storage.hbase.thrift_gateway import Gateway
 
 ANSWER_S = 3  # per attempt; a gateway without a master waits longer and longer between its own attempts
 READY_S = 120

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from primetime.core.waiting import wait_for
-from primetime.pipeline.hbase import admin
+from primetime.storage.hbase import admin
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase, HbaseMaster, HbaseRegionserver, HbaseThrift
 from roles.hdfs.settings import Hdfs

@@ -97,13 +97,13 @@ def monitoring_calendar() -> None:
     )
     series = files.put(
         name="Install its module for the days of a series",
-        src="primetime/pipeline/recurrence.py",
+        src="primetime/core/recurrence.py",
         dest=f"{CALENDAR}/series.py",
         mode="644",
     )
     telling = files.put(
         name="Install its module for Prometheus",
-        src="primetime/pipeline/metrics_server.py",
+        src="primetime/agents/metrics_server.py",
         dest=f"{CALENDAR}/telling.py",
         mode="644",
     )

@@ -7,8 +7,8 @@ from pyinfra.operations import apt, files, systemd
 
 from primetime.converge import systemd_unit, this_host
 from primetime.converge.operations import rendered, secret_file
-from primetime.pipeline import REDIS_PRIMARY
 from primetime.rolespec.settings import from_data
+from primetime.storage import REDIS_PRIMARY
 from roles.redis.settings import Redis, RedisSentinel
 
 FOLDER = "/etc/primetime/redis"

@@ -8,8 +8,8 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from primetime.pipeline import REDIS_PRIMARY
-from primetime.pipeline.shipper.redis_sink import Login, connect
+from primetime.storage import REDIS_PRIMARY
+from primetime.storage.counts.client import Login, connect
 from primetime.verify.ssh_backend import read
 from roles.redis.settings import Redis, RedisExporter, RedisSentinel
 

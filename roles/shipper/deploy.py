@@ -111,7 +111,7 @@ def shipper() -> None:
 
 
 def _sinks(settings: Shipper) -> dict[str, dict[str, Any]]:
-    """Return a table of shipper.toml for each sink of this topology (primetime/pipeline/shipper/sink_kinds.py)."""
+    """Return a table of shipper.toml for each sink of this topology (primetime/agents/shipper/sink_kinds.py)."""
     sinks = {"hbase": settings.of_sink("hbase") | {"dead_letters": settings.dead_letters} | _hbase()}
     if peers := this_host.peers("redis"):
         port = from_data(Redis, host.data).port

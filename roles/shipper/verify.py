@@ -4,7 +4,7 @@ import json
 import time
 from typing import Any
 
-from primetime.pipeline.shipper.sink_kinds import ALONE
+from primetime.agents.shipper.sink_kinds import ALONE
 from primetime.verify.prometheus_text import samples
 from roles.shipper.settings import Shipper, ShipperKinesis
 

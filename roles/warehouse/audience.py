@@ -13,8 +13,8 @@ from primetime.converge import systemd_unit, this_host
 from primetime.converge.operations import remove_other_versions, secret_file, system_user, unpack_tar
 from primetime.converge.restart import UNITS, any_reload_due
 from primetime.inventory.warehouse_client import PROGRAM
-from primetime.pipeline.audience.declared import Config
 from primetime.rolespec.settings import from_data
+from primetime.storage.warehouse.audiences import Config
 from primetime.topology import load
 from roles.java.deploy import install_java
 from roles.warehouse.settings import Warehouse, WarehouseAudience, WarehouseSpark

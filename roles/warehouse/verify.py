@@ -9,7 +9,7 @@ import pytest
 from psycopg import errors
 
 from primetime.core.paths import places
-from primetime.pipeline.shipper.warehouse_lane import Login
+from primetime.storage.warehouse.client import Login
 from primetime.verify.ssh_backend import read
 from roles.warehouse.settings import Warehouse, WarehouseAudience, WarehouseExporter
 

@@ -93,7 +93,7 @@ def zookeeper_exporter() -> None:
     )
     telling = files.put(
         name="Install its module for Prometheus",
-        src="primetime/pipeline/metrics_server.py",
+        src="primetime/agents/metrics_server.py",
         dest=f"{EXPORTER}/telling.py",
         mode="644",
     )

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from primetime.core.event import row_key, ulid
 from primetime.core.paths import REPO
-from primetime.pipeline.hbase import Hbase
+from primetime.storage.hbase import Hbase
 from tests.conftest import Demo
 from tests.promises.breaking import commanded, do
 from tests.waiting import CLUSTER_S, PATIENCE_S, wait_for

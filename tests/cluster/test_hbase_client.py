@@ -10,8 +10,8 @@ from random import Random
 import pytest
 
 from primetime.inventory.live import live
-from primetime.pipeline.hbase import Cell, Hbase, HbaseUnavailable, admin
-from primetime.pipeline.hbase.reading_client import ReadingHbase
+from primetime.storage.hbase import Cell, Hbase, HbaseUnavailable, admin
+from primetime.storage.hbase.reading_client import ReadingHbase
 from primetime.topology import load
 from roles.hbase.tables import is_initialised
 from tests.conftest import Demo

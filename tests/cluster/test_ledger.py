@@ -16,7 +16,7 @@ import pytest
 from primetime.core.event import ulid
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
-from primetime.pipeline.hbase import Hbase
+from primetime.storage.hbase import Hbase
 from primetime.topology import load
 from tests.conftest import Demo
 from tests.shipping import SPOOL, Writer

@@ -18,11 +18,11 @@ from libcloud.compute.base import Node
 
 from primetime.core.event import row_key, ulid
 from primetime.inventory.providers import driver_for
-from primetime.pipeline.hbase import Hbase, HbaseUnavailable
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.record import runs
 from primetime.rehearsal.run import rehearse
+from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.topology import load
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase as HbaseSettings

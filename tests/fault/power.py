@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from primetime.pipeline.hbase import admin
+from primetime.storage.hbase import admin
 from tests.fault.cluster import STORE, Cluster
 from tests.fault.disk import MB, spool
 from tests.fault.faults import Fault

@@ -12,8 +12,8 @@ from typing import Any
 
 from primetime.core.paths import REPO
 from primetime.inventory.live import live
-from primetime.pipeline.hbase import HbaseUnavailable
 from primetime.rehearsal.plan import Plan
+from primetime.storage.hbase import HbaseUnavailable
 from primetime.topology import NodeSpec, load
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase as HbaseSettings

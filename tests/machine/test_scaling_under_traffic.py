@@ -16,9 +16,9 @@ from typing import Any
 
 import pytest
 
+from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.inventory import ec2_live
 from primetime.machines.ec2 import up_down
-from primetime.pipeline.guard.lifecycle_hook import DRAIN
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan

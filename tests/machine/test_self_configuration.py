@@ -17,11 +17,11 @@ from contextlib import contextmanager
 
 import pytest
 
+from primetime.drivers.aws.tags import NAME as MARK
+from primetime.drivers.aws.tags import OWNER
 from primetime.inventory import ec2_live
 from primetime.inventory.ec2_resources import find
 from primetime.machines.ec2 import config_bundle, up_down
-from primetime.pipeline.guard.tags import NAME as MARK
-from primetime.pipeline.guard.tags import OWNER
 from primetime.topology import ec2_names, load
 from roles.hbase.settings import HbaseThrift
 from tests.conftest import Bench

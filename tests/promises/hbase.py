@@ -1,6 +1,6 @@
 """How to make the checks of HBase fail."""
 
-from primetime.pipeline.hbase import admin
+from primetime.storage.hbase import admin
 from roles.hbase.settings import HbaseThrift
 from tests.conftest import Demo
 from tests.promises.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, stopped

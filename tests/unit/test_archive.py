@@ -12,7 +12,7 @@ from primetime.archive import shows
 from primetime.archive.places import Folder, place
 from primetime.core.errors import UsageError
 from primetime.core.event import ulid
-from primetime.pipeline.show_events import events, received_events
+from primetime.storage.tables.events import events, received_events
 from tests.memory_hbase import RECEIVED_MS, ReadHbase
 
 SHOW, HOUR_MS = "quiz-20261121", 3_600_000

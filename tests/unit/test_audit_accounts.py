@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.agents.shipper.spool_survey import survey
 from primetime.ledger.report import Report, sentences
 from primetime.ledger.segment_status import Accounts, settle
 from primetime.ledger.spool_survey import Surveyed
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.ledger import CORRUPT, DONE, LOST, Row, everything
-from primetime.pipeline.shipper.spool import SegmentId, Spool
-from primetime.pipeline.shipper.spool_survey import survey
+from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.storage.tables.ledger import CORRUPT, DONE, LOST, Row, everything
 from tests.shipping import RECEIVED_MS, SPOOL, MemoryHbase, Writer, event, record
 
 SOURCE = f"{SPOOL}-w00"

@@ -10,8 +10,9 @@ import pytest
 from botocore.loaders import Loader
 
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.autoscaling import AutoScalingDriver
 from primetime.drivers.aws import regions
+from primetime.drivers.aws.autoscaling import AutoScalingDriver
+from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import (
     AwsError,
     InUse,
@@ -24,8 +25,7 @@ from primetime.drivers.aws.errors import (
     TokenSpent,
     refused,
 )
-from primetime.drivers.ec2 import Ec2Driver
-from primetime.drivers.iam import Account, IamDriver
+from primetime.drivers.aws.iam import Account, IamDriver
 from primetime.inventory.ec2_resources import _rules
 from primetime.machines.ec2 import bootstrap, iam_policy, operator_policy
 from primetime.topology import ec2_names, load

@@ -9,13 +9,13 @@ import pytest
 import requests
 
 from primetime.core.errors import UsageError
-from primetime.drivers.autoscaling import AutoScalingDriver
 from primetime.drivers.aws import errors
+from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.connection import repeatable
+from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.query_protocol import parameters
 from primetime.drivers.aws.regions import endpoint
 from primetime.drivers.aws.signing import Signer
-from primetime.drivers.ec2 import Ec2Driver
 from tests.aws_wire import Wire, ec2_error, query_error
 
 BROKEN = requests.ConnectionError("reset by peer")

@@ -12,9 +12,9 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
-from primetime.drivers.autoscaling import AutoScalingDriver, LifecycleHook, ScheduledAction, made_of
-from primetime.drivers.ec2 import USER_DATA_BYTES, Ec2Driver, LaunchTemplate
-from primetime.drivers.load_balancer import BalancingDriver
+from primetime.drivers.aws.autoscaling import AutoScalingDriver, LifecycleHook, ScheduledAction, made_of
+from primetime.drivers.aws.ec2 import USER_DATA_BYTES, Ec2Driver, LaunchTemplate
+from primetime.drivers.aws.load_balancer import BalancingDriver
 from tests.aws_wire import Wire
 
 GROUP = "production-collector"

@@ -38,7 +38,7 @@ def imported(file: Path) -> set[Path]:
 )
 def test_a_bundle_has_every_module_that_its_program_imports(bundle: Bundle, program: str) -> None:
     there = {path.relative_to(REPO) for path in bundle._sources()}
-    waiting, seen = [Path("primetime/pipeline", program)], set[Path]()
+    waiting, seen = [Path("primetime/agents", program)], set[Path]()
     while waiting:
         file = waiting.pop()
         if file not in seen:

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import config_bundle, iam_policy
 from primetime.machines.ec2.bootstrap import SETTINGS
 from primetime.machines.ec2.user_data import BOOT, endpoints, environment, user_data

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import iam_policy
 from primetime.machines.ec2.desired_state import wanted
 from primetime.topology import Topology, cloud_of, ec2_schedule, parse

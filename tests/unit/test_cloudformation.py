@@ -11,9 +11,9 @@ import pytest
 from cfnlint.api import lint
 from cfnlint.config import ManualArgs
 
+from primetime.drivers.aws.tags import OWNER
 from primetime.machines.ec2.cloudformation import LEFT_OUT, exported, template
 from primetime.machines.ec2.desired_state import KINDS, Resource, wanted
-from primetime.pipeline.guard.tags import OWNER
 from primetime.topology import parse
 from tests.unit.test_cloud_plan import TEXT
 from tests.unit.test_cloud_queues import WORKING

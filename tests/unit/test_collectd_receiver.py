@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from bench.ports import free_port
+from primetime.agents import metrics_server
 from primetime.core.paths import REPO
-from primetime.pipeline import metrics_server
 from primetime.verify.prometheus_text import read
 from tests.hosted import hosted
 from tests.waiting import wait_for

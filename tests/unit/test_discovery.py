@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
 from primetime.inventory import ec2_discovery
 from primetime.inventory.firewall import out_of
 from primetime.inventory.host_data import host_data

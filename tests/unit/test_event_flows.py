@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from aws_kinesis_agg.aggregator import RecordAggregator
 
+from primetime.agents.shipper.selector import Selector
 from primetime.converge.aws_keys import profile
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import iam_policy
-from primetime.pipeline.aggregation import aggregated, taken_apart
-from primetime.pipeline.shipper.selector import Selector
+from primetime.storage.kinesis.aggregation import aggregated, taken_apart
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primetime.drivers.autoscaling import AutoScaleGroup
-from primetime.pipeline.guard.decision import (
+from primetime.agents.guard.decision import (
     CALM_S,
     EMPTY_S,
     HEARTBEAT_S,
@@ -16,10 +15,11 @@ from primetime.pipeline.guard.decision import (
     Seen,
     decide,
 )
-from primetime.pipeline.guard.lifecycle_hook import DRAIN
-from primetime.pipeline.guard.show_freeze import Act
-from primetime.pipeline.guard.show_freeze import decide as quiet
-from primetime.pipeline.guard.tags import BY_CALENDAR, BY_HAND, ENDED, FROZEN, LEAST, SUSPENDED
+from primetime.agents.guard.show_freeze import Act
+from primetime.agents.guard.show_freeze import decide as quiet
+from primetime.drivers.aws.autoscaling import AutoScaleGroup
+from primetime.drivers.aws.drain_hook import DRAIN
+from primetime.drivers.aws.tags import BY_CALENDAR, BY_HAND, ENDED, FROZEN, LEAST, SUSPENDED
 
 
 def going(**more: object) -> Seen:

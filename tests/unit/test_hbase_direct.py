@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from bench.ports import free_port
-from primetime.pipeline.hbase import HbaseUnavailable
-from primetime.pipeline.hbase.encoding import Cell
-from primetime.pipeline.hbase.regionserver_client import DirectHbase
-from primetime.pipeline.protobuf import field
+from primetime.storage.hbase import HbaseUnavailable
+from primetime.storage.hbase.encoding import Cell
+from primetime.storage.hbase.regionserver_client import DirectHbase
+from primetime.storage.protobuf import field
 from tests.hbase_gateway import GatewayServer, region_name
 from tests.regionserver import RegionServer, exception, framed
 

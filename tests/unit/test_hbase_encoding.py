@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import pytest
 
-from primetime.pipeline.hbase import encoding
-from primetime.pipeline.hbase.encoding import CALL_BYTES, Cell, calls, checked, puts, scan_filter, size
-from primetime.pipeline.hbase.multi_request import EncodedPut, encoded
+from primetime.storage.hbase import encoding
+from primetime.storage.hbase.encoding import CALL_BYTES, Cell, calls, checked, puts, scan_filter, size
+from primetime.storage.hbase.multi_request import EncodedPut, encoded
 
 Rows = dict[bytes, list[Cell]]
 

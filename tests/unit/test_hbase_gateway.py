@@ -16,10 +16,10 @@ from thriftpy2.thrift import TApplicationException, TMessageType
 from thriftpy2.transport import TCyBufferedTransport, TCyMemoryBuffer
 
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.hbase import Hbase, HbaseUnavailable, side_by_side
-from primetime.pipeline.hbase import gateway_api as api
-from primetime.pipeline.hbase.paging import FIRST_PARTS, GROWTH, Paging
-from primetime.pipeline.hbase.thrift_gateway import _Transport
+from primetime.storage.hbase import Hbase, HbaseUnavailable, side_by_side
+from primetime.storage.hbase import gateway_api as api
+from primetime.storage.hbase.paging import FIRST_PARTS, GROWTH, Paging
+from primetime.storage.hbase.thrift_gateway import _Transport
 from tests.waiting import wait_for
 
 HANG_UP = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primetime.pipeline.hbase.paging import FIRST_PARTS, GROWTH, MOST_PARTS, PAGE_BYTES, PART_CELLS, Paging
+from primetime.storage.hbase.paging import FIRST_PARTS, GROWTH, MOST_PARTS, PAGE_BYTES, PART_CELLS, Paging
 
 
 def after_pages(*part_bytes: int) -> Paging:

@@ -10,8 +10,8 @@ from itertools import islice
 import pytest
 
 from bench.ports import free_port
-from primetime.pipeline.hbase import HbaseUnavailable
-from primetime.pipeline.hbase.reading_client import ReadingHbase
+from primetime.storage.hbase import HbaseUnavailable
+from primetime.storage.hbase.reading_client import ReadingHbase
 from tests.hbase_gateway import GatewayServer, region_name
 from tests.regionserver import Found, RegionServer
 from tests.waiting import wait_for

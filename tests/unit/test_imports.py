@@ -11,7 +11,7 @@ OPTIONAL = {"libcloud", "psycopg"}
 
 
 MODULES = (
-    "primetime.pipeline.shipper.supervisor",
+    "primetime.agents.shipper.supervisor",
     "primetime.cli.parser",
     "primetime.cli.events",
     "primetime.cli.verify",

@@ -14,12 +14,13 @@ import pytest
 from primetime.artifacts.loops import ensure
 from primetime.core import loops
 from primetime.core.event import qualifier, ulid
-from primetime.pipeline.hbase.cell_blocks import CellBlocks
-from primetime.pipeline.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES
-from primetime.pipeline.hbase.key_values import KeyValues, in_pages
-from primetime.pipeline.hbase.multi_request import encoded
-from primetime.pipeline.shipper import classify, counting
-from primetime.pipeline.shipper.segment_stream import Move
+from primetime.storage import classify
+from primetime.storage.counts import encoding
+from primetime.storage.hbase.cell_blocks import CellBlocks
+from primetime.storage.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES
+from primetime.storage.hbase.key_values import KeyValues, in_pages
+from primetime.storage.hbase.multi_request import encoded
+from primetime.storage.spool.segment_stream import Move
 
 
 @pytest.fixture(autouse=True, params=["compiled", "python"])
@@ -116,7 +117,7 @@ def test_events_count_the_same_together_and_one_by_one(monkeypatch):
         return json.dumps(usual | changes).encode()
 
     def counts(move):
-        found = json.loads(counting.encode(move, "source", 1))
+        found = json.loads(encoding.encode(move, "source", 1))
         return found | {"polls": {poll["vote"]: poll for poll in found["polls"]}}
 
     values = ["q0", "", "é" * 64, "x" * 65, "x" * 257, "\ud83d", 7, 1.5, 10**30, True, None, ["a"], {"a": 1}]
@@ -128,7 +129,7 @@ def test_events_count_the_same_together_and_one_by_one(monkeypatch):
         classify.select(event)
     assert classify.counted(usual)
     together = [counts(move) for move in moves]
-    monkeypatch.setattr(counting, "counted", lambda events: None)
+    monkeypatch.setattr(encoding, "counted", lambda events: None)
     assert together == [counts(move) for move in moves]
 
 

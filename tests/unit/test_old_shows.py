@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from primetime.ledger.old_shows import old, received
-from primetime.pipeline.shipper.ledger import TABLE
+from primetime.storage.tables.ledger import TABLE
 from tests.memory_hbase import ReadHbase
 
 DAY_MS = 86_400_000

@@ -12,7 +12,7 @@ import pytest
 from primetime.drivers.nspawn import state, volumes
 from primetime.drivers.nspawn.state import Network, NodeRecord
 from primetime.machines import outlived_spools
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
 from tests.shipping import SPOOL, Writer, event
 
 RECORD = NodeRecord("collector-1", "10.0.0.9", 256, None, "bookworm", "/image", layers=("older",))

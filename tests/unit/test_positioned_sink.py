@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper.positioned_sink import Applied, PositionedSink
-from primetime.pipeline.shipper.segment_stream import Move
-from primetime.pipeline.shipper.spool import Spool
+from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.storage.spool.directory import Spool
+from primetime.storage.spool.segment_stream import Move
 from tests.shipping import SPOOL, Writer, event
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primetime.pipeline.protobuf import delimited, field, fields, messages, read_delimited, read_varint, varint
+from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited, read_varint, varint
 
 
 @pytest.mark.parametrize(

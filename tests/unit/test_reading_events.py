@@ -9,9 +9,9 @@ from collections import Counter
 import pytest
 
 from primetime.core.event import SALTS, qualifier, row_key, split_row_key, ulid
-from primetime.pipeline import show_events
-from primetime.pipeline.hbase import HbaseUnavailable
-from primetime.pipeline.show_events import event_lines, events
+from primetime.storage.hbase import HbaseUnavailable
+from primetime.storage.tables import events as show_events
+from primetime.storage.tables.events import event_lines, events
 from tests.memory_hbase import ReadHbase
 
 SHOW = "quiz-20261121"

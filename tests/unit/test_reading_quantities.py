@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.quantities import count, seconds
-from primetime.pipeline.show_events import position
+from primetime.storage.tables.events import position
 
 
 @pytest.mark.parametrize(

@@ -86,8 +86,8 @@ def test_a_released_name_is_an_alias_of_the_current_module(old: str) -> None:
 
 
 def test_a_module_below_a_renamed_package_is_one_module() -> None:
-    import primetime.pipeline.shipper.spool as now
-    import primetime.shipper.spool as old  # type: ignore[import-not-found]
+    import primetime.agents.shipper.status as now
+    import primetime.shipper.status as old
 
     assert old is now
 

@@ -76,4 +76,4 @@ def test_every_package_and_unit_is_installed(told: Told, request: pytest.Fixture
     proxy = next(text for text in told.files.values() if "Description=What speaks TLS before Jenkins" in text)
     assert "ExecStart=/usr/sbin/nginx -c /etc/primetime/jenkins-proxy/nginx.conf" in proxy
     unit = next(text for text in told.files.values() if "Description=Shipper" in text)
-    assert f"ExecStart=/usr/bin/python{DISTRIBUTIONS[release].python} -m primetime.pipeline.shipper" in unit
+    assert f"ExecStart=/usr/bin/python{DISTRIBUTIONS[release].python} -m primetime.agents.shipper" in unit

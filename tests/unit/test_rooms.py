@@ -6,6 +6,8 @@ import ast
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 import primetime
 from primetime.core.paths import REPO
 
@@ -16,7 +18,8 @@ ORDER = (
         "rolespec",
         "artifacts",
         "drivers",
-        "pipeline",
+        "storage",
+        "agents",
         "archive",
         "backup",
         "certificates",
@@ -54,3 +57,24 @@ def test_every_room_is_in_the_order_and_described() -> None:
     assert [line.split("/")[0].strip() for line in (primetime.__doc__ or "").splitlines() if line[:4] == "    "] == [
         *reversed(ORDER)
     ]
+
+
+def imports_of_packages() -> Iterator[tuple[str, str, str]]:
+    """(package, imported name below `primetime`, file and line) of each import between primetime's modules."""
+    for path in sorted((REPO / "primetime").glob("*/**/*.py")):
+        package = path.relative_to(REPO / "primetime").parts[0]
+        for line, module in imports(path):
+            if module.startswith("primetime."):
+                yield package, module.removeprefix("primetime."), f"{path.relative_to(REPO)}:{line} imports {module}"
+
+
+def test_no_package_imports_the_programs_of_hosts() -> None:
+    importers = [(package, where) for package, name, where in imports_of_packages() if name.startswith("agents.")]
+    assert [where for package, where in importers if package != "agents"] == []
+
+
+@pytest.mark.parametrize("package", ["agents", "storage"])
+def test_code_for_hosts_imports_only_storage_aws_drivers_and_core(package: str) -> None:
+    allowed = (f"{package}.", "storage.", "drivers.aws.", "core.")
+    imported = [(name, where) for importer, name, where in imports_of_packages() if importer == package]
+    assert imported and [where for name, where in imported if not name.startswith(allowed)] == []

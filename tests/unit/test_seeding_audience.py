@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from primetime.core.event import MAX_POS_MS, ULID
-from primetime.pipeline.shipper.classify import Unfit, select
 from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.seeding import seed_events
+from primetime.storage.classify import Unfit, select
 
 SHOW = "quiz-20261114"
 

@@ -8,10 +8,10 @@ from functools import cache
 import pytest
 
 from primetime.core.event import digest, row_key
-from primetime.pipeline.shipper.deadletters import DeadLetter
-from primetime.pipeline.shipper.spool import SegmentId
 from primetime.rehearsal.seeding import state_hash
 from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.dead_letters import DeadLetter
 from tests.memory_hbase import ReadHbase
 
 SHOW = "quiz-20261114"

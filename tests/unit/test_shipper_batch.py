@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from primetime.core.event import digest, qualifier, row_key, unverified
-from primetime.pipeline.shipper.batch import TOGETHER, Batch
-from primetime.pipeline.shipper.record import Record
-from primetime.pipeline.shipper.spool import SegmentId
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.spool.record import Record
+from primetime.storage.tables.batch import TOGETHER, Batch
 from tests.shipping import RECEIVED_MS, SHOW, SPOOL, event
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)

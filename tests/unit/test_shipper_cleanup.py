@@ -6,11 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper import segment_cleanup, segment_reader
-from primetime.pipeline.shipper.ledger import DONE, Ledger, Row
-from primetime.pipeline.shipper.segment_cleanup import Awaited, Retirement
-from primetime.pipeline.shipper.segment_reader import Sealed, Tail
-from primetime.pipeline.shipper.spool import SegmentId, Spool
+from primetime.agents.shipper import segment_cleanup
+from primetime.agents.shipper.segment_cleanup import Awaited, Retirement
+from primetime.storage.spool import segment_reader
+from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.storage.spool.segment_reader import Sealed, Tail
+from primetime.storage.tables.ledger import DONE, Ledger, Row
 from tests.shipping import SPOOL, MemoryHbase, Writer, event
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)

@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from bench.ports import free_port
-from primetime.pipeline.shipper import exporter, lane_status, status
-from primetime.pipeline.shipper.spool import Spool
+from primetime.agents.shipper import exporter, lane_status, status
+from primetime.storage.spool.directory import Spool
 from primetime.verify.prometheus_text import samples
 from tests.waiting import PATIENCE_S, wait_for
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper.segment_stream import QUARTER_MS, Feed, Move
-from primetime.pipeline.shipper.spool import Kind, Spool
+from primetime.storage.spool.directory import Kind, Spool
+from primetime.storage.spool.segment_stream import QUARTER_MS, Feed, Move
 from tests.shipping import RECEIVED_MS, SPOOL, Writer, event, record
 
 SOURCE = f"{SPOOL}-w00"

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.agents.shipper.segment_cleanup import Awaited
 from primetime.core.event import qualifier, row_key
-from primetime.pipeline.hbase import Cell, HbaseUnavailable
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.segment_cleanup import Awaited
-from primetime.pipeline.shipper.spool import SegmentId, Spool
+from primetime.storage.hbase import Cell, HbaseUnavailable
+from primetime.storage.spool.directory import SegmentId, Spool
 from tests.shipping import RECEIVED_MS, SHOW, SPOOL, Killed, MemoryHbase, Writer, event, record
 
 BAD = b'{"id":"nonsense","show":"%s","pos_ms":1}' % SHOW.encode()

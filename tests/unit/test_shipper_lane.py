@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper import lane_status
-from primetime.pipeline.shipper import sink_worker as lane_module
-from primetime.pipeline.shipper.sink_worker import Courtesy
+from primetime.agents.shipper import lane_status
+from primetime.agents.shipper import sink_worker as lane_module
+from primetime.agents.shipper.sink_worker import Courtesy
 
 
 @pytest.fixture

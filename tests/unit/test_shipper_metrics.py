@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.shipper import exporter, lane_status, metrics, status
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.shipper import exporter, lane_status, metrics, status
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
 from primetime.verify.prometheus_text import read
 from tests.shipping import RECEIVED_MS, SPOOL, Writer, event
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
 from tests.shipping import SPOOL, MemoryHbase, Writer, event
 from tests.unit.test_shipper_hbase import FIRST, SECOND, empty, ship, sink
 

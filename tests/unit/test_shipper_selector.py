@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from primetime.core.event import ulid
-from primetime.pipeline.shipper import classify
-from primetime.pipeline.shipper.classify import Placed, Unfit, kind, places, select
+from primetime.storage import classify
+from primetime.storage.classify import Placed, Unfit, kind, places, select
 
 ID = ulid(1_700_000_000_000, 1)
 

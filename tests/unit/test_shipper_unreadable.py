@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper import segment_reader, status
-from primetime.pipeline.shipper.orphan_segments import Warden
-from primetime.pipeline.shipper.segment_stream import Feed
-from primetime.pipeline.shipper.spool import Spool
-from primetime.pipeline.shipper.spool_survey import survey
+from primetime.agents.shipper import status
+from primetime.agents.shipper.orphan_segments import Warden
+from primetime.agents.shipper.spool_survey import survey
+from primetime.storage.spool import segment_reader
+from primetime.storage.spool.directory import Spool
+from primetime.storage.spool.segment_stream import Feed
 from tests.shipping import SPOOL, MemoryHbase, Writer, event
 from tests.unit.test_shipper_hbase import FIRST, SECOND, THIRD, ship, sink
 from tests.unit.test_spool_warden import patrol

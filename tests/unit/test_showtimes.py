@@ -16,9 +16,10 @@ import pytest
 import yaml
 
 from bench.ports import free_port
+from primetime.agents import metrics_server
+from primetime.core import recurrence
 from primetime.core.paths import REPO
 from primetime.inventory.show_schedule import showtimes
-from primetime.pipeline import metrics_server, recurrence
 from primetime.topology import Topology, load, parse
 from primetime.topology.schedule import broadcasts, changes
 from primetime.topology.shows import Show

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.pipeline.shipper.segment_reader import Closed, Fault, Live, Sealed, State, Tail
+from primetime.storage.spool.segment_reader import Closed, Fault, Live, Sealed, State, Tail
 from tests.shipping import RECEIVED_MS, Writer, event, record
 
 GROUPS = [[event(1)], [event(2), event(3)], [event(4, more=',"data":{"long":"' + "x" * 50 + '"}'), event(5)]]
@@ -120,7 +120,7 @@ def test_a_sealed_segment_s_fault_is_named(segment: Path, content: bytes, fault:
 
 def test_records_of_large_events_are_read_some_at_a_time(segment: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     segment.write_bytes(SEGMENT)
-    monkeypatch.setattr("primetime.pipeline.shipper.segment_reader._MOST_BYTES", ENDS[1] + 1)
+    monkeypatch.setattr("primetime.storage.spool.segment_reader._MOST_BYTES", ENDS[1] + 1)
     tail = Tail(os.open(segment, os.O_RDONLY))
     assert [len(tail.read(Closed(), 100)) for _ in range(3)] == [2, 1, 0]
 

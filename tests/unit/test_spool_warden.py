@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from primetime.agents.shipper.orphan_segments import Warden
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.shipper.orphan_segments import Warden
-from primetime.pipeline.shipper.segment_reader import Closed
-from primetime.pipeline.shipper.spool import Kind, SegmentId, Spool, only_shipper
+from primetime.storage.spool.directory import Kind, SegmentId, Spool, only_shipper
+from primetime.storage.spool.segment_reader import Closed
 from tests.shipping import SPOOL, Writer, event, record
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)

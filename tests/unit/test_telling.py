@@ -12,7 +12,7 @@ from itertools import count
 
 import pytest
 
-from primetime.pipeline import metrics_server
+from primetime.agents import metrics_server
 from primetime.verify.prometheus_text import samples
 from tests.waiting import PATIENCE_S
 

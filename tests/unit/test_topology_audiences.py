@@ -9,7 +9,7 @@ import pytest
 from primetime import topology
 from primetime.core import paths
 from primetime.core.errors import UsageError
-from primetime.pipeline.audience.declared import Audience, Shows, Suggestions
+from primetime.storage.warehouse.audiences import Audience, Shows, Suggestions
 from tests.unit.test_topology import GOOD
 
 WEEKLY = "{name: quiz, start: '2026-11-21 20:15', time_zone: Europe/Berlin, lasts: 90m, updates: 1e6, within: 5s}"

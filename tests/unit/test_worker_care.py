@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primetime.pipeline.worker.care import Act, Seen, decide
+from primetime.agents.worker.decision import Act, Seen, decide
 
 CASES = {
     "who works is protected": (Seen(0, protected=None), [Act.PROTECT]),

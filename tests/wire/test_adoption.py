@@ -16,12 +16,12 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from primetime.drivers.aws.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.query_protocol import tagged
-from primetime.drivers.ebs_volumes import Volume, Volumes
-from primetime.drivers.ec2 import Ec2Driver
-from primetime.pipeline.guard.adoption import LOOK_EVERY_S, ORPHAN_S, Act, Adoption, Folders, request
-from primetime.pipeline.guard.tags import KEPT, NAME, OWNER, SHIPPED, SPOOL_DEVICE
-from primetime.pipeline.shipper.spool import adopted
+from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED, SPOOL_DEVICE
+from primetime.storage.spool.adoption import LOOK_EVERY_S, ORPHAN_S, Act, Adoption, Folders, request
+from primetime.storage.spool.directory import adopted
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.pocket_hooks import giving
 from tests.shipping import SPOOL, Writer, event
@@ -310,7 +310,7 @@ def ship(program: Any, volume: str) -> int:
     """As the unit does; the runtime folder is the test's."""
     config = program.RESULTS / f"{volume}.toml"
     config.write_text(config.read_text().replace("/run/primetime-adopted", str(program.RESULTS)))
-    command = [sys.executable, "-m", "primetime.pipeline.shipper", "--config", str(config), "--drain"]
+    command = [sys.executable, "-m", "primetime.agents.shipper", "--config", str(config), "--drain"]
     return subprocess.run(command, timeout=60).returncode
 
 
@@ -387,7 +387,7 @@ def test_the_ledger_includes_adopted_spools(disk: Disk, monkeypatch: pytest.Monk
     disk.holds(sealed)
     monkeypatch.setattr(disk.program, "shipped", lambda volume: 137)  # it is at work, or the store is away
     disk.take_over()
-    command = [sys.executable, "-m", "primetime.pipeline.shipper.spool_survey", "--config", str(disk.shipper.config)]
+    command = [sys.executable, "-m", "primetime.agents.shipper.spool_survey", "--config", str(disk.shipper.config)]
     said = subprocess.run(command, input="{}", capture_output=True, text=True, check=True).stdout
     found = json.loads(said)
     assert found["last"] == {f"{SPOOL}-w01": 1}

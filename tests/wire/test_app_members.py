@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from primetime.artifacts import release as releases
 from primetime.artifacts.release import Release
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
 from primetime.inventory import app_release, app_release_ec2
 from primetime.inventory.app_release import Deployed, History
 from primetime.inventory.ec2_resources import Aws

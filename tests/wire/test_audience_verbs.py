@@ -10,11 +10,11 @@ from typing import Any
 import psycopg
 import pytest
 
+from primetime.agents.audience.settle import settle
 from primetime.cli import audience, show_audience, suggest
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.ledger.show_audience.rundown import Part
-from primetime.pipeline.audience.settle import settle
 from tests.broadcasts import config, deliver, event, opened, votes
 from tests.postgres_server import PostgresServer
 

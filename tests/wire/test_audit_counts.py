@@ -11,17 +11,18 @@ from typing import Any
 import pytest
 import redis
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.agents.shipper.redis_sink import RedisSink
+from primetime.agents.shipper.segment_cleanup import Awaited
+from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SALTS, qualifier, row_key, ulid
 from primetime.ledger import dead_letters
 from primetime.ledger.reconcile import FENCE, NAMED, Collectors, Reconciled, reconcile
 from primetime.ledger.spool_survey import Surveyed
-from primetime.pipeline.shipper import classify, deadletters
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.redis_sink import RedisSink
-from primetime.pipeline.shipper.segment_cleanup import Awaited
-from primetime.pipeline.shipper.spool import SegmentId, Spool
-from primetime.pipeline.shipper.spool_survey import pending, survey
+from primetime.storage import classify
+from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.storage.tables import dead_letters as deadletters
 from tests.redis_server import RedisServer
 from tests.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, Writer, event, vote
 
@@ -200,7 +201,7 @@ def test_counts_and_gaps_are_repaired_after_redis_was_down(way: Path_) -> None:
 def test_a_corrupt_position_is_repaired_and_counting_continues(
     way: Path_, position: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("primetime.pipeline.shipper.positioned_sink.LOOK_AGAIN_S", 0.0)
+    monkeypatch.setattr("primetime.agents.shipper.positioned_sink.LOOK_AGAIN_S", 0.0)
     writer = scene(way)
     way.ship()
     way.client.set(f"position:{SOURCE}", position)
@@ -393,7 +394,7 @@ def test_a_replayed_letter_makes_room_for_another(way: Path_, monkeypatch: pytes
     monkeypatch.setattr(
         dead_letters, "select", lambda event: classify.select(event.replace(b"nonsense", ulid(1, 1).encode()))
     )
-    monkeypatch.setattr("primetime.pipeline.shipper.batch.select", dead_letters.select)
+    monkeypatch.setattr("primetime.storage.tables.batch.select", dead_letters.select)
     assert dead_letters.replay(way.hbase, None, "", silent).stored == 1
     way.ship(HbaseSink(Spool(way.spool), way.hbase, settle_s=0, most_dead_letters=1))
     assert Spool(way.spool).scan() == {}

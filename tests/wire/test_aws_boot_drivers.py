@@ -10,9 +10,9 @@ import boto3
 import pytest
 
 from primetime.drivers.aws.errors import AlreadyThere, CredentialsRefused, PermissionMissing
-from primetime.drivers.iam import IamDriver, StsDriver
-from primetime.drivers.s3 import StorageDriver
-from primetime.drivers.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.iam import IamDriver, StsDriver
+from primetime.drivers.aws.s3 import StorageDriver
+from primetime.drivers.aws.ssm_parameters import ParametersDriver
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 
 POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from primetime.drivers.autoscaling import AutoScalingDriver, LifecycleHook
+from primetime.drivers.aws.autoscaling import AutoScalingDriver, LifecycleHook
 from primetime.drivers.aws.connection import AwsConnection
+from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import CredentialsRefused, PermissionMissing
-from primetime.drivers.ec2 import Ec2Driver
-from primetime.drivers.load_balancer import BalancingDriver
+from primetime.drivers.aws.load_balancer import BalancingDriver
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 
 ALLOWED = ["ec2:*", "autoscaling:*", "elasticloadbalancing:*"]

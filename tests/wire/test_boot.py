@@ -17,7 +17,7 @@ from typing import Any
 import boto3
 import pytest
 
-from primetime.drivers.ec2 import USER_DATA_BYTES
+from primetime.drivers.aws.ec2 import USER_DATA_BYTES
 from primetime.inventory.ec2_resources import Aws
 from primetime.machines.ec2 import config_bundle, up_down
 from primetime.topology import Topology, ec2_names

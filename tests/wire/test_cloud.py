@@ -20,13 +20,13 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.waiting import wait_for
 from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection
+from primetime.drivers.aws.ebs_volumes import Volumes
+from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import Refusal, refused
-from primetime.drivers.ebs_volumes import Volumes
-from primetime.drivers.ec2 import Ec2Driver
+from primetime.drivers.aws.tags import KEPT, SHIPPED
 from primetime.inventory.ec2_resources import Aws, find
 from primetime.machines.ec2 import change_freeze, config_bundle, lock, orphaned_spools, step_context, up_down
 from primetime.machines.ec2.desired_state import owned
-from primetime.pipeline.guard.tags import KEPT, SHIPPED
 from primetime.topology import Topology, load, parse
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import collectors

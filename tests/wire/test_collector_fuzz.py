@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.event import MAX_POS_MS, ULID
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
 from tests.shipping import MemoryHbase
 from tests.wire.collector_server import PATIENCE_S, SHOW, Server, collector, event, new_id
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.event import ULID
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
 from tests.wire.collector_server import PATIENCE_S, Server, collector, compact, event, new_id, wait_for
 
 

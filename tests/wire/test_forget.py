@@ -10,17 +10,18 @@ from pathlib import Path
 import duckdb
 import pytest
 
+from primetime.agents.audience import parquet
+from primetime.agents.audience.forget import forget
+from primetime.agents.audience.settle import settle
+from primetime.agents.shipper import forgotten_cache
+from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.archive.places import Folder
 from primetime.backup import snapshot
 from primetime.backup.vault import Vault
 from primetime.ledger import viewer_removal
 from primetime.ledger.warehouse import rebuild
-from primetime.pipeline.audience import parquet
-from primetime.pipeline.audience.forget import forget
-from primetime.pipeline.audience.settle import settle
-from primetime.pipeline.shipper import forgotten
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.spool import Spool
+from primetime.storage.spool.directory import Spool
+from primetime.storage.tables import forgotten
 from tests.broadcasts import WEEKS, config, deliver, opened, votes
 from tests.memory_hbase import ReadHbase
 from tests.postgres_server import PostgresServer
@@ -63,7 +64,7 @@ def test_a_forgotten_viewer_does_not_return_after_a_rebuild_and_a_resend(
     spool = tmp_path / "spool"
     spool.mkdir()
     Writer(spool).write(*map(str.encode, lines)).seal()  # every phone sends everything again
-    sink = HbaseSink(Spool(spool), hbase, forgotten=forgotten.from_hbase(hbase, tmp_path))
+    sink = HbaseSink(Spool(spool), hbase, forgotten=forgotten_cache.from_hbase(hbase, tmp_path))
     while sink.step():
         pass
     assert ANNA not in {forgotten.viewer_of(event) for event in hbase.events()}
@@ -76,7 +77,7 @@ def test_the_ledger_counts_discarded_resends_separately(tmp_path: Path) -> None:
     hbase = ReadHbase()
     forgotten.add(hbase, "demo", "anna")
     segment = Writer(tmp_path).write(*map(str.encode, votes(anna="12", ben="1"))).seal()
-    sink = HbaseSink(Spool(tmp_path), hbase, forgotten=forgotten.from_hbase(hbase, tmp_path))
+    sink = HbaseSink(Spool(tmp_path), hbase, forgotten=forgotten_cache.from_hbase(hbase, tmp_path))
     while sink.step():
         pass
     row = hbase.ledger(segment.stem)
@@ -85,12 +86,12 @@ def test_the_ledger_counts_discarded_resends_separately(tmp_path: Path) -> None:
 
 def test_lanes_without_access_to_hbase_know_the_list(tmp_path: Path) -> None:
     hbase = ReadHbase()
-    others = forgotten.from_file(tmp_path)
+    others = forgotten_cache.from_file(tmp_path)
     assert others.now().hashes == frozenset()
     forgotten.add(hbase, "demo", "anna")
-    forgotten.from_hbase(hbase, tmp_path).now()
+    forgotten_cache.from_hbase(hbase, tmp_path).now()
     events = list(map(str.encode, votes(anna="1", ben="1")))
-    assert forgotten.from_file(tmp_path).now().without(events) == events[1:]
+    assert forgotten_cache.from_file(tmp_path).now().without(events) == events[1:]
 
 
 def test_postgresql_knows_a_viewer_by_the_same_hash(server: PostgresServer) -> None:

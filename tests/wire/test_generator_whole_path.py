@@ -15,11 +15,11 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.show_events import events
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.run import rehearse
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables.events import events
 from roles.shipper.settings import Shipper
 from tests.hbase_gateway import GatewayServer
 from tests.shipping import shipper_config
@@ -47,7 +47,7 @@ def shipper(folder: Path, spool: Path, gateway: GatewayServer) -> Iterator[None]
     )
     with (folder / "shipper.log").open("wb") as log:
         process = subprocess.Popen(
-            [sys.executable, "-m", "primetime.pipeline.shipper", "--config", str(path)],
+            [sys.executable, "-m", "primetime.agents.shipper", "--config", str(path)],
             stdout=log,
             stderr=log,
             start_new_session=True,

@@ -15,20 +15,20 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.guard import show_freeze
+from primetime.agents.guard.agent import Agent, Places
+from primetime.agents.guard.decision import CALM_S, EMPTY_S, FLOWS_S, HEARTBEAT_S, LOGS_S, SENT_ON_S, Action
+from primetime.agents.guard.member import Member
 from primetime.artifacts import bundle
 from primetime.drivers.aws import metadata as instance_metadata
+from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.errors import Faulty, Refusal
 from primetime.drivers.aws.metadata import Metadata
 from primetime.drivers.aws.query_protocol import tagged
-from primetime.drivers.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.tags import NAME, OWNER, SHIPPED, SPOOL_DEVICE
 from primetime.inventory.ec2_resources import Aws, find
 from primetime.machines.ec2 import change_freeze, up_down
-from primetime.pipeline.guard import show_freeze
-from primetime.pipeline.guard.adoption import Folders, request
-from primetime.pipeline.guard.agent import Agent, Places
-from primetime.pipeline.guard.decision import CALM_S, EMPTY_S, FLOWS_S, HEARTBEAT_S, LOGS_S, SENT_ON_S, Action
-from primetime.pipeline.guard.member import Member
-from primetime.pipeline.guard.tags import NAME, OWNER, SHIPPED, SPOOL_DEVICE
+from primetime.storage.spool.adoption import Folders, request
 from tests.aws_proxy import Proxy, proxy_before
 from tests.aws_wire import query_error
 from tests.metadata_server import MetadataServer, metadata_server
@@ -403,7 +403,7 @@ def test_its_bundle_needs_nothing_but_python(instance: Instance, tmp_path: Path)
     subprocess.run(["tar", "-xf", bundle.GUARD.ensure(), "-C", tree], check=True)
     aws = {name: value for name, value in os.environ.items() if name.startswith("AWS_")}
     process = subprocess.Popen(
-        [python, "-S", "-B", "-m", "primetime.pipeline.guard", *words],
+        [python, "-S", "-B", "-m", "primetime.agents.guard", *words],
         cwd="/",
         env={**aws, "PYTHONPATH": str(tree), "AWS_EC2_METADATA_SERVICE_ENDPOINT": instance.metadata.url},
         stdout=subprocess.PIPE,

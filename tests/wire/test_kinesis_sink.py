@@ -14,8 +14,8 @@ import pytest
 from primetime.archive import streams as archived
 from primetime.artifacts import bundle
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.kinesis import StreamsDriver
-from primetime.pipeline.stream_writer import Stream
+from primetime.drivers.aws.kinesis import StreamsDriver
+from primetime.storage.kinesis.writer import Stream
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.shipping import SPOOL, Writer, event
 from tests.streams import consumed, make_stream, throttled
@@ -157,7 +157,7 @@ def test_only_topologies_with_flows_have_an_aws_client_in_their_bundle(shipper: 
     tree.mkdir()
     subprocess.run(["tar", "-xf", bundle.STREAMING_SHIPPER.ensure(), "-C", tree], check=True)
     shipper.write_config(**flow())
-    command = ["/usr/bin/python3", "-S", "-B", "-m", "primetime.pipeline.shipper", "--drain", "--config"]
+    command = ["/usr/bin/python3", "-S", "-B", "-m", "primetime.agents.shipper", "--drain", "--config"]
     environment = {"PYTHONPATH": str(tree), **moto.environment()}
     done = subprocess.run(
         [*command, shipper.config], cwd="/", env=environment, capture_output=True, text=True, timeout=PATIENCE_S

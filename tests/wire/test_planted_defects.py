@@ -11,15 +11,15 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.shipper.spool_survey import survey
 from primetime.ledger.check import report as ledger_report
 from primetime.ledger.report import Report
 from primetime.ledger.spool_survey import Surveyed
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import everything
-from primetime.pipeline.shipper.spool import Spool
-from primetime.pipeline.shipper.spool_survey import survey
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.plan import Plan
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import Spool
+from primetime.storage.tables.ledger import everything
 from tests.hbase_gateway import GatewayServer
 from tests.wire.collector_server import SHOW, Server, collector
 from tests.wire.test_generator_whole_path import rehearse_on, shipper

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 import redis
 
-from primetime.pipeline.shipper.redis_sink import RedisSink
-from primetime.pipeline.shipper.spool import Spool
+from primetime.agents.shipper.redis_sink import RedisSink
+from primetime.storage.spool.directory import Spool
 from tests.redis_sentinels import Replicated
 from tests.shipping import SHOW, SPOOL, Writer, event
 from tests.waiting import wait_for

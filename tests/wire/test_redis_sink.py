@@ -12,9 +12,10 @@ from typing import Any
 import pytest
 import redis
 
-from primetime.pipeline.shipper.redis_sink import Login, RedisSink, connect
-from primetime.pipeline.shipper.segment_stream import QUARTER_MS
-from primetime.pipeline.shipper.spool import Spool
+from primetime.agents.shipper.redis_sink import RedisSink
+from primetime.storage.counts.client import Login, connect
+from primetime.storage.spool.directory import Spool
+from primetime.storage.spool.segment_stream import QUARTER_MS
 from tests.redis_server import RedisServer
 from tests.shipping import RECEIVED_MS, SHOW, SPOOL, Killed, Writer, event, record, vote
 from tests.waiting import PATIENCE_S

@@ -13,13 +13,13 @@ import pytest
 import redis
 
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.shipper.counting import encode
-from primetime.pipeline.shipper.redis_sink import script
-from primetime.pipeline.shipper.segment_stream import Move
 from primetime.rehearsal.seeding import state_hash
 from primetime.rehearsal.seeding.plant_seed import after
 from primetime.rehearsal.seeding.send import send
 from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.storage.counts.client import script
+from primetime.storage.counts.encoding import encode
+from primetime.storage.spool.segment_stream import Move
 from tests.memory_hbase import ReadHbase
 from tests.redis_server import RedisServer
 from tests.waiting import PATIENCE_S

@@ -15,10 +15,10 @@ import msgspec
 import psycopg
 import pytest
 
+from primetime.agents.audience import parquet, swap
+from primetime.agents.audience.settle import settle
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.audience import parquet, swap
-from primetime.pipeline.audience.declared import FRIENDS, SIMILAR, Audience, Suggestions
-from primetime.pipeline.audience.settle import settle
+from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Suggestions
 from tests.broadcasts import WEEKS, config, deliver, event, opened, votes
 from tests.postgres_server import PostgresServer
 
@@ -130,7 +130,7 @@ def test_a_run_that_is_killed_leaves_nothing_that_stops_the_next_one(warehouse: 
     deliver(warehouse, votes(anna="12"))
     declared = tmp_path / "audience.json"
     declared.write_bytes(msgspec.json.encode(config(warehouse, tmp_path / "shows"), enc_hook=str))
-    command = [sys.executable, "-m", "primetime.pipeline.audience", "settle", "--config", str(declared), "quiz-1"]
+    command = [sys.executable, "-m", "primetime.agents.audience", "settle", "--config", str(declared), "quiz-1"]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as job:
         assert job.stderr
         for line in job.stderr:
@@ -237,7 +237,7 @@ def test_an_old_show_is_dropped_only_when_its_file_is_written(warehouse: Postgre
 def test_an_unreachable_postgresql_is_a_clear_error(tmp_path: Path) -> None:
     declared = tmp_path / "audience.json"
     declared.write_text(json.dumps({"database": f"host={tmp_path} dbname=warehouse", "parquet": str(tmp_path)}))
-    command = [sys.executable, "-m", "primetime.pipeline.audience", "settle", "--config", str(declared)]
+    command = [sys.executable, "-m", "primetime.agents.audience", "settle", "--config", str(declared)]
     done = subprocess.run(command, capture_output=True, text=True)
     assert (done.returncode, len(done.stderr.splitlines())) == (1, 1)
     assert done.stderr.startswith("PostgreSQL: ")

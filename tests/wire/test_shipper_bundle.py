@@ -53,7 +53,7 @@ def test_it_needs_nothing_but_python(built: Path, tmp_path: Path, redis_port: in
         )
     )
     python = shutil.which("python3", path="/usr/bin") or "python3"
-    command = [python, "-S", "-B", "-m", "primetime.pipeline.shipper", "--config", str(config), "--drain"]
+    command = [python, "-S", "-B", "-m", "primetime.agents.shipper", "--config", str(config), "--drain"]
     done = subprocess.run(command, cwd="/", env={"PYTHONPATH": str(tree)}, capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stderr) == (0, "")
     assert gateway.events() == [event(1)]

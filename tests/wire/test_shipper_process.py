@@ -69,7 +69,7 @@ class Shipper:
 
     def start(self, *options: str, **changes: Any) -> subprocess.Popen[str]:
         self.write_config(**changes)
-        command = [sys.executable, "-m", "primetime.pipeline.shipper", "--config", str(self.config), *options]
+        command = [sys.executable, "-m", "primetime.agents.shipper", "--config", str(self.config), *options]
         process = subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True
         )
@@ -336,7 +336,7 @@ def test_a_failure_and_its_end_are_logged_once(shipper: Shipper) -> None:
 def test_a_wrong_configuration_is_a_clear_error(shipper: Shipper, text: str | None, sentence: str) -> None:
     if text is not None:
         shipper.config.write_text(text)
-    command = [sys.executable, "-m", "primetime.pipeline.shipper", "--config", str(shipper.config)]
+    command = [sys.executable, "-m", "primetime.agents.shipper", "--config", str(shipper.config)]
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 1
     assert sentence in done.stderr

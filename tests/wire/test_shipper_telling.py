@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from bench.ports import free_port
-from primetime.pipeline.shipper.exporter import MOST_AT_ONCE
+from primetime.agents.shipper.exporter import MOST_AT_ONCE
 from primetime.verify.prometheus_text import samples
 from tests.shipping import Writer
 from tests.wire.test_shipper_process import Shipper, fill, lanes_of, wait_for

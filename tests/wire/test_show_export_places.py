@@ -13,11 +13,11 @@ import boto3
 import msgspec
 import pytest
 
+from primetime.agents.audience import parquet
+from primetime.agents.audience.settle import settle
 from primetime.archive.hadoop import Hadoop
 from primetime.cli import warehouse_files
 from primetime.core.console import Console
-from primetime.pipeline.audience import parquet
-from primetime.pipeline.audience.settle import settle
 from roles.hdfs.settings import HdfsDatanode
 from tests.broadcasts import config, deliver, votes
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
@@ -39,7 +39,7 @@ def settled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[bytes]:
     server.remove()
     told = tmp_path / "audience.json"
     told.write_bytes(msgspec.json.encode(declared, enc_hook=str))
-    program = [sys.executable, "-m", "primetime.pipeline.audience"]
+    program = [sys.executable, "-m", "primetime.agents.audience"]
     monkeypatch.setattr(warehouse_files, "job", lambda _, *words: [*program, *words, "--config", str(told)])
     yield parquet.file_of(tmp_path / "shows", SHOW).read_bytes()
 

@@ -9,10 +9,10 @@ from pathlib import Path
 import duckdb
 import pytest
 
+from primetime.agents.audience.read import ask, export
+from primetime.agents.audience.settle import settle
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.audience.declared import Config
-from primetime.pipeline.audience.read import ask, export
-from primetime.pipeline.audience.settle import settle
+from primetime.storage.warehouse.audiences import Config
 from tests.broadcasts import config, deliver, votes
 from tests.postgres_server import PostgresServer
 

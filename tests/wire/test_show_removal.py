@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.audience.settle import settle
 from primetime.cli.show_delete import require_old
 from primetime.core.errors import UsageError
 from primetime.ledger.show_removal import remove, survey
-from primetime.pipeline.audience.settle import settle
-from primetime.pipeline.shipper.deadletters import TABLE, DeadLetter
-from primetime.pipeline.shipper.spool import SegmentId
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.dead_letters import TABLE, DeadLetter
 from primetime.topology import parse
 from tests.broadcasts import config, deliver, event, votes
 from tests.memory_hbase import ReadHbase

@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.audience import swap
+from primetime.agents.audience.settle import settle
 from primetime.artifacts.bundle import SPARK, wheels
 from primetime.core.errors import PrimetimeError
-from primetime.pipeline.audience import swap
-from primetime.pipeline.audience.declared import Audience, Shows, Suggestions
-from primetime.pipeline.audience.settle import settle
 from primetime.rehearsal.seeding import seed_events
+from primetime.storage.warehouse.audiences import Audience, Shows, Suggestions
 from tests.broadcasts import config, event, put
 from tests.postgres_server import PostgresServer
 

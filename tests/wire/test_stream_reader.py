@@ -38,7 +38,7 @@ class Reading:
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def start(self) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "primetime.pipeline.stream_reader", "--config", str(self.config)]
+        command = [sys.executable, "-m", "primetime.agents.stream_reader", "--config", str(self.config)]
         self.processes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL))
         return self.processes[-1]
 

@@ -16,12 +16,12 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.spool_survey import Surveyed
 from primetime.ledger.vote_results import Result, results
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.spool import Spool
-from primetime.pipeline.shipper.spool_survey import pending, survey
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import Spool
 from tests.wire.collector_server import PATIENCE_S, SHOW, Server, collector, compact, event, wait_for
 from tests.wire.test_collector_tokens import by_python
 from tests.wire.test_shipper_process import Shipper

@@ -16,7 +16,7 @@ from urllib.parse import quote
 import pytest
 
 from bench.ports import free_port
-from primetime.pipeline.audience import swap
+from primetime.agents.audience import swap
 from tests.postgres_server import PostgresServer
 from tests.waiting import wait_for
 
@@ -39,7 +39,7 @@ def port(server: PostgresServer, tmp_path_factory: pytest.TempPathFactory) -> It
     """Where it answers."""
     token, port = tmp_path_factory.mktemp("serve") / "token", free_port()
     token.write_text(f"{TOKEN}\n")
-    command = [sys.executable, "-m", "primetime.pipeline.audience", "serve"]
+    command = [sys.executable, "-m", "primetime.agents.audience", "serve"]
     command += ["--database", f"{server.conninfo('app')} password='{server.password}'"]
     command += ["--address", "127.0.0.1", "--port", str(port), "--token", str(token)]
     with subprocess.Popen(command) as process:

@@ -11,13 +11,13 @@ from typing import Any
 import psycopg
 import pytest
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.cli import warehouse as verb
 from primetime.core.console import Console
 from primetime.inventory.warehouse_client import loads
 from primetime.ledger.warehouse import check, rebuild
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.spool import Spool
-from primetime.pipeline.show_events import events
+from primetime.storage.spool.directory import Spool
+from primetime.storage.tables.events import events
 from tests.postgres_server import PostgresServer
 from tests.shipping import SHOW, SPOOL, MemoryHbase, Writer, event
 from tests.wire.test_warehouse_sink import everything, take

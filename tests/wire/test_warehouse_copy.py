@@ -14,12 +14,12 @@ from urllib.parse import quote
 import msgspec
 import pytest
 
+from primetime.agents.audience.settle import settle
 from primetime.archive.databases.address import Address, address
 from primetime.archive.databases.copying import ROWS
 from primetime.cli.warehouse_copy import EVENTS, export
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.pipeline.audience.settle import settle
 from tests import mariadb_server
 from tests.broadcasts import config, deliver, event, votes
 from tests.postgres_server import PORT, PostgresServer
@@ -89,7 +89,7 @@ def source(server: PostgresServer, tmp_path_factory: pytest.TempPathFactory) -> 
     declared = config(server, folder / "files")
     settle(declared, [SHOW, "quiz-2"])
     (folder / "config").write_bytes(msgspec.json.encode(declared, enc_hook=str))
-    program = [sys.executable, "-m", "primetime.pipeline.audience", "ask", "--config", str(folder / "config")]
+    program = [sys.executable, "-m", "primetime.agents.audience", "ask", "--config", str(folder / "config")]
     return lambda show: [*program, EVENTS.format(show=show)]
 
 

@@ -12,11 +12,12 @@ from typing import Any
 import psycopg
 import pytest
 
+from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.agents.shipper.positioned_sink import Applied
+from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
-from primetime.pipeline.shipper.hbase_sink import HbaseSink
-from primetime.pipeline.shipper.positioned_sink import Applied
-from primetime.pipeline.shipper.spool import Spool
-from primetime.pipeline.shipper.warehouse_lane import Batch, Login, WarehouseSink
+from primetime.storage.spool.directory import Spool
+from primetime.storage.warehouse.client import Login
 from tests.postgres_server import PORT, PostgresServer
 from tests.shipping import SHOW, SPOOL, Killed, MemoryHbase, Writer, event, record
 from tests.unit.test_shipper_selector import UNFIT

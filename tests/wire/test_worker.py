@@ -17,10 +17,10 @@ from typing import Any
 
 import pytest
 
+from primetime.agents.worker.config import Config, Queue
+from primetime.agents.worker.consumer import Taker
 from primetime.core.paths import REPO
-from primetime.drivers.sqs import QueuesDriver
-from primetime.pipeline.worker.config import Config, Queue
-from primetime.pipeline.worker.taking import Taker
+from primetime.drivers.aws.sqs import QueuesDriver
 from tests import frames
 from tests.waiting import wait_for
 
@@ -222,7 +222,7 @@ def test_the_program_sends_scheduled_messages_and_stops_with_systemd(queues: Que
             f'app = "{app.url}"\nrelease = "/none"\nserving = "/none"\nat_once = 1\ndrain_s = 5.0\n'
             f'[queues.{queue.name}]\nurl = "{queue.url}"\nvisible_after_s = 60\nevery_s = 3600\n'
         )
-        command = [sys.executable, "-m", "primetime.pipeline.worker", "--config", str(config)]
+        command = [sys.executable, "-m", "primetime.agents.worker", "--config", str(config)]
         environment = {**os.environ, "PYTHONPATH": str(REPO)}
         with frames.ended(subprocess.Popen(command, env=environment, text=True)) as process:
             wait_for(lambda: bool(app.got), "the message of this hour")

@@ -82,7 +82,7 @@ class Profiles:
         asked |= {"ExternalId": values.get("external_id"), "DurationSeconds": values.get("duration_seconds")}
         if serial := values.get("mfa_serial"):
             asked |= {"SerialNumber": serial, "TokenCode": _code(name, serial)}
-        from primetime.drivers.iam import StsDriver  # imported late: avoids a circular import
+        from primetime.drivers.aws.iam import StsDriver  # imported late: avoids a circular import
 
         source = self._source(name, values, behind)
         sts = StsDriver(source.access_key, source.secret, token=source.token, region=self._region(values))

@@ -13,7 +13,7 @@ from typing import Any
 import psycopg
 
 from primetime.core.event import ID_LENGTH, SALTS, rows_of_show, without_copies
-from primetime.pipeline.hbase import Hbase, side_by_side
+from primetime.storage.hbase import Hbase, side_by_side
 
 NAMED = 20
 READERS = 4  # connections to HBase's gateways

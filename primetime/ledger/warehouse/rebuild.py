@@ -8,10 +8,10 @@ from typing import Any
 
 import psycopg
 
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.ledger import Ledger
-from primetime.pipeline.shipper.segment_stream import POSITION
-from primetime.pipeline.shipper.warehouse_lane import pieces, store
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.segment_stream import POSITION
+from primetime.storage.tables.ledger import Ledger
+from primetime.storage.warehouse.client import pieces, store
 
 BATCH = 5000
 SOURCE = "rebuild"  # no spool's

@@ -10,7 +10,7 @@ import re
 from collections.abc import Mapping
 
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.ec2 import ec2_filters
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.inventory.ec2_resources import IMAGE, Aws, Key, Thing
 from primetime.topology import Topology, cloud_of
 

@@ -6,10 +6,11 @@ import json
 import re
 from typing import Any
 
-from primetime.drivers.autoscaling import made_of
-from primetime.drivers.cloudwatch import AT_ONCE
-from primetime.drivers.iam import POLICY, Account, trust
-from primetime.drivers.sqs import KEPT_S
+from primetime.drivers.aws.autoscaling import made_of
+from primetime.drivers.aws.cloudwatch import AT_ONCE
+from primetime.drivers.aws.iam import POLICY, Account, trust
+from primetime.drivers.aws.sqs import KEPT_S
+from primetime.drivers.aws.tags import DATA_DEVICE, LEAST, QUEUE
 from primetime.inventory import ec2_queue_policies as policies
 from primetime.inventory.ec2_queues import NONE, of_app
 from primetime.inventory.ec2_resources import NODE
@@ -17,7 +18,6 @@ from primetime.machines.ec2 import iam_policy
 from primetime.machines.ec2.base_images import RELEASES, architecture
 from primetime.machines.ec2.desired_state import ANY, Resource, hooks, owned
 from primetime.machines.ec2.user_data import packed_user_data
-from primetime.pipeline.guard.tags import DATA_DEVICE, LEAST, QUEUE
 from primetime.topology import Topology, cloud_of, ec2_names
 from primetime.topology.ec2_cluster import CloudGroup
 

@@ -12,16 +12,16 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
-from primetime.drivers.autoscaling import LifecycleHook
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.autoscaling import LifecycleHook
+from primetime.drivers.aws.drain_hook import DRAIN
+from primetime.drivers.aws.iam import Account
+from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
 from primetime.inventory.ec2_queue_policies import BEGIN, FOLLOW
 from primetime.inventory.ec2_queues import NONE
 from primetime.inventory.ec2_resources import Key, hook_values
 from primetime.inventory.firewall import ANY, flows
 from primetime.machines.ec2 import config_bundle, iam_policy
 from primetime.machines.ec2.user_data import source_digest
-from primetime.pipeline.guard.lifecycle_hook import DRAIN
-from primetime.pipeline.guard.tags import NAME, OWNER, SPOOL_DEVICE
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, known

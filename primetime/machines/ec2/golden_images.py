@@ -14,16 +14,16 @@ from functools import partial
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyThere, InUse
 from primetime.drivers.aws.query_protocol import tags
-from primetime.drivers.ec2 import ec2_filters
+from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
 from primetime.inventory.ec2_resources import BAKE, BASE, Aws, Key, Thing, find
 from primetime.machines.ec2 import change_freeze, config_bundle, lock
 from primetime.machines.ec2.base_images import RELEASES, bases
 from primetime.machines.ec2.desired_state import owned
 from primetime.machines.ec2.make_machines import run_baking
 from primetime.machines.ec2.step_context import StepContext, wait_until_known
-from primetime.pipeline.guard.tags import OWNER, SPOOL_DEVICE
 from primetime.topology import Topology, cloud_of, ec2_names
 from primetime.topology.ec2_cluster import CloudGroup
 

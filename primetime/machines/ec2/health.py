@@ -9,11 +9,11 @@ from typing import Any
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
-from primetime.drivers.ec2 import ec2_filters
+from primetime.drivers.aws.tags import OWNER
 from primetime.inventory.ec2_resources import NODE, Aws, Thing, find
 from primetime.machines.ec2 import launch_failures
-from primetime.pipeline.guard.tags import OWNER
 from primetime.topology import Topology, cloud_of
 
 BEFORE_S = 600.0  # what a launch takes in addition to the machine's configuration

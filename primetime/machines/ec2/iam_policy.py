@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from primetime.drivers.iam import Account
-from primetime.pipeline.guard.tags import FROZEN, KEPT, NAME, OWNER, SHIPPED
+from primetime.drivers.aws.iam import Account
+from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, OWNER, SHIPPED
 from primetime.topology import Topology, app, ec2_names, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 from primetime.topology.flows import Flow, stream_of

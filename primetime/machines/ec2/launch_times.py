@@ -12,9 +12,9 @@ from math import ceil
 from statistics import median
 from typing import Any
 
+from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory.ec2_resources import Aws
 from primetime.machines.ec2.launch_failures import activities
-from primetime.pipeline.guard.tags import NAME, OWNER
 from primetime.topology import Topology
 from primetime.topology.ec2_schedule import collecting
 from primetime.topology.shows import PEOPLE_S, Show

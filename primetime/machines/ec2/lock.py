@@ -14,9 +14,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws.ec2 import Ec2Driver, LaunchTemplate
 from primetime.drivers.aws.errors import AlreadyThere, NotThere
 from primetime.drivers.aws.query_protocol import tags
-from primetime.drivers.ec2 import Ec2Driver, LaunchTemplate
 
 TAG, UNTIL = "primetime:lock", "primetime:until"
 LASTS_S = 1800.0  # how long a crashed command blocks others; a running one renews the lock

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from primetime.drivers.autoscaling import LifecycleHook, ScheduledAction, made_of
+from primetime.drivers.aws.autoscaling import LifecycleHook, ScheduledAction, made_of
 from primetime.drivers.aws.errors import StartPassed
+from primetime.drivers.aws.tags import LEAST, QUEUE
 from primetime.machines.ec2.desired_state import hooks
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.step_context import StepContext
-from primetime.pipeline.guard.tags import LEAST, QUEUE
 from primetime.topology import ec2_names
 
 AHEAD = timedelta(seconds=30)  # AWS refuses a start time in the past

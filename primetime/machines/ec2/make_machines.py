@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import InUse
 from primetime.drivers.aws.query_protocol import tagged, tags
+from primetime.drivers.aws.tags import DATA_DEVICE
 from primetime.inventory.ec2_queues import of_app
 from primetime.inventory.ec2_resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
 from primetime.machines.ec2.desired_state import template as template_of
 from primetime.machines.ec2.make_configuration import user_data_for
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.step_context import StepContext, is_delay, wait_until_known
-from primetime.pipeline.guard.tags import DATA_DEVICE
 from primetime.topology.ec2_cluster import CloudGroup
 
 RUNS_S = 300.0  # from the launch until a disk can be attached

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from primetime.drivers.iam import Account
+from primetime.drivers.aws.iam import Account
+from primetime.drivers.aws.tags import OWNER
 from primetime.machines.ec2.desired_state import balanced, exposed
 from primetime.machines.ec2.lock import TAG as LOCK
-from primetime.pipeline.guard.tags import OWNER
 from primetime.topology import Topology, cloud_of, ec2_names
 
 Statement = dict[str, Any]

@@ -1,6 +1,6 @@
 """Spools of terminated instances: list them, explain their state, and take one over by hand.
 
-Guards take spools over automatically (primetime.pipeline.guard.adoption). `spool adopt` is for when no guard does.
+Guards take spools over automatically (primetime.storage.spool.adoption). `spool adopt` is for when no guard does.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from primetime.core import program, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
-from primetime.drivers.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED
 from primetime.inventory import ec2_live
 from primetime.inventory.ec2_resources import Aws, is_orphan
-from primetime.pipeline.guard.adoption import Adoption
-from primetime.pipeline.guard.tags import KEPT, NAME, OWNER, SHIPPED
+from primetime.storage.spool.adoption import Adoption
 from primetime.topology import Topology
 
 WITHIN_S = 1800.0  # enough for a full spool while the store is busy

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.core import program
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.typed_text import decoded
-from primetime.drivers.ebs_volumes import Volume
+from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.inventory.ec2_resources import Aws, Key, Thing, aws, find
 from primetime.machines.ec2 import base_images
 from primetime.machines.ec2.desired_state import ROOT_GB, Resource, wanted
@@ -149,7 +149,7 @@ def explained(services: Aws, topology: Topology, planned: Planned) -> list[str]:
 
 def refresh_prices(planned: Planned) -> None:
     """Ask AWS for current prices of everything in the plan."""
-    from primetime.drivers.price_list import PriceListDriver
+    from primetime.drivers.aws.price_list import PriceListDriver
 
     refresh(planned.peak.things, planned.region, PriceListDriver())
 

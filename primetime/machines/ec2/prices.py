@@ -20,7 +20,7 @@ from primetime.core.files import read_json, write_json
 from primetime.core.paths import home
 
 if TYPE_CHECKING:
-    from primetime.drivers.price_list import PriceListDriver
+    from primetime.drivers.aws.price_list import PriceListDriver
 
 DISK, BALANCER, ADDRESS = "gp3 disk", "balancer", "public address"  # per GB and month; per hour; per hour
 MONTH_H = 730

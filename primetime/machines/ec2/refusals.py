@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotThere
-from primetime.drivers.ec2 import ec2_filters
-from primetime.drivers.service_quotas import QuotasDriver
+from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.inventory.ec2_resources import Aws
 from primetime.machines.ec2 import operator_policy
 from primetime.machines.ec2.desired_state import Resource

@@ -19,8 +19,8 @@ from typing import Any
 from primetime.core import program
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
-from primetime.drivers.autoscaling import AutoScaleGroup
-from primetime.drivers.ec2 import LaunchTemplate
+from primetime.drivers.aws.autoscaling import AutoScaleGroup
+from primetime.drivers.aws.ec2 import LaunchTemplate
 from primetime.inventory.ec2_resources import Aws, Key, Thing, find
 from primetime.machines.ec2 import change_freeze, health, launch_failures, lock, preview, up_down
 from primetime.machines.ec2.roll_plan import Move, Next, Part, decide

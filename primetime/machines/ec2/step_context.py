@@ -12,8 +12,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Progress
+from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotThere, NotThere, RoleUnknown, TokenSpent
-from primetime.drivers.ec2 import ec2_filters
 from primetime.inventory.ec2_resources import ALIVE, Aws, Key, Thing
 from primetime.inventory.ec2_ssh import private_key
 from primetime.machines.ec2.desired_state import owned

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
-from primetime.drivers.autoscaling import AutoScaleMember
+from primetime.drivers.aws.autoscaling import AutoScaleMember
 from primetime.drivers.aws.errors import Unanswered
+from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.inventory.ec2_resources import Aws, Key, Thing, find, find_balancers
 from primetime.machines.ec2 import change_freeze, golden_images, lock, orphaned_spools
 from primetime.machines.ec2.apply import Builder
@@ -18,7 +19,6 @@ from primetime.machines.ec2.health import wait_until_healthy
 from primetime.machines.ec2.make_configuration import public_keys
 from primetime.machines.ec2.preview import Planned, foreseen, look, read_saved, require_as_saved, save, services
 from primetime.machines.ec2.prices import Bill, Cost
-from primetime.pipeline.guard.tags import QUEUE, SHIPPED
 from primetime.topology import Topology, cloud_of
 
 __all__ = ["addresses", "down", "look", "prepare", "remaining", "save", "scale", "services", "up", "wait_until_healthy"]

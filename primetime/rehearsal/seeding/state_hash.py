@@ -17,9 +17,9 @@ import orjson
 import redis
 
 from primetime.core.event import SALTS, qualifier, row_key, rows_of_show, split_row_key
-from primetime.pipeline.hbase import Hbase
-from primetime.pipeline.shipper.counting import Ballot, vote_of
 from primetime.rehearsal.seeding import seed_events
+from primetime.storage.counts.encoding import Ballot, vote_of
+from primetime.storage.hbase import Hbase
 
 Cell = tuple[bytes, bytes, bytes]  # row, qualifier, value
 Counts = Mapping[str, str | Mapping[str, str]]  # Redis key → value

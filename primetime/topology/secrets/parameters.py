@@ -8,7 +8,7 @@ from functools import cached_property
 
 from primetime.core.errors import UsageError
 from primetime.drivers.aws.errors import AlreadyThere
-from primetime.drivers.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.ssm_parameters import ParametersDriver
 from primetime.topology import ec2_names
 from primetime.topology.secrets.store import Entry
 from primetime.topology.secrets.value import Value

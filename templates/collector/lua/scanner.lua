@@ -15,7 +15,7 @@ local key_end, string_end, value = json.key_end, json.string_end, json.value
 ffi.cdef "int memcmp(const void *a, const void *b, size_t n);"
 
 local MAX_EVENTS, MAX_POS_MS, ULID_LENGTH = 100, 86400000, 26
-local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis keeps each (primetime/pipeline/shipper/classify.py)
+local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis keeps each (primetime/storage/classify.py)
 local QUOTE, COMMA, OBJECT, ARRAY, ZERO, NINE = 0x22, 0x2C, 0x7B, 0x5B, 0x30, 0x39
 local ID, SHOW, POS = 1, 2, 4
 local NAMES = { [ID] = "id", [SHOW] = "show", [POS] = "pos_ms" }

@@ -3,7 +3,7 @@
 
 CREATE SCHEMA IF NOT EXISTS lane;
 
--- The events of some lines, read as primetime/pipeline/shipper/classify.py reads them: what is no event there has a NULL
+-- The events of some lines, read as primetime/storage/classify.py reads them: what is no event there has a NULL
 -- here that no row may have. OFFSET 0: without it the planner parses a line once for each of its fields.
 CREATE OR REPLACE FUNCTION lane.parsed(lines text[])
 RETURNS TABLE (show_id text, id text, pos_ms integer, digest bigint, viewer text, type text, data jsonb, line text)

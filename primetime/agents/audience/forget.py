@@ -1,0 +1,51 @@
+"""A viewer, removed from the shows' files and from all that was computed of them."""
+
+from __future__ import annotations
+
+import os
+from contextlib import closing
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import psycopg
+
+from primetime.agents.audience import parquet
+from primetime.agents.audience.rollups import literal
+from primetime.agents.audience.settle import LOCK, duck_of, work_of
+from primetime.storage.warehouse.audiences import Config
+
+if TYPE_CHECKING:
+    from duckdb import DuckDBPyConnection
+
+TABLES = ("viewer_shows", "viewer_items", "audience_members", "suggestions", "answers", "friends")
+
+
+def forget(config: Config, viewer: str) -> int:
+    """How many events the files had. A run that settles shows is waited for: it may have read them before."""
+    with closing(psycopg.connect(config.database, autocommit=True)) as postgres:
+        postgres.execute("SELECT pg_advisory_lock(hashtext(%s))", [LOCK])
+        with work_of(config.parquet) as work, duck_of(config, work) as duck:
+            files = [parquet.file_of(config.parquet, show) for show in parquet.shows(config.parquet)]
+            removed = sum(_rewrite(duck, file, viewer) for file in files)
+        with postgres.transaction():
+            for table in TABLES:
+                postgres.execute(f"DELETE FROM {table} WHERE viewer = %s".encode(), [viewer])
+            postgres.execute("DELETE FROM friends WHERE friend = %s", [viewer])
+    return removed
+
+
+def _rewrite(duck: DuckDBPyConnection, file: Path, viewer: str) -> int:
+    """Put a file without the viewer's events in its place, if it has any; how many it had."""
+    place = f"read_parquet({literal(str(file))}, hive_partitioning = false)"
+    had = duck.execute(f"SELECT count(*) FROM {place} WHERE viewer = ?", [viewer]).fetchone()
+    if not had or not had[0]:
+        return 0
+    new = file.with_name(f".{file.name}.new")
+    duck.execute(
+        f"COPY (SELECT * FROM {place} WHERE viewer IS DISTINCT FROM {literal(viewer)} ORDER BY id) "
+        f"TO {literal(str(new))} (FORMAT parquet, COMPRESSION zstd)"
+    )
+    with new.open("rb") as written:
+        os.fsync(written.fileno())
+    new.rename(file)
+    return int(had[0])

@@ -1,0 +1,139 @@
+"""What is computed from the shows' events, as SQL that DuckDB, Spark and PostgreSQL give the same rows for.
+
+tests/long/test_spark.py and bench/audience compare them, so nothing here may be of one dialect alone.
+
+Statements are run in order and each makes the table that it is named after. They read `events` and `friends`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Suggestions
+
+MOST_ITEMS = 100  # of a viewer that count, the newest ones: pairs of them grow with the square
+NEAREST = 20  # items that go with an item
+BEST = 10  # of each source; the first gets so many points, the last one
+
+EVERYBODY = {
+    "did": """
+        SELECT viewer, show_id, type, count(*) AS events, min(pos_ms) AS first_ms, max(pos_ms) AS last_ms
+        FROM events WHERE viewer <> '' GROUP BY viewer, show_id, type""",
+    "viewer_shows": """
+        SELECT viewer, show_id, CAST(sum(events) AS integer) AS events,
+            CAST(sum(CASE WHEN type = 'vote' THEN events ELSE 0 END) AS integer) AS votes,
+            min(first_ms) AS first_ms, max(last_ms) AS last_ms
+        FROM did GROUP BY viewer, show_id""",
+    "seconds": """
+        SELECT show_id, second, type, CAST(count(*) AS integer) AS events,
+            CAST(count(DISTINCT viewer) AS integer) AS viewers
+        FROM (SELECT show_id, CAST(floor(pos_ms / 1000.0) AS integer) AS second, type, viewer FROM events) AS placed
+        GROUP BY show_id, second, type""",
+}
+
+
+def literal(text: str) -> str:
+    """Text as SQL reads it, whatever it holds."""
+    return "'" + text.replace("'", "''") + "'"
+
+
+def members(audience: Audience, newest_first: list[str]) -> str:
+    """The query that gives a declared audience's viewers, for the shows that there are."""
+    did = f"WHERE {_one_of('type', audience.did)}" if audience.did else ""
+    within = _one_of("show_id", audience.within.of(newest_first) if audience.within else newest_first)
+    without = _one_of("show_id", audience.without.of(newest_first) if audience.without else [])
+    return (
+        f"SELECT viewer FROM did {did} GROUP BY viewer "
+        f"HAVING count(DISTINCT CASE WHEN {within} THEN show_id END) >= {audience.at_least:d} "
+        f"AND count(CASE WHEN {without} THEN 1 END) = 0"
+    )
+
+
+def _one_of(column: str, values: Iterable[str]) -> str:
+    return f"{column} IN ({listed})" if (listed := ", ".join(map(literal, values))) else "false"
+
+
+def arrows(way: Sequence[str]) -> str:
+    """The text that a way leads to within `data`, as PostgreSQL reads it."""
+    *inner, last = map(literal, way)
+    return f"data{''.join(f'->{name}' for name in inner)}->>{last}"
+
+
+def items(wanted: Suggestions, text_at: Callable[[Sequence[str]], str] = arrows) -> dict[str, str]:
+    """The statement of `viewer_items`: who had which item since when. `text_at`: how the engine reads JSON."""
+    return {
+        "viewer_items": f"""
+        SELECT viewer, item, min(id) AS first_id
+        FROM (SELECT viewer, {text_at(wanted.item)} AS item, id FROM events WHERE type = {literal(wanted.type)}) AS had
+        WHERE viewer <> '' AND item <> '' GROUP BY viewer, item"""
+    }
+
+
+def suggestions(wanted: Suggestions) -> Iterator[tuple[str, str]]:
+    """(table, statement) from `viewer_items` to `suggested`: a viewer's best items that they have not had, and why."""
+    yield (
+        "had",
+        f"""
+        SELECT viewer, item FROM (
+            SELECT viewer, item, row_number() OVER (PARTITION BY viewer ORDER BY first_id DESC, item) AS place
+            FROM viewer_items) AS placed
+        WHERE place <= {MOST_ITEMS}""",
+    )
+    yield "popular", "SELECT item, count(*) AS viewers FROM had GROUP BY item"
+    # whole numbers: sums of fractions depend on their order
+    yield (
+        "near",
+        f"""
+        SELECT item, other, likeness FROM (
+            SELECT item, other, likeness, row_number() OVER (PARTITION BY item ORDER BY likeness DESC, other) AS place
+            FROM (
+                SELECT pair.item, pair.other, CAST(floor(
+                    1000000 * pair.viewers / sqrt(one.viewers * other.viewers)
+                ) AS bigint) AS likeness
+                FROM (
+                    SELECT a.item, b.item AS other, count(*) AS viewers
+                    FROM had AS a JOIN had AS b ON b.viewer = a.viewer AND b.item <> a.item GROUP BY a.item, b.item
+                ) AS pair JOIN popular AS one ON one.item = pair.item JOIN popular AS other ON other.item = pair.other
+            ) AS alike) AS placed
+        WHERE place <= {NEAREST}""",
+    )
+    sources = []
+    if SIMILAR in wanted.sources:
+        sources.append("SELECT viewer, item, 0 AS friends, place FROM by_past")
+        goes_with = (
+            "SELECT h.viewer, n.other AS item, sum(n.likeness) AS score FROM had AS h JOIN near AS n ON n.item = h.item"
+        )
+        yield "by_past", _best(f"{goes_with} GROUP BY h.viewer, n.other")
+    if FRIENDS in wanted.sources:
+        sources.append("SELECT viewer, item, score AS friends, place FROM by_friends")
+        theirs = "SELECT f.viewer, h.item, count(*) AS score FROM friends AS f JOIN had AS h ON h.viewer = f.friend"
+        yield "by_friends", _best(f"{theirs} GROUP BY f.viewer, h.item")
+    yield (
+        "best",
+        f"""
+        SELECT viewer, item, friends, place FROM (
+            SELECT viewer, item, CAST(max(friends) AS integer) AS friends, CAST(row_number() OVER (
+                PARTITION BY viewer ORDER BY sum({BEST} + 1 - place) DESC, max(friends) DESC, item) AS integer) AS place
+            FROM ({" UNION ALL ".join(sources)}) AS found GROUP BY viewer, item) AS placed
+        WHERE place <= {wanted.keep:d}""",
+    )
+    yield (
+        "suggested",
+        """
+        SELECT best.viewer, best.place, best.item, best.friends, had_too.item AS goes_with FROM best LEFT JOIN (
+            SELECT b.viewer, b.item AS suggested, h.item,
+                row_number() OVER (PARTITION BY b.viewer, b.item ORDER BY n.likeness DESC, h.item) AS place
+            FROM best AS b JOIN near AS n ON n.other = b.item JOIN had AS h ON h.viewer = b.viewer AND h.item = n.item
+        ) AS had_too ON had_too.viewer = best.viewer AND had_too.suggested = best.item AND had_too.place = 1""",
+    )
+
+
+def _best(scored: str) -> str:
+    """A viewer's best items of a source, less those that they have had."""
+    return f"""
+        SELECT viewer, item, score, place FROM (
+            SELECT s.viewer, s.item, s.score,
+                row_number() OVER (PARTITION BY s.viewer ORDER BY s.score DESC, s.item) AS place
+            FROM ({scored}) AS s LEFT JOIN viewer_items AS v ON v.viewer = s.viewer AND v.item = s.item
+            WHERE v.viewer IS NULL) AS placed
+        WHERE place <= {BEST}"""

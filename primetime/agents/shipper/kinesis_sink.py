@@ -1,0 +1,36 @@
+"""A Kinesis sink's table in shipper.toml; AWS's client is imported when a lane begins."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from primetime.agents.shipper.sink import Part, Sink, SinkSettings
+
+
+@dataclass(frozen=True, kw_only=True)
+class Settings(SinkSettings):
+    """[kinesis-FLOW] in shipper.toml. No `shows` or `types`: all of them."""
+
+    stream: str
+    region: str
+    shows: Sequence[str] = ()
+    types: Sequence[str] = ()
+    rest_s: float = 0.2  # between two batches that are not full: each record has a price
+
+
+def make(part: Part, settings: Settings) -> Sink:
+    from primetime.agents.shipper.kinesis_lane import KinesisSink
+    from primetime.agents.shipper.selector import Selector
+    from primetime.drivers.aws.kinesis import StreamsDriver
+
+    return KinesisSink(
+        part.spool,
+        lambda: StreamsDriver(region=settings.region),
+        settings.stream,
+        name=part.name_of(settings),
+        mine=part.has,
+        selector=Selector(settings.shows, settings.types),
+        batch_events=settings.batch_events,
+        rest_s=settings.rest_s,
+    )

@@ -1,0 +1,28 @@
+"""The warehouse sink's table in shipper.toml; its client library is imported when a lane begins."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from primetime.agents.shipper.allocator import keep_freed_memory
+from primetime.agents.shipper.sink import Part, Sink, SinkSettings
+
+
+@dataclass(frozen=True, kw_only=True)
+class Settings(SinkSettings):
+    """[warehouse] in shipper.toml. `password` is the file that has it, read at each login."""
+
+    host: str
+    port: int
+    user: str
+    password: str
+
+
+def make(part: Part, settings: Settings) -> Sink:
+    from primetime.agents.shipper.warehouse_lane import WarehouseSink
+    from primetime.storage.warehouse.client import Login
+
+    keep_freed_memory()
+    login = Login(settings.host, settings.port, settings.user, Path(settings.password).read_text)
+    return WarehouseSink(part.spool, login, mine=part.has, batch_events=settings.batch_events)

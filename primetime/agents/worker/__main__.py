@@ -1,0 +1,70 @@
+"""`python -m primetime.agents.worker --config FILE`: what primetime-app-jobs.service runs."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import signal
+import sys
+import threading
+from pathlib import Path
+
+from primetime.agents.metrics_server import Teller
+from primetime.agents.worker import config, timer
+from primetime.agents.worker.consumer import Taker
+from primetime.agents.worker.member import Care
+from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws.sqs import QueuesDriver
+
+log = logging.getLogger("worker")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="primetime.agents.worker", description="Have an app do what queues bring.")
+    parser.add_argument("--config", type=Path, default=Path("/etc/primetime/app/jobs.toml"))
+    options = parser.parse_args()
+    logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
+    stop = threading.Event()
+    for signal_ in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(signal_, lambda *_: stop.set())
+    try:
+        run(config.load(options.config), stop)
+    except PrimetimeError as error:
+        print(error, file=sys.stderr)
+        return error.exit_code
+    return 0
+
+
+def run(settings: config.Config, stop: threading.Event) -> None:
+    """Work until `stop`, then let jobs end."""
+    queues = QueuesDriver()
+    taker = Taker(settings, queues)
+    if settings.member:
+        care = _care(settings, taker)
+        taker.on_work = care.begin_work
+        threading.Thread(target=care.run, args=(threading.Event(),), daemon=True).start()
+    taker.run()
+    for queue in settings.queues:
+        if queue.every_s:
+            threading.Thread(target=timer.run, args=(queue, queues.send, stop), daemon=True).start()
+    if settings.metrics_address:
+        teller = Teller((settings.metrics_address, settings.metrics_port), taker.metrics)
+        threading.Thread(target=teller.serve_forever, daemon=True).start()
+    log.info("taking messages of %s", ", ".join(queue.name for queue in settings.queues))
+    stop.wait()
+    if not taker.end(settings.drain_s):
+        log.warning("jobs took longer than %g s: their messages come again", settings.drain_s)
+
+
+def _care(settings: config.Config, taker: Taker) -> Care:
+    """Of the instance that this runs on."""
+    from primetime.agents.guard.member import Member
+    from primetime.drivers.aws.autoscaling import AutoScalingDriver
+    from primetime.drivers.aws.load_balancer import BalancingDriver
+    from primetime.drivers.aws.metadata import Metadata
+
+    return Care(Member(Metadata(), AutoScalingDriver(), BalancingDriver()), taker, settings.idle_s)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,115 @@
+"""One message, done by the app: a request to its worker process, or a process of its own."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import json
+import os
+import signal
+import socket
+import subprocess
+from pathlib import Path
+from typing import Protocol
+from urllib.parse import urlsplit
+
+from primetime.agents.worker.config import Config, Queue
+from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws.sqs import Message
+
+ANSWERS_S = 5.0
+HOST = "localhost"  # a name that frameworks let in
+_OURS = ("PYTHONPATH", "PYTHONPYCACHEPREFIX", "PYTHONUNBUFFERED")  # of this program, not of the app
+
+
+class Job(Protocol):
+    """`run` returns why the message is not done, or nothing; `end` may be called by another thread at any time."""
+
+    def run(self) -> str: ...
+
+    def end(self) -> None: ...
+
+
+class Request:
+    """POST /jobs/<queue>: any 2xx says that the message is done."""
+
+    def __init__(self, app: str, queue: Queue, message: Message) -> None:
+        self._queue, self._message = queue, message
+        self._connection = _connection(app, None)
+
+    def run(self) -> str:
+        headers = {
+            "Host": HOST,
+            "Content-Type": "application/json",
+            "X-Message-Id": self._message.id,
+            "X-Message-Try": str(self._message.tries),
+        }
+        try:
+            self._connection.request("POST", f"/jobs/{self._queue.name}", self._message.body.encode(), headers)
+            answer = self._connection.getresponse()
+            said = answer.read(2000).decode(errors="replace")
+        except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
+            return f"the app did not answer: {type(error).__name__}: {error}"
+        finally:
+            self._connection.close()
+        return "" if 200 <= answer.status < 300 else f"the app answered {answer.status}: {' '.join(said.split())[:200]}"
+
+    def end(self) -> None:
+        if self._connection.sock:
+            with contextlib.suppress(OSError):
+                self._connection.sock.shutdown(socket.SHUT_RDWR)
+
+
+class Process:
+    """A process of the Procfile with the message on standard input: exit code 0 says that it is done."""
+
+    def __init__(self, config: Config, queue: Queue, message: Message) -> None:
+        self._config, self._queue, self._message = config, queue, message
+        self._running: subprocess.Popen[bytes] | None = None
+
+    def run(self) -> str:
+        environment = {name: value for name, value in os.environ.items() if name not in _OURS}
+        environment |= {"MESSAGE_ID": self._message.id, "MESSAGE_TRY": str(self._message.tries)}
+        try:
+            program = serving(self._config) / "run" / self._queue.process
+            self._running = subprocess.Popen([program], stdin=subprocess.PIPE, env=environment, start_new_session=True)
+        except (OSError, PrimetimeError) as error:
+            return f"{self._queue.process} does not start: {error}"
+        self._running.communicate(self._message.body.encode())
+        code = self._running.returncode
+        return f"{self._queue.process} ended with {code}" if code else ""
+
+    def end(self) -> None:
+        if self._running and self._running.poll() is None:
+            os.killpg(self._running.pid, signal.SIGKILL)
+
+
+def serving(config: Config) -> Path:
+    """The folder of the release that serves; a deploy later changes nothing for what has begun in it."""
+    try:
+        slot = str(json.loads(config.serving.read_text())["serving"])
+        return (config.release / slot).resolve(strict=True)
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        raise PrimetimeError(f"no release serves here ({config.serving}): deploy one") from error
+
+
+def is_ready(config: Config, queue: Queue) -> bool:
+    """Whether the app can do a message now: one that nobody can do here is left to others."""
+    if queue.process:
+        try:
+            return serving(config).is_dir()
+        except PrimetimeError:
+            return False
+    connection = _connection(config.app, ANSWERS_S)
+    try:
+        connection.request("GET", config.health, headers={"Host": HOST})
+        return connection.getresponse().status < http.HTTPStatus.INTERNAL_SERVER_ERROR
+    except (OSError, http.client.HTTPException):
+        return False
+    finally:
+        connection.close()
+
+
+def _connection(app: str, timeout_s: float | None) -> http.client.HTTPConnection:
+    parts = urlsplit(app)
+    return http.client.HTTPConnection(parts.hostname or "", parts.port, timeout=timeout_s)

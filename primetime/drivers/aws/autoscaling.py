@@ -1,0 +1,309 @@
+"""Driver for Amazon EC2 Auto Scaling: groups, members, policies, schedules, hooks, warm pools and instance refreshes.
+
+libcloud has no such driver. The names follow a proposal from 2015 (apache/libcloud#494, #495): AutoScaleGroup,
+AutoScalePolicy, create_auto_scale_group, list_auto_scale_group_members.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from libcloud.common.base import BaseDriver
+
+from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws.autoscaling_types import (
+    AutoScaleGroup,
+    AutoScaleMember,
+    AutoScalePolicy,
+    LifecycleHook,
+    ScheduledAction,
+    read_action,
+    read_group,
+    read_hook,
+    read_member,
+)
+from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+
+__all__ = [
+    "AutoScaleGroup",
+    "AutoScaleMember",
+    "AutoScalePolicy",
+    "AutoScalingDriver",
+    "LifecycleHook",
+    "ScheduledAction",
+    "made_of",
+]
+
+PAGE = 100  # maximum of DescribeAutoScalingGroups
+PROTECTED_AT_ONCE = 50  # maximum of SetInstanceProtection
+
+
+class AutoScalingConnection(AwsConnection):
+    service_name = "autoscaling"
+    version = "2011-01-01"
+
+
+class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
+    """Auto Scaling in one region. Without a key, credentials come from the environment, a profile or a role."""
+
+    name = "Amazon EC2 Auto Scaling"
+    website = "https://aws.amazon.com/autoscaling/"
+    connectionCls = AutoScalingConnection
+    service = "autoscaling"
+
+    def list_auto_scale_groups(
+        self, names: Sequence[str] = (), ex_tags: Mapping[str, str] | None = None
+    ) -> list[AutoScaleGroup]:
+        """All groups, the named ones, or those with every tag of `ex_tags`."""
+        found = self._ask(
+            "DescribeAutoScalingGroups",
+            AutoScalingGroupNames=names or None,
+            Filters=[{"Name": f"tag:{key}", "Values": [value]} for key, value in (ex_tags or {}).items()],
+            MaxRecords=PAGE,
+        )
+        return [read_group(each) for each in found.get("AutoScalingGroups") or []]
+
+    def create_auto_scale_group(
+        self,
+        name: str,
+        min_size: int,
+        max_size: int,
+        launch_template: str,
+        subnets: Sequence[str],
+        desired: int | None = None,
+        target_groups: Sequence[str] = (),
+        tags: Mapping[str, str] | None = None,
+        ex_hooks: Sequence[LifecycleHook] = (),
+        ex_sizes: Sequence[str] = (),
+        ex_spot_share: float = 0,
+        ex_cooldown_s: int | None = None,
+        ex_protect_from_scale_in: bool = False,
+    ) -> None:
+        """Create a group from the latest version of a launch template (given by its id), with its hooks.
+
+        With several `ex_sizes` or a spot share, the group is mixed: on-demand instances up to `min_size`; above that,
+        the share `ex_spot_share` (0 to 1) is spot. AlreadyThere if the name is taken.
+        """
+        self._ask(
+            "CreateAutoScalingGroup",
+            AutoScalingGroupName=name,
+            MinSize=min_size,
+            MaxSize=max_size,
+            DesiredCapacity=desired,
+            VPCZoneIdentifier=",".join(subnets),
+            TargetGroupARNs=target_groups,
+            HealthCheckType="EC2",  # a collector under back-pressure must never be replaced
+            DefaultCooldown=ex_cooldown_s,
+            NewInstancesProtectedFromScaleIn=ex_protect_from_scale_in,
+            LifecycleHookSpecificationList=[hook.wire for hook in ex_hooks],
+            Tags=[{**tag, "PropagateAtLaunch": True} for tag in query_protocol.tags(tags or {})],
+            **made_of(launch_template, ex_sizes, ex_spot_share, min_size),
+        )
+
+    def update_auto_scale_group(self, group: str, **values: Any) -> None:
+        """Change the given values, named as in AWS's API: `MinSize=2`, or `made_of(...)`."""
+        self._ask("UpdateAutoScalingGroup", AutoScalingGroupName=group, **values)
+
+    def ex_attach_target_groups(self, group: str, target_groups: Sequence[str]) -> None:
+        """Also register the group's members with these target groups, from now on."""
+        self._ask("AttachLoadBalancerTargetGroups", AutoScalingGroupName=group, TargetGroupARNs=target_groups)
+
+    def ex_tag_auto_scale_group(self, group: str, tags: Mapping[str, str], propagate: bool = True) -> None:
+        """Set tags of a group; with `propagate` also of the instances that it launches from now on."""
+        whose = {"ResourceId": group, "ResourceType": "auto-scaling-group", "PropagateAtLaunch": propagate}
+        self._ask("CreateOrUpdateTags", Tags=[{**tag, **whose} for tag in query_protocol.tags(tags)])
+
+    def delete_auto_scale_group(self, group: str, force: bool = False) -> None:
+        """Delete a group. InUse if it has instances; `force` deletes them too, without running their hooks."""
+        self._ask("DeleteAutoScalingGroup", AutoScalingGroupName=group, ForceDelete=force)
+
+    def list_auto_scale_group_members(self, group: str) -> list[AutoScaleMember]:
+        """The instances of a group with their states."""
+        found = self.list_auto_scale_groups([group])
+        return list(found[0].members) if found else []
+
+    def ex_member(self, instance: str) -> tuple[str | None, AutoScaleMember | None]:
+        """(name of its group, the group's view of the instance); (None, None) for an instance in no group."""
+        found = self._ask("DescribeAutoScalingInstances", InstanceIds=[instance])
+        for each in found.get("AutoScalingInstances") or []:
+            return each["AutoScalingGroupName"], read_member(each)
+        return None, None
+
+    def ex_set_desired(self, group: str, desired: int) -> None:
+        """Set the desired capacity immediately, without waiting for the cooldown."""
+        self._ask("SetDesiredCapacity", AutoScalingGroupName=group, DesiredCapacity=desired, HonorCooldown=False)
+
+    def ex_terminate_member(self, member: str, shrink: bool) -> None:
+        """Terminate a member through its hook. With `shrink`, the group does not replace it."""
+        self._ask("TerminateInstanceInAutoScalingGroup", InstanceId=member, ShouldDecrementDesiredCapacity=shrink)
+
+    def ex_protect_members(self, group: str, members: Sequence[str], protected: bool) -> None:
+        """Set whether the members are protected from scale-in."""
+        for first in range(0, len(members), PROTECTED_AT_ONCE):
+            self._ask(
+                "SetInstanceProtection",
+                AutoScalingGroupName=group,
+                InstanceIds=members[first : first + PROTECTED_AT_ONCE],
+                ProtectedFromScaleIn=protected,
+            )
+
+    def ex_list_activities(self, group: str, most: int = 10) -> list[dict[str, Any]]:
+        """The group's recent activities, the latest first: StatusCode, Description, Cause, StatusMessage."""
+        document = self.connection.first_page("DescribeScalingActivities", AutoScalingGroupName=group, MaxRecords=most)
+        return list(document.get("Activities") or [])
+
+    def ex_suspend(self, group: str, processes: Sequence[str]) -> None:
+        """Stop some of a group's processes: ReplaceUnhealthy, AZRebalance, ScheduledActions..."""
+        self._ask("SuspendProcesses", AutoScalingGroupName=group, ScalingProcesses=processes)
+
+    def ex_resume(self, group: str, processes: Sequence[str]) -> None:
+        """Resume suspended processes."""
+        self._ask("ResumeProcesses", AutoScalingGroupName=group, ScalingProcesses=processes)
+
+    def create_auto_scale_policy(self, group: str, name: str, metric: str, target: float) -> None:
+        """Create or change target tracking on a predefined metric (`ASGAverageCPUUtilization`)."""
+        self._ask(
+            "PutScalingPolicy",
+            AutoScalingGroupName=group,
+            PolicyName=name,
+            PolicyType="TargetTrackingScaling",
+            TargetTrackingConfiguration={
+                "PredefinedMetricSpecification": {"PredefinedMetricType": metric},
+                "TargetValue": target,
+            },
+        )
+
+    def ex_put_policy(self, group: str, name: str, values: Mapping[str, Any]) -> None:
+        """Create or change a policy, with values named as in AWS's API."""
+        self._ask("PutScalingPolicy", AutoScalingGroupName=group, PolicyName=name, **values)
+
+    def ex_tell_metrics(self, group: str, metrics: Sequence[str]) -> None:
+        """Have the group send these metrics to CloudWatch every minute."""
+        self._ask("EnableMetricsCollection", AutoScalingGroupName=group, Granularity="1Minute", Metrics=metrics)
+
+    def list_auto_scale_policies(self, group: str) -> list[AutoScalePolicy]:
+        """The policies of a group."""
+        found = self._ask("DescribePolicies", AutoScalingGroupName=group)
+        return [
+            AutoScalePolicy(each["PolicyName"], each["PolicyType"], each) for each in found.get("ScalingPolicies") or []
+        ]
+
+    def delete_auto_scale_policy(self, group: str, name: str) -> None:
+        self._ask("DeletePolicy", AutoScalingGroupName=group, PolicyName=name)
+
+    def ex_put_scheduled_action(self, group: str, action: ScheduledAction) -> None:
+        """Create a scheduled action, or change the one of this name."""
+        self._ask(
+            "PutScheduledUpdateGroupAction",
+            AutoScalingGroupName=group,
+            ScheduledActionName=action.name,
+            MinSize=action.min_size,
+            MaxSize=action.max_size,
+            DesiredCapacity=action.desired,
+            StartTime=_instant(action.start),
+            EndTime=_instant(action.end),
+            Recurrence=action.recurrence,
+            TimeZone=action.time_zone,
+        )
+
+    def ex_list_scheduled_actions(self, group: str | None = None) -> dict[tuple[str, str], ScheduledAction]:
+        """(group, name) → action, of one group or of all."""
+        found = self._ask("DescribeScheduledActions", AutoScalingGroupName=group)
+        return {
+            (each["AutoScalingGroupName"], each["ScheduledActionName"]): read_action(each)
+            for each in found.get("ScheduledUpdateGroupActions") or []
+        }
+
+    def ex_delete_scheduled_action(self, group: str, name: str) -> None:
+        self._ask("DeleteScheduledAction", AutoScalingGroupName=group, ScheduledActionName=name)
+
+    def ex_put_hook(self, group: str, hook: LifecycleHook) -> None:
+        """Create a hook, or change the one of this name."""
+        self._ask("PutLifecycleHook", AutoScalingGroupName=group, **hook.wire)
+
+    def ex_list_hooks(self, group: str) -> list[LifecycleHook]:
+        """The hooks of a group."""
+        found = self._ask("DescribeLifecycleHooks", AutoScalingGroupName=group)
+        return [read_hook(each) for each in found.get("LifecycleHooks") or []]
+
+    def ex_delete_hook(self, group: str, name: str) -> None:
+        self._ask("DeleteLifecycleHook", AutoScalingGroupName=group, LifecycleHookName=name)
+
+    def ex_complete_hook(self, group: str, hook: str, member: str, proceed: bool) -> None:
+        """Complete an instance's hook: the instance continues, or is abandoned."""
+        self._ask(
+            "CompleteLifecycleAction",
+            AutoScalingGroupName=group,
+            LifecycleHookName=hook,
+            InstanceId=member,
+            LifecycleActionResult="CONTINUE" if proceed else "ABANDON",
+        )
+
+    def ex_heartbeat(self, group: str, hook: str, member: str) -> None:
+        """Restart the timeout of an instance's hook."""
+        self._ask(
+            "RecordLifecycleActionHeartbeat", AutoScalingGroupName=group, LifecycleHookName=hook, InstanceId=member
+        )
+
+    def ex_put_warm_pool(self, group: str, min_size: int, state: str = "Stopped") -> None:
+        """Keep pre-initialised instances beside the group: Stopped, Hibernated or Running."""
+        self._ask("PutWarmPool", AutoScalingGroupName=group, MinSize=min_size, PoolState=state)
+
+    def ex_warm_pool(self, group: str) -> tuple[dict[str, Any] | None, list[AutoScaleMember]]:
+        """(the pool's configuration or None, its instances)."""
+        found = self._ask("DescribeWarmPool", AutoScalingGroupName=group)
+        return found.get("WarmPoolConfiguration"), [read_member(each) for each in found.get("Instances") or []]
+
+    def ex_delete_warm_pool(self, group: str, force: bool = False) -> None:
+        self._ask("DeleteWarmPool", AutoScalingGroupName=group, ForceDelete=force)
+
+    def ex_start_refresh(self, group: str, healthy_percent: int = 100, warmup_s: int | None = None) -> str:
+        """Replace every instance, keep this share healthy, and return the refresh's id. InUse if one is running."""
+        made = self._ask(
+            "StartInstanceRefresh",
+            AutoScalingGroupName=group,
+            Preferences={"MinHealthyPercentage": healthy_percent, "InstanceWarmup": warmup_s, "SkipMatching": True},
+        )
+        return str(made["InstanceRefreshId"])
+
+    def ex_list_refreshes(self, group: str) -> list[dict[str, Any]]:
+        """Instance refreshes, the latest first: InstanceRefreshId, Status, PercentageComplete, StatusReason."""
+        found = self._ask("DescribeInstanceRefreshes", AutoScalingGroupName=group)
+        return list(found.get("InstanceRefreshes") or [])
+
+    def ex_cancel_refresh(self, group: str) -> None:
+        self._ask("CancelInstanceRefresh", AutoScalingGroupName=group)
+
+    def _ask(self, action: str, **values: Any) -> Any:
+        return self.connection.ask(action, **values)
+
+
+def made_of(launch_template: str, sizes: Sequence[str], spot_share: float, always: int) -> dict[str, Any]:
+    """The part of a group's definition that says how to launch instances.
+
+    Either a launch template alone, or a mix of instance types in order of preference, with a share of spot instances
+    above `always` machines.
+    """
+    template = {"LaunchTemplateId": launch_template, "Version": "$Latest"}
+    if len(sizes) < 2 and not spot_share:
+        return {"LaunchTemplate": template}
+    return {
+        "MixedInstancesPolicy": {
+            "LaunchTemplate": {
+                "LaunchTemplateSpecification": template,
+                "Overrides": [{"InstanceType": size} for size in sizes],
+            },
+            "InstancesDistribution": {
+                "OnDemandAllocationStrategy": "prioritized",
+                "OnDemandBaseCapacity": always,
+                "OnDemandPercentageAboveBaseCapacity": round(100 - 100 * spot_share),
+                "SpotAllocationStrategy": "capacity-optimized-prioritized",
+            },
+        }
+    }
+
+
+def _instant(time: datetime | None) -> str | None:
+    return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if time else None

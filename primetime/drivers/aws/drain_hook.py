@@ -1,0 +1,6 @@
+"""The pause before an instance of a group ends, which its guard completes."""
+
+from primetime.drivers.aws.autoscaling import LifecycleHook
+
+# Without a word of the guard's it goes after five minutes: its spool is a volume that outlives it.
+DRAIN = LifecycleHook("drain", "terminating", 300, "CONTINUE")

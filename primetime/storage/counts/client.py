@@ -1,0 +1,63 @@
+"""Connects to Redis, directly or through Sentinels, and loads the script that counts events."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from importlib import resources
+from typing import Any
+
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
+from redis.sentinel import Sentinel
+
+from primetime.storage import REDIS_PRIMARY
+from primetime.storage.spool.segment_stream import QUARTER_MS
+
+KEEP_S = 2 * QUARTER_MS // 1000  # a resend may come until the end of the next quarter of an hour
+SENTINEL_S = 0.5
+FENCED = 2  # an answer of apply.lua
+
+
+class Login(redis.CredentialProvider):
+    """A user and where its password is read at each login, so that a new one needs no restart and none is kept here."""
+
+    def __init__(self, user: str, read: Callable[[], str]) -> None:
+        self._user, self._read = user, read
+
+    def get_credentials(self) -> tuple[str, str]:
+        try:
+            return self._user, self._read().rstrip("\n")
+        except OSError as error:
+            raise redis.AuthenticationError(f"no password for {self._user}: {error}") from error
+
+
+def connect(login: Login, **where: Any) -> redis.Redis:
+    """A client that does not repeat calls itself: the sink does, and says so."""
+    retry = Retry(NoBackoff(), 0)
+    return redis.Redis(
+        **where,
+        credential_provider=login,
+        socket_timeout=30,
+        socket_connect_timeout=5,
+        retry=retry,
+        decode_responses=True,
+    )
+
+
+def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answers_s: float = 10) -> redis.Redis:
+    """A client of whoever is the primary at each connection, as Sentinels say; it repeats no calls either.
+
+    A Sentinel that is gone is not asked twice: the library would go on asking it for 8 s.
+    """
+    once = {"credential_provider": login, "retry": Retry(NoBackoff(), 0), "decode_responses": True}
+    quick = {**once, "socket_timeout": SENTINEL_S, "socket_connect_timeout": SENTINEL_S}
+    library: Any = Sentinel
+    found = library(sentinels, sentinel_kwargs=quick, socket_timeout=answers_s, socket_connect_timeout=2, **once)
+    client: redis.Redis = found.master_for(REDIS_PRIMARY)
+    return client
+
+
+def script(client: redis.Redis) -> Any:
+    """apply.lua, to be called with a position's key and a batch of counting.py."""
+    return client.register_script(resources.files(__package__).joinpath("apply.lua").read_text())

@@ -1,0 +1,111 @@
+"""Cells that stay in HBase's encoding after they are read: KeyValues, each after its length.
+
+The compiled loops (primetime.core.loops) find, sort and copy them in place, without Python objects for each cell.
+Without their library, Python gives the same results more slowly.
+"""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby, islice
+from operator import itemgetter
+from struct import Struct
+from typing import Any
+
+from primetime.core import loops
+from primetime.storage.hbase.encoding import FAMILY
+from primetime.storage.hbase.multi_request import KEY_FIXED, encoded
+
+ENCODED_AT_ONCE = 1000
+ALL = slice(None)
+
+ScannedCell = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, timestamp_ms
+# A cell is its length and that of its key and its value, then both. A key is the row with its length before it, the
+# family with its length, the qualifier, the time and the kind.
+_LENGTH = 4
+_lengths = Struct(">IIIH")  # of the cell, its key, its value and its row
+_MALFORMED = "the lengths of a cell do not fit"
+
+
+class KeyValues:
+    """The cells in `data`. Raises ValueError if a length in it is wrong."""
+
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+        self._layouts = _Layouts()
+        self._starts = self._find()
+
+    def __len__(self) -> int:
+        return len(self._starts)
+
+    def cells(self, part: slice = ALL) -> list[ScannedCell]:
+        found = []
+        data, head, layouts = self.data, _lengths.size, self._layouts
+        for at in self._starts[part]:
+            row, qualifier, time_ms, value = layouts[data[at : at + head]][0](data, at)
+            found.append((row, qualifier, value, time_ms))
+        return found
+
+    def lines(self, part: slice = ALL) -> bytes:
+        """The values, each followed by a newline."""
+        if not loops.library():
+            return b"".join([value + b"\n" for _, _, value, _ in self.cells(part)])
+        starts = self._starts[part]
+        lines = bytearray(loops.call("value_lines", len(starts), self.data, starts, None))
+        loops.call("value_lines", len(starts), self.data, starts, lines)
+        return bytes(lines)
+
+    def values(self, part: slice = ALL) -> list[bytes]:
+        values = self.lines(part).split(b"\n")[:-1]
+        if len(values) == len(self._starts[part]):  # no value contains a newline, as is true of events
+            return values
+        return [value for _, _, value, _ in self.cells(part)]
+
+    def sort(self, ranks: Sequence[int]) -> Sequence[int]:
+        """Sort the cells by their `ranks`, which are not negative, then by qualifier. Returns the sorted ranks."""
+        if len(ranks) != len(self):
+            raise ValueError(f"{len(ranks)} ranks for {len(self)} cells")
+        if loops.library():
+            ordered = array("Q", ranks)
+            loops.call("sort_cells", len(self), self.data, ordered, self._starts, loops.zeros(4 * len(self)))
+            return ordered
+        ranked = sorted(zip(ranks, map(itemgetter(1), self.cells()), self._starts, strict=True))
+        self._starts = array("Q", map(itemgetter(2), ranked))
+        return [rank for rank, _, _ in ranked]
+
+    def _find(self) -> array[int]:
+        data = self.data
+        if loops.library():
+            if (count := loops.call("find_cells", len(data), data, None)) < 0:
+                raise ValueError(_MALFORMED)
+            starts = loops.zeros(count)
+            loops.call("find_cells", len(data), data, starts)
+            return starts
+        starts, at = array("Q"), 0
+        while at + _lengths.size <= len(data):
+            starts.append(at)
+            at += self._layouts[data[at : at + _lengths.size]][1]
+        if at != len(data):
+            raise ValueError(_MALFORMED)
+        return starts
+
+
+def in_pages(cells: Iterable[ScannedCell]) -> Iterator[KeyValues]:
+    """Encode cells that came through the gateway."""
+    rest = iter(cells)
+    while some := list(islice(rest, ENCODED_AT_ONCE)):
+        rows = groupby(some, itemgetter(0))
+        yield KeyValues(b"".join([encoded(row, [cell[1:] for cell in found]).block for row, found in rows]))
+
+
+class _Layouts(dict[bytes, tuple[Callable[[bytes, int], tuple[Any, ...]], int]]):
+    """The lengths with which a cell begins → a function that reads (row, qualifier, time, value), and its size."""
+
+    def __missing__(self, head: bytes) -> tuple[Callable[[bytes, int], tuple[Any, ...]], int]:
+        size, key, value, row = _lengths.unpack(head)
+        if key < row + KEY_FIXED or size < 2 * _LENGTH + key + value:
+            raise ValueError(_MALFORMED)
+        cell = Struct(f">{_lengths.size}x{row}s{1 + len(FAMILY)}x{key - row - KEY_FIXED}sqx{value}s")
+        self[head] = cell.unpack_from, _LENGTH + size
+        return self[head]

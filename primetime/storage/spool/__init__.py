@@ -1,0 +1,1 @@
+"""The spool: segments of events on a collector's disk."""

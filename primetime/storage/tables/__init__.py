@@ -1,0 +1,1 @@
+"""HBase's tables: events, ledger, dead letters and forgotten viewers."""

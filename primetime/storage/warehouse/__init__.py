@@ -1,0 +1,1 @@
+"""The PostgreSQL warehouse: its client, and declared audiences."""
