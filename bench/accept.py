@@ -19,7 +19,7 @@ from bench.servers import Server
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.quantities import seconds
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 
 SERVER_CORE, GENERATOR_CORE = 0, 1
 MOST_SECONDS = 30.0  # per row

@@ -33,7 +33,7 @@ from primetime.agents.audience.settle import settle
 from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.quantities import count, seconds
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
 from tests.postgres_server import PostgresServer, programs
 from tests.waiting import wait_for

@@ -28,7 +28,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.quantities import count, seconds
 from primetime.core.subprocesses import bound
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 
 # connections per generator process, because each needs a file descriptor, and 20,000 may be the limit
 A_PROCESS = 5_000

@@ -26,7 +26,7 @@ from primetime.artifacts import loops
 from primetime.core.console import table
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
 from primetime.storage.protobuf import delimited, field, fields, read_delimited

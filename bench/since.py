@@ -35,7 +35,7 @@ from primetime.core.quantities import count
 from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.live import live
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.rehearsal.environment import machine
 from primetime.rehearsal.seeding.send import send
 from primetime.topology import load

@@ -4,7 +4,8 @@ Each package imports only from those below it, and none imports agents/:
 
     cli/          one file per command
     stage/        the live page
-    ledger/       is anything missing: ledger, dead letters, reconcile, the report of a show
+    shows/        stored shows: reports, audiences, results of votes, deletion
+    ledger/       is anything missing: ledger, dead letters, reconcile
     rehearsal/    load generator, certificate, seeded shows
     machines/     plan, create, start, scale, remove; doctor, prerequisites, expiry
     verify/       proves each role's checks on live hosts, and the firewalls between them

@@ -46,6 +46,7 @@ RENAMED = {
     "primetime.hbase.protobuf": "primetime.storage.protobuf",
     "primetime.here": "primetime.converge.this_host",
     "primetime.jars": "primetime.artifacts.jars",
+    "primetime.machines.class_list": "primetime.machines.local.class_list",
     "primetime.needs": "primetime.rolespec.dependencies",
     "primetime.operations": "primetime.converge.operations",
     "primetime.passwords": "primetime.converge.passwords",

@@ -16,7 +16,7 @@ from pyinfra.connectors.base import BaseConnector
 from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
-from primetime.converge.operation_order import OrderedState
+from primetime.converge.engine.operation_order import OrderedState
 from primetime.core.paths import REPO
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.model import Inventory

@@ -36,7 +36,7 @@ from moto.ec2.models.subnets import Subnet
 import primetime.drivers  # noqa: F401  (registers the driver)
 from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
 from primetime.drivers.nspawn.snapshots import NodeSnapshot
-from primetime.inventory.ec2_resources import BAKE
+from primetime.inventory.ec2.resources import BAKE
 from tests.metadata_server import MetadataServer, metadata_server
 from tests.moto_server import REGION, running
 from tests.pocket_hooks import ENDING, Hooks, acting, giving, imaging

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.drivers.aws.tags import OWNER
-from primetime.inventory import ec2_live
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2 import live
+from primetime.inventory.ec2.resources import Aws
 from primetime.topology import Topology, ec2_names
 from tests.conftest import Bench
 from tests.nspawn_hosts import ssh
@@ -57,7 +57,7 @@ class Cluster:
 
     def machine(self, name: str) -> str:
         """The instance of a node."""
-        return next(each.id for each in ec2_live.machines(self.services, self.topology) if each.name == name)
+        return next(each.id for each in live.machines(self.services, self.topology) if each.name == name)
 
     def wait_for(self, name: str) -> None:
         """Until a node's user-data has come to its end."""

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from primetime.cli import add_topology
-from primetime.core import typed_table
+from primetime.core import csv_files
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.subprocesses import bound
@@ -148,7 +148,7 @@ def read_friends(name: str) -> list[tuple[str, str]]:
     """Distinct (viewer, friend) pairs from a CSV file. UsageError names the line of an invalid pair."""
     columns = "write two columns, a viewer and a friend, for example u-17,u-42"
     try:
-        read = typed_table.read(Path(name).read_bytes(), name, lambda cells: len(cells) == 2 and all(cells))
+        read = csv_files.read(Path(name).read_bytes(), name, lambda cells: len(cells) == 2 and all(cells))
     except UsageError as error:
         raise UsageError(str(error), columns) from None
     rows = read.rows[1:] if [cell.lower() for cell in read.rows[0][1]] in HEADERS else read.rows

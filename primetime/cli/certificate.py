@@ -14,7 +14,7 @@ from primetime.converge import converge
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import home, page
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.machines.lock import held

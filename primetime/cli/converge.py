@@ -6,13 +6,14 @@ import argparse
 from pathlib import Path
 
 from primetime.cli import add_topology
-from primetime.converge import ConvergeReport, converge, saved_plan
+from primetime.converge import ConvergeReport, converge
+from primetime.converge.dry_run import saved_plan
 from primetime.core import disk_space
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.inventory import phones
 from primetime.inventory.live import live
-from primetime.machines import outlived_spools
+from primetime.machines.local import orphaned_spools
 from primetime.machines.lock import held
 from primetime.topology import Topology, load
 
@@ -47,7 +48,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             arguments.topology, dry=arguments.dry, limit=limit, progress=console.progress, plan=arguments.plan or ""
         )
         if not (arguments.dry or report.failures or topology.cloud):
-            outlived_spools.hand_over(live(topology), console.progress)
+            orphaned_spools.hand_over(live(topology), console.progress)
     print_changes(console, report, dry=arguments.dry)
     if phones.lacks_https(topology):
         console.say(phones.NO_HTTPS)

@@ -19,8 +19,8 @@ from primetime.cli import rehearse as rehearse_verb
 from primetime.cli import verify as verify_verb
 from primetime.cli.parser import reading
 from primetime.converge import converge
-from primetime.converge.report import ConvergeReport
-from primetime.converge.run import Runner, started
+from primetime.converge.engine.report import ConvergeReport
+from primetime.converge.engine.run import Runner, started
 from primetime.core.console import Console, table
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.quantities import count, span
@@ -28,7 +28,9 @@ from primetime.core.waiting import patience
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import choose, driver_for, provider_of
-from primetime.machines import doctor, expiry, local, made_from, prerequisites
+from primetime.machines import doctor
+from primetime.machines.doctor import prerequisites
+from primetime.machines.local import expiry, hosts, ownership
 from primetime.rehearsal.run import Plan
 from primetime.rehearsal.seeding import plant_seed, seed_events
 from primetime.rehearsal.seeding.state_hash import Seeded
@@ -95,7 +97,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     with console.stage("install"):
         prerequisites.install(prerequisites.missing_for(provider_of(topology)), console.progress)
     doctor.require(topology, arguments.topology, "demo")
-    with driver_for(topology).ex_lock("demo"), made_from.claimed(topology, "demo", arguments.take_over):
+    with driver_for(topology).ex_lock("demo"), ownership.claimed(topology, "demo", arguments.take_over):
         code, result = _everything(topology, arguments, console)
         if arguments.expires:
             expiry.begin(topology, time.time() + arguments.expires)
@@ -121,7 +123,7 @@ def _add_optional(topology: Topology, groups: list[str]) -> None:
 def _reset(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     """Restore the seeded state. Independent steps run in parallel."""
     prerequisites.require_root("demo reset")
-    made_from.require(topology, "demo reset", arguments.take_over)
+    ownership.require(topology, "demo reset", arguments.take_over)
     demo_reset.require_machines(topology)
     seed = plant_seed.remembered(topology.name) if arguments.seed is None else arguments.seed
     with driver_for(topology).ex_lock("demo reset"), ThreadPoolExecutor(max_workers=2) as pool:
@@ -200,7 +202,7 @@ def _everything(topology: Topology, arguments: argparse.Namespace, console: Cons
         with console.stage("machines"), ThreadPoolExecutor(max_workers=2) as pool:
             groups = topology.all_groups()
             built = pool.submit(artifacts.ensure, groups, topology.image, console.progress)
-            made = local.up(topology, console.progress)
+            made = hosts.up(topology, console.progress)
             built.result()
         inventory = live(topology)
         report, seeded = _converged_and_seeded(topology, arguments, runner, console)

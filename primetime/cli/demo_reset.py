@@ -15,7 +15,7 @@ from typing import Any
 
 import redis
 
-from primetime.converge.report import ConvergeReport
+from primetime.converge.engine.report import ConvergeReport
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
@@ -26,8 +26,8 @@ from primetime.inventory.providers import driver_for, provider_of
 from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.ledger import spool_survey
 from primetime.ledger.segment_status import settle
-from primetime.machines import extra_collector, local, outlived_spools
-from primetime.machines.spool_disk import SpoolDisk, image_of
+from primetime.machines.local import extra_collector, hosts, orphaned_spools
+from primetime.machines.local.spool_disk import SpoolDisk, image_of
 from primetime.rehearsal.seeding import state_hash
 from primetime.rehearsal.seeding.plant_seed import AGAIN_S, Hopeless, served
 from primetime.rolespec.settings import value
@@ -47,7 +47,7 @@ def require_machines(topology: Topology) -> None:
     """Raise PrimetimeError if there is nothing to reset."""
     if topology.cloud:
         raise PrimetimeError(f"{topology.name} is on EC2, and reset works for local hosts only")
-    if not local.found(topology):
+    if not hosts.found(topology):
         raise PrimetimeError(f"{topology.name} is not running: start it with {topology.command('demo')}")
 
 
@@ -56,7 +56,7 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
     driver = driver_for(topology)
     nodes = {node.name: node for node in driver.list_nodes()}
     done = []
-    for name in local.undeclared(topology, {name: "" for name in nodes}):
+    for name in hosts.undeclared(topology, {name: "" for name in nodes}):
         progress(f"deleting {name}")
         driver.destroy_node(nodes.pop(name))
         done.append(f"deleted {name}, which is not declared")
@@ -66,10 +66,10 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
         driver.ex_heal()
         done += [f"ended fault: {fault}" for fault in dict.fromkeys(faults)]
     allow_hdfs_format(topology, [node.name for node in topology.nodes if node.name not in nodes])
-    started = local.up(topology, progress, wait=False)
+    started = hosts.up(topology, progress, wait=False)
     done += [f"created or started {started} hosts"] if started else []
     done += remake(topology, _silent(driver), progress)
-    outlived_spools.forget(topology)
+    orphaned_spools.forget(topology)
     return done
 
 
@@ -83,7 +83,7 @@ def remake(topology: Topology, names: Sequence[str], progress: Progress) -> list
         done.append(f"{name} created again")
     if done:
         allow_hdfs_format(topology, names)
-        local.up(topology, progress)
+        hosts.up(topology, progress)
     return done
 
 

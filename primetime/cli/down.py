@@ -12,7 +12,8 @@ from primetime.core.errors import UsageError
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.vagrant import containers
 from primetime.inventory.providers import driver_for, remembered
-from primetime.machines import local, made_from, prerequisites
+from primetime.machines.doctor import prerequisites
+from primetime.machines.local import hosts, ownership
 from primetime.stage import background
 from primetime.topology import Topology, load, optional_groups
 
@@ -50,15 +51,15 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if topology.cloud:
         return _on_ec2(topology, arguments, console)
     prerequisites.require_root("down")
-    made_from.require(topology, "down", arguments.take_over)
+    ownership.require(topology, "down", arguments.take_over)
     if arguments.node:
         return _leave(topology, arguments.node.split(","), console)
     with console.stage("down"):
         background.discard(topology.name)  # before taking the lock, which its cleanup may need
         with driver_for(topology).ex_lock("down"):
-            local.down(topology, console.progress)
+            hosts.down(topology, console.progress)
         optional_groups.forget(topology.name)
-        left = local.remaining(topology)
+        left = hosts.remaining(topology)
     for thing in left:
         console.say(f"left behind: {thing}")
     if not left:
@@ -71,7 +72,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _leave(topology: Topology, names: list[str], console: Console) -> int:
-    from primetime.machines.leave import leave
+    from primetime.machines.maintenance.decommission import leave
 
     with console.stage("down"), driver_for(topology).ex_lock("down"):
         leave(topology, names, console.progress)
@@ -87,7 +88,7 @@ def _would_remove(topology: Topology, console: Console) -> int:
         left, _ = cloud.remaining(cloud.services(topology), topology.name)
         there = [thing for thing in left if "not deleted" not in thing]  # `down` keeps spools that may hold events
     else:
-        there = [f"{name} ({state})" for name, state in local.found(topology).items()]
+        there = [f"{name} ({state})" for name, state in hosts.found(topology).items()]
     for thing in there:
         console.say(f"would delete {thing}")
     if not there:
@@ -97,7 +98,7 @@ def _would_remove(topology: Topology, console: Console) -> int:
 
 
 def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.inventory.ec2_resources import find
+    from primetime.inventory.ec2.resources import find
     from primetime.machines.ec2 import up_down as cloud
     from primetime.machines.ec2.losses import losses
 

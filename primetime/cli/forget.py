@@ -17,8 +17,9 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.inventory.warehouse_client import job, warehouse_of
-from primetime.ledger import spool_survey, viewer_removal
+from primetime.ledger import spool_survey
 from primetime.ledger.reconcile import Collectors, reconcile
+from primetime.shows import forget_viewer
 from primetime.storage.hbase import admin
 from primetime.storage.tables import forgotten
 from primetime.storage.tables.ledger import everything
@@ -47,14 +48,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             admin.create_table(*inventory.endpoint("hbase_thrift", "thrift"), forgotten.TABLE, [])
             listed = forgotten.add(hbase, topology.name, viewer)
             if postgres:
-                viewer_removal.list_in_warehouse(postgres, listed)
+                forget_viewer.list_in_warehouse(postgres, listed)
             console.progress("waiting until every shipper has the new list")
             time.sleep(forgotten.KNOWN_S)
         with console.stage("remove"):
             shows = {show for row in everything(hbase).values() for show in row.read_by_show} | set(topology.shows)
-            removed = viewer_removal.from_hbase(hbase, sorted(shows), viewer, console.progress)
-            letters = viewer_removal.from_dead_letters(hbase, viewer)
-            rows = viewer_removal.from_warehouse(postgres, viewer) if postgres else 0
+            removed = forget_viewer.from_hbase(hbase, sorted(shows), viewer, console.progress)
+            letters = forget_viewer.from_dead_letters(hbase, viewer)
+            rows = forget_viewer.from_warehouse(postgres, viewer) if postgres else 0
             in_files = _from_files(inventory, viewer) if postgres else 0
         if client and removed:
             with console.stage("recount"):

@@ -31,11 +31,11 @@ def show(topology: Topology, arguments: argparse.Namespace, console: Console) ->
         return _on_ec2(topology, arguments, console)
     if arguments.save:
         raise UsageError(f"--save works on EC2 only, and {topology.name} is local: remove --save")
-    from primetime.machines import local
+    from primetime.machines.local import hosts
 
-    exists = local.found(topology)
-    steps = local.plan(topology, exists)
-    strangers = local.undeclared(topology, exists)
+    exists = hosts.found(topology)
+    steps = hosts.plan(topology, exists)
+    strangers = hosts.undeclared(topology, exists)
     for step in steps:
         console.say(str(step))
     for name in strangers:

@@ -11,7 +11,7 @@ from pathlib import Path
 from primetime.backup import snapshot
 from primetime.cli import add_topology
 from primetime.cli.backup import add_place, record_drill, vault_of
-from primetime.converge import unchanged
+from primetime.converge.facts import unchanged
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import write_text
@@ -19,7 +19,7 @@ from primetime.core.paths import home
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.stage.own_commands import OwnCommands
 from primetime.topology import Topology, load
 

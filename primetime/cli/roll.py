@@ -7,8 +7,8 @@ import argparse
 from primetime.cli import add_topology
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
-from primetime.machines import roll_fixed
 from primetime.machines.lock import held
+from primetime.machines.maintenance import roll as roll_fixed
 from primetime.topology import Topology, load
 
 

@@ -13,7 +13,7 @@ from primetime.core import program
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.quantities import age
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
 

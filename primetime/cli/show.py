@@ -229,7 +229,7 @@ def _local(broadcast: Broadcast) -> str:
 
 
 def _moment(text: str) -> datetime:
-    from primetime.ledger.show_report import time_range  # imported here for a quick start of the other actions
+    from primetime.shows.report import time_range  # imported here for a quick start of the other actions
 
     return time_range.instant(text)
 
@@ -243,9 +243,9 @@ def _day(text: str) -> datetime:
 
 def _report(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.core.version import revision
-    from primetime.ledger.show_report.collect import gather
-    from primetime.ledger.show_report.page import page, verdict
     from primetime.rehearsal.record import runs
+    from primetime.shows.report.collect import gather
+    from primetime.shows.report.page import page, verdict
 
     topology, now = load(arguments.topology), datetime.now(UTC)
     evening = gather(topology, arguments.show, (arguments.since, arguments.until), runs(topology), now)

@@ -11,13 +11,13 @@ from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
 from primetime.inventory.live import live
 from primetime.inventory.warehouse_client import warehouse_of
-from primetime.ledger.show_audience import rundown
+from primetime.shows.audience import rundown
 from primetime.topology import Topology, load
 
 if TYPE_CHECKING:
     import psycopg
 
-    from primetime.ledger.show_audience.questions import PartAudience
+    from primetime.shows.audience.questions import PartAudience
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
@@ -49,7 +49,7 @@ def _start_s(topology: Topology, show: str) -> int | None:
 
 def print_audience(postgres: psycopg.Connection[Any], show: str, parts: list[rundown.Part], console: Console) -> int:
     """Save a new rundown, and print the activity by part. Raises UsageError for an unknown show."""
-    from primetime.ledger.show_audience import questions
+    from primetime.shows.audience import questions
 
     if parts:
         questions.store_rundown(postgres, show, parts)

@@ -18,8 +18,8 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of, saying_what_failed
 from primetime.inventory.warehouse_client import job, warehouse_of
-from primetime.ledger import old_shows, show_removal
-from primetime.ledger.show_removal import Found
+from primetime.shows import delete, retention
+from primetime.shows.delete import Found
 from primetime.storage.hbase import Hbase
 from primetime.topology import Topology, load
 
@@ -41,14 +41,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         postgres = stack.enter_context(warehouse_of(inventory)) if has_warehouse else None
         with console.stage("look"):
             shows = _old(topology, hbase, console) if arguments.old else [arguments.show]
-            every = [show_removal.survey(hbase, client, postgres, show, home() / "reports") for show in shows]
+            every = [delete.survey(hbase, client, postgres, show, home() / "reports") for show in shows]
         for found in every:
             print_found(found, arguments.yes, console)
         existing = [found for found in every if not found.is_nothing]
         if existing and arguments.yes:
             with console.stage("delete"):
                 for found in existing:
-                    show_removal.remove(
+                    delete.remove(
                         hbase, client, postgres, found, partial(_forget_file, inventory, found.show), console.progress
                     )
             console.say(KEPT)
@@ -64,7 +64,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 def _old(topology: Topology, hbase: Hbase, console: Console) -> list[str]:
     """The shows before the latest `keep_shows`, which it prints."""
-    old = old_shows.old(hbase, topology.keep_shows, partial(_is_declared, topology))
+    old = retention.old(hbase, topology.keep_shows, partial(_is_declared, topology))
     if old:
         days = [datetime.fromtimestamp(each.last_ms / 1000, UTC).date().isoformat() for each in old]
         rows = [(each.show, day, f"{each.events:,}") for each, day in zip(old, days, strict=True)]

@@ -17,7 +17,7 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.prometheus_targets import jobs
 from primetime.inventory.providers import driver_for
-from primetime.machines import expiry, local
+from primetime.machines.local import expiry, hosts
 from primetime.rolespec.dependencies import label
 from primetime.topology import Topology, load, name_in
 
@@ -41,7 +41,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return _log(topology, arguments.log, console) if arguments.log else _on_ec2(topology, console)
     if arguments.log:
         raise UsageError(f"--log works on EC2 only, and {topology.name} is local: use ssh instead")
-    found = local.found(topology)
+    found = hosts.found(topology)
     if at_work := driver_for(topology).ex_at_work():
         console.say(f"{at_work} is running on {topology.name}, so this may change")
     stopped = [node.name for node in topology.nodes if found.get(node.name) != "running"]
@@ -77,7 +77,7 @@ def _runs(topology: str, console: Console) -> int:
 
 def _on_ec2(topology: Topology, console: Console) -> int:
     """Also prints spools of terminated instances, and hosts that are starting or failed to start."""
-    from primetime.inventory import ec2_queues
+    from primetime.inventory.ec2 import queues as ec2_queues
     from primetime.machines.ec2 import launch_failures, orphaned_spools
     from primetime.machines.ec2 import up_down as cloud
 

@@ -17,7 +17,8 @@ from primetime.core.console import Console, table
 from primetime.core.paths import REPO, home
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.vagrant import containers
-from primetime.machines import doctor, prerequisites
+from primetime.machines import doctor
+from primetime.machines.doctor import prerequisites
 from primetime.topology import load
 
 CHECKS = (

@@ -10,11 +10,13 @@ from primetime.cli import add_provider, add_take_over, add_topology, plan
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.inventory.providers import choose, driver_for, provider_of
-from primetime.machines import doctor, local, lxc_boxes, made_from, prerequisites
+from primetime.machines import doctor
+from primetime.machines.doctor import prerequisites
+from primetime.machines.local import hosts, lxc_boxes, ownership
 from primetime.topology import Topology, load
 
 if TYPE_CHECKING:
-    from primetime.inventory.ec2_resources import Aws
+    from primetime.inventory.ec2.resources import Aws
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -62,12 +64,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         lxc_boxes.require_containers(provider_of(topology))
     doctor.require(topology, arguments.topology, "up")
     made = _boxes(topology, console) if arguments.bake else []
-    claimed = made_from.claimed(topology, "up", arguments.take_over)
+    claimed = ownership.claimed(topology, "up", arguments.take_over)
     with driver_for(topology).ex_lock("up"), claimed, console.stage("machines"):
         if arguments.prepare:
-            local.prepare(topology, console.progress)
+            hosts.prepare(topology, console.progress)
             return 0
-        changed = local.up(topology, console.progress, wait=not arguments.no_wait, plain=arguments.plain)
+        changed = hosts.up(topology, console.progress, wait=not arguments.no_wait, plain=arguments.plain)
     console.say(f"{topology.name}: {len(topology.nodes)} hosts up, {changed} created or started")
     console.result({"topology": topology.name, "changed": changed, **({"boxes": made} if made else {})})
     return 0

@@ -17,7 +17,7 @@ from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import UsageError
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.drivers.nspawn.state import NETWORK_NAME
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.rolespec.settings import known
 
 SHOWN = 12  # printed findings of a step; JUnit and JSON have all

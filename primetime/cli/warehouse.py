@@ -23,7 +23,7 @@ from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import warehouse_of
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.storage.tables.events import events
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets

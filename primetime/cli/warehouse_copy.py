@@ -25,10 +25,10 @@ from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SHOW
 from primetime.core.subprocesses import bound
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import job
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 
 # `viewer IS NULL`, because CSV cannot tell an empty name from none. No ORDER BY: files are sorted by id, DuckDB keeps
 # that order, and sorting again would need memory for the whole show.

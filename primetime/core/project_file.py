@@ -8,7 +8,7 @@ import tomllib
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, project
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.core.version import VERSION, is_newer
 
 VARIABLE = "PRIMETIME_TOPOLOGY"

@@ -47,9 +47,9 @@ class History:
 def history(topology: Topology) -> History:
     """The deployed releases that are still available."""
     if topology.cloud:
-        from primetime.inventory import app_release_ec2  # imported late: other topologies need nothing of AWS
+        from primetime.inventory.ec2 import app_release  # imported late: other topologies need nothing of AWS
 
-        text = app_release_ec2.read(topology)
+        text = app_release.read(topology)
     else:
         text = cluster_record.read(topology, RECORD)
     found = json.loads(text) if text else {}
@@ -61,9 +61,7 @@ def record(topology: Topology, found: History) -> None:
     """Store the history. On this machine, also delete the tars of releases that are not in it."""
     text = json.dumps(asdict(found))
     if topology.cloud:
-        from primetime.inventory import app_release_ec2
-
-        app_release_ec2.write(topology, text)
+        app_release.write(topology, text)
         return
     cluster_record.write(topology, RECORD, text)
     kept = {each.version for each in (found.current, *found.before) if each}
@@ -75,9 +73,7 @@ def record(topology: Topology, found: History) -> None:
 def keep(topology: Topology, release: Release) -> None:
     """Store a release's tar with the cluster's state."""
     if topology.cloud:
-        from primetime.inventory import app_release_ec2
-
-        app_release_ec2.keep(topology, release)
+        app_release.keep(topology, release)
         return
     place = _folder(topology) / f"{release.version}.tar"
     place.parent.mkdir(parents=True, exist_ok=True)
@@ -89,9 +85,7 @@ def keep(topology: Topology, release: Release) -> None:
 def tar(topology: Topology, release: Deployed) -> Path:
     """Path of a recorded release's tar."""
     if topology.cloud:
-        from primetime.inventory import app_release_ec2
-
-        return app_release_ec2.tar(topology, release.version, release.sha256)
+        return app_release.tar(topology, release.version, release.sha256)
     return _folder(topology) / f"{release.version}.tar"
 
 

@@ -14,7 +14,7 @@ from primetime.drivers.nspawn.state import Network
 from primetime.topology import Topology, ec2_names
 
 if TYPE_CHECKING:
-    from primetime.inventory.ec2_resources import Aws
+    from primetime.inventory.ec2.resources import Aws
 
 NEW = "new"  # value of the record "hdfs" in a new cluster, until HDFS is formatted
 
@@ -55,7 +55,7 @@ def _folder(topology: Topology) -> Path:
 
 
 def _aws(topology: Topology) -> Aws:
-    from primetime.inventory.ec2_resources import aws  # imported late: other topologies need nothing of AWS
+    from primetime.inventory.ec2.resources import aws  # imported late: other topologies need nothing of AWS
 
     assert topology.cloud
     return aws(topology.cloud.region)

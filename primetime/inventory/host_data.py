@@ -10,7 +10,8 @@ from typing import Any
 from primetime import artifacts
 from primetime.core import distributions
 from primetime.core.errors import UsageError
-from primetime.inventory import ec2_discovery, prometheus_targets
+from primetime.inventory import prometheus_targets
+from primetime.inventory.ec2 import discovery
 from primetime.inventory.firewall import into
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -70,7 +71,7 @@ def _app_data(inventory: Inventory) -> dict[str, Any]:
 
 @cache
 def _account(region: str) -> dict[str, str]:
-    from primetime.inventory.ec2_resources import aws  # imported late: other topologies need nothing of AWS
+    from primetime.inventory.ec2.resources import aws  # imported late: other topologies need nothing of AWS
 
     return asdict(aws(region).account)
 
@@ -82,7 +83,7 @@ def _watched(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         found |= {
             "scrapes": prometheus_targets.jobs(inventory, inventory.fixed),
             "probes": prometheus_targets.probes(inventory, address, inventory.fixed),
-            "discovery": ec2_discovery.service_discovery(inventory, address),
+            "discovery": discovery.service_discovery(inventory, address),
         }
         found |= {"showtimes": showtimes(inventory.topology)}
     if "nagios" in node.groups:

@@ -22,7 +22,7 @@ def live(topology: Topology, here: bool = False) -> Inventory:
     `here`: this machine is one of the hosts (on EC2), so SSH access to the others is not needed.
     """
     if topology.cloud:
-        from primetime.inventory import ec2_live  # imported late: other topologies need nothing of AWS
+        from primetime.inventory.ec2 import live as ec2_live  # imported late: other topologies need nothing of AWS
 
         return ec2_live.inventory(topology, here=here)
     recorded = provider_of(topology) == "nspawn"

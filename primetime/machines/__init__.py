@@ -1,1 +1,1 @@
-"""Creates, starts, scales and removes hosts: local ones here, those on EC2 in ec2/."""
+"""Creates, starts, scales and removes hosts: local ones in local/, those on EC2 in ec2/."""

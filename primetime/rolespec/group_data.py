@@ -11,7 +11,7 @@ from typing import Any
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import places
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.rolespec.settings import problems
 
 _LIKE = "write lines like redis_maxmemory_mb = 64"

@@ -58,7 +58,7 @@ class AudienceCurve:
         self._curve = self._curve and replace(self._curve, trouble="")
 
     def _count(self, postgres: psycopg.Connection[Any]) -> Curve | None:
-        from primetime.ledger.show_audience import questions  # imported here, since it needs the client of PostgreSQL
+        from primetime.shows.audience import questions  # imported here, since it needs the client of PostgreSQL
 
         for show in self._shows:
             viewers = questions.by_minute(postgres, show)

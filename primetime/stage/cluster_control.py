@@ -16,8 +16,9 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of
 from primetime.inventory.redis_client import client_of
-from primetime.machines import drain, expiry, extra_collector
-from primetime.machines.spool_disk import SpoolDisk, image_of
+from primetime.machines.local import expiry, extra_collector
+from primetime.machines.local.spool_disk import SpoolDisk, image_of
+from primetime.machines.maintenance import drain
 from primetime.rolespec.settings import value
 from primetime.stage import node_details
 from primetime.stage.collector_metrics import read_state

@@ -24,9 +24,9 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
 from primetime.inventory.redis_client import client_of
 from primetime.ledger import rehearsal_check as audit_runs
-from primetime.ledger.vote_results import poll_of, shown_choices
 from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.record import runs
+from primetime.shows.vote_results import poll_of, shown_choices
 from primetime.stage.snapshot import CUT, DOWN, UP, Node, Poll, Proof, Queue
 from primetime.storage.tables.ledger import CORRUPT, GATED, LOST, everything
 

@@ -16,7 +16,7 @@ from typing import Any, Protocol
 
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
-from primetime.machines import expiry
+from primetime.machines.local import expiry
 from primetime.stage.cluster_readers import Counted, queues
 from primetime.stage.cue_script import Script
 from primetime.stage.rate_window import Window

@@ -17,7 +17,7 @@ from primetime.core.errors import UsageError
 from primetime.core.event import SHOW
 from primetime.core.paths import places
 from primetime.core.quantities import kind
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
 from primetime.topology import shows, validate_values
 from primetime.topology.yaml_source import Source

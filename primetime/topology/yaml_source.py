@@ -10,7 +10,7 @@ from typing import Any
 import yaml
 
 from primetime.core.errors import UsageError
-from primetime.core.typed_text import read_text
+from primetime.core.text_files import read_text
 from primetime.topology import yaml_traps
 
 _MERGE = "tag:yaml.org,2002:merge"

@@ -18,9 +18,9 @@ from datetime import date
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from primetime.converge.report import Planned
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import UsageError
-from primetime.core.typed_text import read_text
+from primetime.core.text_files import read_text
 from primetime.topology import yaml_source
 
 

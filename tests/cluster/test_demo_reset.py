@@ -11,8 +11,8 @@ import pytest
 from primetime.core.event import ulid
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
-from primetime.ledger.show_report.prometheus import Prometheus
-from primetime.ledger.show_report.time_range import Window
+from primetime.shows.report.prometheus import Prometheus
+from primetime.shows.report.time_range import Window
 from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
 from tests.cluster.test_demo import post

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.inventory import ec2_live
+from primetime.inventory.ec2 import live
 from primetime.machines.ec2 import up_down
 from primetime.topology import load
 from tests.conftest import Bench
@@ -69,7 +69,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 def said(cluster: Cluster) -> list[str]:
     """What each member answers."""
-    every = ec2_live.inventory(cluster.topology, cluster.services).every_endpoint("app_web", "http")
+    every = live.inventory(cluster.topology, cluster.services).every_endpoint("app_web", "http")
     answers = []
     for address, port in every:
         with urllib.request.urlopen(f"http://{address}:{port}/", timeout=30) as answer:

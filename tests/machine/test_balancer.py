@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from primetime.inventory.live import live
-from primetime.machines.local import driver_for
+from primetime.machines.local.hosts import driver_for
 from primetime.rehearsal.ids import event_id, new_run
 from primetime.topology import load
 from tests.conftest import Bench

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.converge import unchanged
+from primetime.converge.facts import unchanged
 from primetime.core.paths import home
 from primetime.topology import load
 from tests.conftest import Bench

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from primetime.drivers.nspawn import leftovers
-from primetime.machines import expiry
+from primetime.machines.local import expiry
 from primetime.topology import Topology, load
 from tests.conftest import Bench
 from tests.waiting import wait_for
@@ -42,7 +42,7 @@ def waits() -> list[int]:
             words = path.read_bytes().split(b"\0")
         except OSError:
             continue
-        if b"primetime.machines.expiry" in words and any(word.endswith(b"/t.yml") for word in words):
+        if b"primetime.machines.local.expiry" in words and any(word.endswith(b"/t.yml") for word in words):
             found.append(int(path.parent.name))
     return found
 

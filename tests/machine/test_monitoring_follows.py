@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from primetime.inventory import ec2_live
+from primetime.inventory.ec2 import live
 from primetime.machines.ec2 import up_down
 from primetime.topology import load
 from roles.collector.alerts import PROVED
@@ -58,7 +58,7 @@ class Watch:
     """The cluster's Prometheus, as its operators ask it."""
 
     def __init__(self, cluster: Cluster) -> None:
-        found = {each.name: each for each in ec2_live.machines(cluster.services, cluster.topology)}["watch-1"]
+        found = {each.name: each for each in live.machines(cluster.services, cluster.topology)}["watch-1"]
         self.host, self._url = found.id, f"http://{found.address}:{Monitoring.prometheus_port}/api/v1"
 
     def asked(self, path: str, **query: str) -> Any:

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from primetime.drivers.aws.drain_hook import DRAIN
-from primetime.inventory import ec2_live
+from primetime.inventory.ec2 import live
 from primetime.machines.ec2 import up_down
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.ids import new_run
@@ -204,7 +204,7 @@ def test_nothing_is_missing_after_a_collector_dies_while_it_drains(served: tuple
         waiting = cluster.aws.shell(dying, f"ls {SPOOL}").split()
         assert [each for each in waiting if each.startswith(ulid)], "nothing waits in its spool"
         assert cluster.members()[dying] == ENDING
-        spool = {each.id: each.spool for each in ec2_live.machines(cluster.services, cluster.topology)}[dying]
+        spool = {each.id: each.spool for each in live.machines(cluster.services, cluster.topology)}[dying]
         cluster.aws.driver.ex_kill(cluster.aws.hosts[dying])
         cluster.aws.hooks.die(cluster.group, dying)
         phones.more()

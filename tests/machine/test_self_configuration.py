@@ -19,8 +19,8 @@ import pytest
 
 from primetime.drivers.aws.tags import NAME as MARK
 from primetime.drivers.aws.tags import OWNER
-from primetime.inventory import ec2_live
-from primetime.inventory.ec2_resources import find
+from primetime.inventory.ec2 import live
+from primetime.inventory.ec2.resources import find
 from primetime.machines.ec2 import config_bundle, up_down
 from primetime.topology import ec2_names, load
 from roles.hbase.settings import HbaseThrift
@@ -111,7 +111,7 @@ def test_only_members_that_passed_their_checks_are_in_service(cluster: Cluster) 
 
 
 def test_a_member_s_spool_is_on_a_volume_that_outlives_it(cluster: Cluster) -> None:
-    for each in ec2_live.machines(cluster.services, cluster.topology):
+    for each in live.machines(cluster.services, cluster.topology):
         found = ssh(cluster.aws.hosts[each.id], "findmnt -n -o SOURCE,FSTYPE /var/spool/primetime; true").stdout.split()
         assert found == ([cluster.aws.devices[each.spool], "ext4"] if each.group == "collector" else [])
 
@@ -134,13 +134,13 @@ def test_this_machine_can_find_reach_and_verify_them(cluster: Cluster) -> None:
 def test_a_further_member_configures_itself_and_serves(cluster: Cluster) -> None:
     cluster.bench.run("scale", "collector", "2")
     assert list(cluster.members().values()) == ["InService", "InService"]
-    every = ec2_live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http")
+    every = live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http")
     assert [posted(address, port) for address, port in every] == [204, 204]
 
 
 def test_a_member_with_waiting_events_is_protected_and_down_refuses(cluster: Cluster) -> None:
     cluster.bench.run("scale", "collector", "2")
-    for address, port in ec2_live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http"):
+    for address, port in live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http"):
         assert posted(address, port) == 204
     cluster.wait_until(
         lambda: all(each.protected for each in cluster.services.scaling.list_auto_scale_group_members(GROUP)),
@@ -159,7 +159,7 @@ def test_a_terminating_member_drains_and_waits_until_its_spool_is_empty(cluster:
     cluster.wait_until(
         lambda: going not in cluster.services.balancing.ex_target_health(targets), f"{going} has not left its balancer"
     )
-    found = {each.id: each.address for each in ec2_live.machines(cluster.services, cluster.topology)}
+    found = {each.id: each.address for each in live.machines(cluster.services, cluster.topology)}
     cluster.wait_until(lambda: posted(found[going], 8080) == 503, f"{going} does not drain")
     assert posted(found[staying], 8080) == 204
     assert cluster.members() == {going: "Terminating:Wait", staying: "InService"}
@@ -186,7 +186,7 @@ def stored_at(cluster: Cluster, instance: str) -> Iterator[GatewayServer]:
 def test_another_member_ships_the_spool_of_one_that_died(cluster: Cluster) -> None:
     cluster.bench.run("scale", "collector", "2")
     dying, surviving = cluster.serving()
-    found = {each.id: each for each in ec2_live.machines(cluster.services, cluster.topology)}
+    found = {each.id: each for each in live.machines(cluster.services, cluster.topology)}
     assert posted(found[dying].address, 8080) == 204
     spool = found[dying].spool
     cluster.aws.hooks.die(GROUP, dying)
@@ -201,7 +201,7 @@ def test_another_member_ships_the_spool_of_one_that_died(cluster: Cluster) -> No
 
 @pytest.mark.long
 def test_a_spool_can_be_adopted_by_hand(cluster: Cluster) -> None:
-    there = next(each for each in ec2_live.machines(cluster.services, cluster.topology) if each.group == "collector")
+    there = next(each for each in live.machines(cluster.services, cluster.topology) if each.group == "collector")
     marks = [{"Key": OWNER, "Value": NAME}, {"Key": MARK, "Value": "collector"}]
     tagged = [{"ResourceType": "volume", "Tags": marks}]
     made = cluster.aws.client("ec2").create_volume(AvailabilityZone=there.zone, Size=1, TagSpecifications=tagged)
@@ -227,7 +227,7 @@ def untouched(cluster: Cluster) -> Iterator[list[str]]:
     before = {each: cluster.aws.shell(each, told) for each in cluster.serving()}
     yield list(before)
     assert {each: cluster.aws.shell(each, told) for each in before} == before
-    found = {each.id: each.address for each in ec2_live.machines(cluster.services, cluster.topology)}
+    found = {each.id: each.address for each in live.machines(cluster.services, cluster.topology)}
     assert {posted(found[each], 8080) for each in before} == {204}
     assert before.keys() <= set(cluster.serving())
 

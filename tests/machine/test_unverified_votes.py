@@ -14,7 +14,7 @@ from primetime.core.waiting import wait_for
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
-from primetime.ledger.vote_results import Result, results
+from primetime.shows.vote_results import Result, results
 from primetime.topology import load
 from tests.conftest import Bench
 from tests.waiting import PATIENCE_S

@@ -22,7 +22,7 @@ from primetime.drivers.nspawn import leftovers
 from primetime.drivers.vagrant import boxes, containers, errors, project
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
-from primetime.machines import prerequisites
+from primetime.machines.doctor import prerequisites
 from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
 from tests.conftest import Bench, Demo

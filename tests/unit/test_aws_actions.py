@@ -25,7 +25,7 @@ from primetime.drivers.aws.ebs_volumes import Volume, VolumesDriver
 from primetime.drivers.aws.ec2 import Ec2Driver, LaunchTemplate
 from primetime.drivers.aws.iam import Account, StsDriver
 from primetime.drivers.aws.load_balancer import BalancingDriver, Listener, NetworkBalancer, TargetGroup
-from primetime.inventory.ec2_queue_policies import begin, follow
+from primetime.inventory.ec2.queue_policies import begin, follow
 from tests.aws_model import answer_problems, request_problems
 from tests.aws_wire import FIXTURES, Wire
 

@@ -26,7 +26,7 @@ from primetime.drivers.aws.errors import (
     refused,
 )
 from primetime.drivers.aws.iam import Account, IamDriver
-from primetime.inventory.ec2_resources import _rules
+from primetime.inventory.ec2.resources import _rules
 from primetime.machines.ec2 import bootstrap, iam_policy, operator_policy
 from primetime.topology import ec2_names, load
 from tests.aws_wire import Wire

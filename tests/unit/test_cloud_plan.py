@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from primetime.core.errors import NotAsDeclared
-from primetime.inventory.ec2_resources import Key, Thing
+from primetime.inventory.ec2.resources import Key, Thing
 from primetime.machines.ec2.desired_state import KINDS, Resource, ingress, wanted
 from primetime.machines.ec2.plan import fingerprint, plan
 from primetime.topology import Topology, parse

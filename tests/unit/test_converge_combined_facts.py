@@ -9,8 +9,8 @@ from pyinfra.facts.files import File, Sha1File
 from pyinfra.facts.server import Command
 from pyinfra.facts.systemd import SystemdEnabled, SystemdStatus
 
-from primetime.converge.combined_facts import Combined, combine
-from primetime.converge.fast_ssh import _lines
+from primetime.converge.facts.batching import Combined, combine
+from primetime.converge.facts.fast_ssh import _lines
 
 UNITS = """Id=a.service
 ActiveState=active

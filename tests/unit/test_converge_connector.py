@@ -14,7 +14,7 @@ from pyinfra.api.config import Config
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.connectors.ssh import SSHConnector
 
-from primetime.converge.fast_ssh import ATTEMPTS, FastSSH
+from primetime.converge.facts.fast_ssh import ATTEMPTS, FastSSH
 
 
 class Shell:

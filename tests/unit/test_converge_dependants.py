@@ -26,9 +26,9 @@ from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 from pyinfra.operations import server
 
-from primetime.converge.progress import Watch
-from primetime.converge.side_by_side import run_ops
-from primetime.converge.skip_dependents import Dependants, _parts_by_deploy
+from primetime.converge.engine.progress import Watch
+from primetime.converge.engine.scheduler import run_ops
+from primetime.converge.engine.skip_dependents import Dependants, _parts_by_deploy
 from primetime.core.paths import REPO
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import known

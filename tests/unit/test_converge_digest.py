@@ -12,7 +12,7 @@ from pyinfra.facts.files import File, Sha1File
 from pyinfra.facts.systemd import SystemdEnabled, SystemdStatus
 
 from primetime.converge import restart
-from primetime.converge.host_digest import digest_command
+from primetime.converge.facts.host_digest import digest_command
 
 
 def questions(path: Path) -> list[str]:

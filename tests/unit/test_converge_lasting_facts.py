@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from pyinfra.facts.files import File, Sha1File
 
-from primetime.converge.lasting_facts import IsValid, after_change, after_command
+from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 
 CONFIG = "/etc/primetime/redis/redis.conf"
 PACKAGES = "if command -v dpkg >/dev/null 2>&1; then ( dpkg -l ); else echo '##PYINFRA_NOCMD##'; fi"

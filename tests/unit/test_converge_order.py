@@ -6,7 +6,7 @@ from graphlib import CycleError
 
 import pytest
 
-from primetime.converge.operation_order import in_start_order
+from primetime.converge.engine.operation_order import in_start_order
 
 
 def place(operation: str) -> tuple[int, ...]:

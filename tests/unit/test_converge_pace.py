@@ -1,6 +1,6 @@
 """Estimates the remaining time of a converge from earlier durations and the speed of this run."""
 
-from primetime.converge.eta import Pace
+from primetime.converge.engine.eta import Pace
 
 
 class Run:

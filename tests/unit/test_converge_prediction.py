@@ -18,14 +18,14 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import files, server
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.differences import Masks, digest, services
-from primetime.converge.differences import files as differences
-from primetime.converge.fast_ssh import NamedLocalConnector
+from primetime.converge.dry_run.differences import Masks, digest, services
+from primetime.converge.dry_run.differences import files as differences
+from primetime.converge.dry_run.plan import performed_changes, planned_operations
+from primetime.converge.dry_run.prediction import Foreseen, Oracle
+from primetime.converge.engine.scheduler import run_ops
+from primetime.converge.engine.skip_dependents import parts_of
+from primetime.converge.facts.fast_ssh import NamedLocalConnector
 from primetime.converge.operations import secret_file
-from primetime.converge.plan import performed_changes, planned_operations
-from primetime.converge.prediction import Foreseen, Oracle
-from primetime.converge.side_by_side import run_ops
-from primetime.converge.skip_dependents import parts_of
 from primetime.topology.secrets.value import Value
 
 NAME = "here"

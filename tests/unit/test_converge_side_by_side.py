@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primetime.converge.side_by_side import waits_for
+from primetime.converge.engine.scheduler import waits_for
 
 CHAINS = {
     "store-1": ["base", "zookeeper", "namenode", "master"],

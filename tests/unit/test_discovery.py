@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from primetime.drivers.aws.iam import Account
-from primetime.inventory import ec2_discovery
+from primetime.inventory.ec2 import discovery
 from primetime.inventory.firewall import out_of
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import Inventory, Located
@@ -40,7 +40,7 @@ def data_of(node: str, found: Inventory) -> dict[str, Any]:
 
 
 def asked(found: Inventory) -> dict[str, Any]:
-    return ec2_discovery.service_discovery(found, found.located["watch-1"].address)
+    return discovery.service_discovery(found, found.located["watch-1"].address)
 
 
 def test_every_endpoint_of_a_member_that_serves_metrics_is_scraped_under_its_group_s_name() -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.machines import drain
+from primetime.machines.maintenance import drain
 
 
 @pytest.fixture

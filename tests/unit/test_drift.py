@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.converge.report import Planned
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import UsageError
 from primetime.verify.drift import Accepted, drift, read
 

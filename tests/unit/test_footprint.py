@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from primetime.converge.footprint import Footprint, may_change
+from primetime.converge.dry_run.footprint import Footprint, may_change
 
 STAT = "! (test -e {0} || test -L {0} ) || ( stat -c 'user=%U' {0} )"
 REDIS = "systemctl show --all --property Id --property SubState primetime-redis.service"

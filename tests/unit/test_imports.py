@@ -15,7 +15,7 @@ MODULES = (
     "primetime.cli.parser",
     "primetime.cli.events",
     "primetime.cli.verify",
-    "primetime.converge.runner",
+    "primetime.converge.engine.runner",
 )
 
 

@@ -8,9 +8,9 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.machines import health
-from primetime.machines import leave as leaving
-from primetime.machines.leave import leave
+from primetime.machines.maintenance import decommission as leaving
+from primetime.machines.maintenance import health
+from primetime.machines.maintenance.decommission import leave
 from primetime.topology import NodeSpec, Topology, load, parse
 
 EXTRA = """\

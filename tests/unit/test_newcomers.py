@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.converge.report import ConvergeReport, Failure
+from primetime.converge.engine.report import ConvergeReport, Failure
 from primetime.machines.ec2 import self_converge
 from primetime.machines.ec2.launch_failures import reason
 from primetime.machines.ec2.self_converge import attempt, failing_units, in_short

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from primetime.ledger.old_shows import old, received
+from primetime.shows.retention import old, received
 from primetime.storage.tables.ledger import TABLE
 from tests.memory_hbase import ReadHbase
 

@@ -11,7 +11,7 @@ import pytest
 
 from primetime.drivers.nspawn import state, volumes
 from primetime.drivers.nspawn.state import Network, NodeRecord
-from primetime.machines import outlived_spools
+from primetime.machines.local import orphaned_spools
 from primetime.storage.spool.directory import Spool
 from tests.shipping import SPOOL, Writer, event
 
@@ -74,8 +74,8 @@ def test_a_running_collector_gets_complete_segments(tmp_path: Path, monkeypatch:
         located={"collector-2": SimpleNamespace(ssh_config="none")},
         settings=lambda _: {"collector_spool_path": str(heir)},
     )
-    monkeypatch.setattr(outlived_spools, "driver_for", lambda topology: Driver())
-    assert outlived_spools.hand_over(inventory, lambda text: None) == 2
+    monkeypatch.setattr(orphaned_spools, "driver_for", lambda topology: Driver())
+    assert orphaned_spools.hand_over(inventory, lambda text: None) == 2
     assert {path.name: path.read_bytes() for path in heir.iterdir()} == wanted
     assert [segment.number for segment in Spool(heir).scan()] == [1, 2]
     assert not left.exists()

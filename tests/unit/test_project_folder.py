@@ -16,12 +16,12 @@ import pytest
 import roles
 from primetime import topology
 from primetime.cli import VERBS, _parser
-from primetime.converge.working_folder import working_folder
+from primetime.converge.engine.working_folder import working_folder
 from primetime.core import paths
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.project_file import default_topology
-from primetime.machines import made_from
 from primetime.machines.ec2 import config_bundle
+from primetime.machines.local import ownership
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import known
 
@@ -257,7 +257,7 @@ def machines(folder: Path, monkeypatch: pytest.MonkeyPatch) -> topology.Topology
     monkeypatch.setattr("primetime.drivers.nspawn.state.STATE", folder / "state")
     (folder / "state" / "mine").mkdir(parents=True)
     made = topology.load("mine")
-    with made_from.claimed(made, "up", take_over=False):
+    with ownership.claimed(made, "up", take_over=False):
         pass
     return made
 
@@ -265,12 +265,12 @@ def machines(folder: Path, monkeypatch: pytest.MonkeyPatch) -> topology.Topology
 def test_machines_of_another_file_with_the_same_name_are_refused(folder: Path, machines: topology.Topology) -> None:
     other = folder / "other.yml"
     other.write_text(SMALL.format(name="mine"))
-    made_from.require(machines, "down", take_over=False)
+    ownership.require(machines, "down", take_over=False)
     with pytest.raises(PrimetimeError, match=rf"were created from {machines.file}, .* --take-over"):
-        made_from.require(topology.load(str(other)), "down", take_over=False)
-    made_from.require(topology.load(str(other)), "down", take_over=True)
+        ownership.require(topology.load(str(other)), "down", take_over=False)
+    ownership.require(topology.load(str(other)), "down", take_over=True)
     Path(machines.file).unlink()
-    made_from.require(topology.load(str(other)), "down", take_over=False)
+    ownership.require(topology.load(str(other)), "down", take_over=False)
 
 
 def test_hosts_created_by_a_later_version_are_refused(
@@ -278,4 +278,4 @@ def test_hosts_created_by_a_later_version_are_refused(
 ) -> None:
     monkeypatch.setattr("primetime.core.version.VERSION", "0.1.9")
     with pytest.raises(PrimetimeError, match="update primetime"):
-        made_from.require(machines, "up", take_over=True)
+        ownership.require(machines, "up", take_over=True)

@@ -12,16 +12,16 @@ import pytest
 from markupsafe import escape
 
 from primetime.core.errors import UsageError
-from primetime.ledger.show_report import time_range
-from primetime.ledger.show_report.chart import HEIGHT, LEFT, TOP, WIDTH, chart, rounded_up
-from primetime.ledger.show_report.page import page, verdict
-from primetime.ledger.show_report.prometheus import POINTS, Series, step_s
-from primetime.ledger.show_report.summary import Evening, Fired, Rehearsed, certificates, fired, size
-from primetime.ledger.show_report.time_range import Window
-from primetime.ledger.vote_results import Result
 from primetime.logs.query import moment
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.certificate_page import curve
+from primetime.shows.report import time_range
+from primetime.shows.report.chart import HEIGHT, LEFT, TOP, WIDTH, chart, rounded_up
+from primetime.shows.report.page import page, verdict
+from primetime.shows.report.prometheus import POINTS, Series, step_s
+from primetime.shows.report.summary import Evening, Fired, Rehearsed, certificates, fired, size
+from primetime.shows.report.time_range import Window
+from primetime.shows.vote_results import Result
 from primetime.topology import load
 from primetime.topology.capacity import Crowd
 from primetime.topology.ec2_cluster import Show

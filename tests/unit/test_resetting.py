@@ -7,7 +7,7 @@ from concurrent.futures import Future
 import pytest
 
 from primetime.cli import demo_reset
-from primetime.converge.report import ConvergeReport, Failure
+from primetime.converge.engine.report import ConvergeReport, Failure
 from primetime.core.errors import PrimetimeError
 
 WELL = ConvergeReport(changed=0, operations=1, changes=(), failures=())

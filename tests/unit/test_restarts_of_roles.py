@@ -23,7 +23,7 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 from primetime import artifacts
 from primetime.cli.role_matrix.hosts import HOSTS
 from primetime.cli.role_matrix.hosts import topology as of_role
-from primetime.converge.prediction import gates_of, operation_name, text_of
+from primetime.converge.dry_run.prediction import gates_of, operation_name, text_of
 from primetime.converge.pyinfra_patches import install, pretend_done
 from primetime.core.paths import REPO
 from primetime.inventory.model import Inventory, Located

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from primetime.converge.report import ConvergeReport
+from primetime.converge.engine.report import ConvergeReport
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.drivers.nspawn import state
 from primetime.inventory.model import Inventory, Located
-from primetime.machines import roll_fixed
+from primetime.machines.maintenance import roll as roll_fixed
 from primetime.topology import Topology, load
 
 HA = load("ha")

@@ -26,7 +26,7 @@ ORDER = (
         "topology",
         "inventory",
     ),
-    *("logs", "converge", "verify", "machines", "rehearsal", "ledger", "stage", "cli"),
+    *("logs", "converge", "verify", "machines", "rehearsal", "ledger", "shows", "stage", "cli"),
 )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.ledger.show_audience.rundown import Part, clock, read
+from primetime.shows.audience.rundown import Part, clock, read
 
 EVENING = "from,to,part\n20:15,20:20,Begrüßung\n20:20,21:05:30,Erste Runde\n21:05:30,21:45,Finale\n"
 PARTS = [

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.converge import saved_plan
-from primetime.converge.report import Planned
+from primetime.converge.dry_run import saved_plan
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import NotAsDeclared, UsageError
 
 RESTART = Planned("redis-1", "Redis | Restart", "changes", services=("restart primetime-redis",), digest="ab")

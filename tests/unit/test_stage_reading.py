@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from primetime.core import background
-from primetime.machines import expiry
+from primetime.machines.local import expiry
 from primetime.stage.certificate_summary import summary
 from primetime.stage.cluster_readers import Compared, Polls, places, queues
 from primetime.stage.collector_metrics import CollectorState, CounterSum, read

@@ -1,7 +1,7 @@
 """Failed checks that another failure explains are reported as its consequences."""
 
 from primetime.converge import ConvergeReport
-from primetime.converge.report import Failure
+from primetime.converge.engine.report import Failure
 from primetime.verify.run import Finding, drifted, summarise
 from primetime.verify.runner import ANSWERS, Result
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.machines import extra_collector
+from primetime.machines.local import extra_collector
 from primetime.topology import load
 
 TEXT = """\

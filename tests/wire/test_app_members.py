@@ -13,10 +13,11 @@ from primetime.artifacts import release as releases
 from primetime.artifacts.release import Release
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.iam import Account
-from primetime.inventory import app_release, app_release_ec2
+from primetime.inventory import app_release
 from primetime.inventory.app_release import Deployed, History
-from primetime.inventory.ec2_resources import Aws
-from primetime.inventory.ec2_ssh import private_key
+from primetime.inventory.ec2 import app_release as app_release_ec2
+from primetime.inventory.ec2.resources import Aws
+from primetime.inventory.ec2.ssh import private_key
 from primetime.machines.ec2 import iam_policy, up_down
 from primetime.topology import Topology, cloud_of, ec2_names, parse
 from tests.moto_server import IMAGE, REGION, Moto, moto, moto_server  # noqa: F401

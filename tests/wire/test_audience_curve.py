@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.ledger.show_audience import questions
-from primetime.ledger.show_audience.rundown import Part
+from primetime.shows.audience import questions
+from primetime.shows.audience.rundown import Part
 from primetime.stage import audience_curve
 from primetime.stage.audience_curve import AudienceCurve
 from primetime.stage.snapshot import Curve

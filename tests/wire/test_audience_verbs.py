@@ -14,7 +14,7 @@ from primetime.agents.audience.settle import settle
 from primetime.cli import audience, show_audience, suggest
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
-from primetime.ledger.show_audience.rundown import Part
+from primetime.shows.audience.rundown import Part
 from tests.broadcasts import config, deliver, event, opened, votes
 from tests.postgres_server import PostgresServer
 

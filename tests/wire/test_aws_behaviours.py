@@ -13,7 +13,7 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import connection
 from primetime.drivers.aws.query_protocol import tagged
-from primetime.inventory.ec2_resources import Aws, find
+from primetime.inventory.ec2.resources import Aws, find
 from primetime.machines.ec2 import golden_images, step_context, up_down
 from primetime.machines.ec2.apply import Builder
 from primetime.machines.ec2.desired_state import Resource, owned

@@ -14,7 +14,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import USER_DATA_BYTES
-from primetime.inventory.ec2_resources import BAKE, Aws
+from primetime.inventory.ec2.resources import BAKE, Aws
 from primetime.machines.ec2 import config_bundle, golden_images, image_cleanup, up_down
 from primetime.topology import ec2_names, parse
 from tests.conftest import Bench

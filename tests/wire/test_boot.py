@@ -18,7 +18,7 @@ import boto3
 import pytest
 
 from primetime.drivers.aws.ec2 import USER_DATA_BYTES
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import config_bundle, up_down
 from primetime.topology import Topology, ec2_names
 from tests.aws_proxy import proxy_before

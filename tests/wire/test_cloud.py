@@ -24,7 +24,7 @@ from primetime.drivers.aws.ebs_volumes import Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import Refusal, refused
 from primetime.drivers.aws.tags import KEPT, SHIPPED
-from primetime.inventory.ec2_resources import Aws, find
+from primetime.inventory.ec2.resources import Aws, find
 from primetime.machines.ec2 import change_freeze, config_bundle, lock, orphaned_spools, step_context, up_down
 from primetime.machines.ec2.desired_state import owned
 from primetime.topology import Topology, load, parse

@@ -17,7 +17,7 @@ from primetime.agents.guard.show_freeze import LOOK_EVERY_S, Act, Quiet
 from primetime.cli import show
 from primetime.cli.up import warn_of_short_leads
 from primetime.core.console import Console
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from primetime.machines.ec2.launch_times import of_collectors
 from primetime.topology.capacity_data import FIGURES

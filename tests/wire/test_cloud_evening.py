@@ -12,7 +12,7 @@ import boto3
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import roll, up_down
 from tests.aws_behaviours import Behaviours, behaving, names
 from tests.aws_proxy import Proxy

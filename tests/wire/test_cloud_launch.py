@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import health, launch_failures, up_down
 from primetime.topology import ec2_names, parse
 from tests.moto_server import Moto, moto, moto_server  # noqa: F401

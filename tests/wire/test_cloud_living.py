@@ -11,8 +11,8 @@ import boto3
 import pytest
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.inventory import ec2_live
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2 import live as ec2_live
+from primetime.inventory.ec2.resources import Aws
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.live import live
 from primetime.machines.ec2 import up_down

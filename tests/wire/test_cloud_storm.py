@@ -13,7 +13,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import connection
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from tests.aws_proxy import LOST, RESET, SILENT, THROTTLED, Proxy, proxy_before
 from tests.moto_server import REGION, Moto, moto, moto_server  # noqa: F401

@@ -18,8 +18,8 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.archive.places import Folder
 from primetime.backup import snapshot
 from primetime.backup.vault import Vault
-from primetime.ledger import viewer_removal
 from primetime.ledger.warehouse import rebuild
+from primetime.shows import forget_viewer
 from primetime.storage.spool.directory import Spool
 from primetime.storage.tables import forgotten
 from tests.broadcasts import WEEKS, config, deliver, opened, votes
@@ -51,9 +51,9 @@ def test_a_forgotten_viewer_does_not_return_after_a_rebuild_and_a_resend(
     settle(files, list(WEEKS))
     with server.connect("controller") as postgres:
         listed = forgotten.add(hbase, "demo", ANNA)
-        viewer_removal.list_in_warehouse(postgres, listed)
-        assert viewer_removal.from_hbase(hbase, WEEKS, ANNA, quiet) == {"quiz-1": 1, "quiz-2": 1, "quiz-4": 1}
-        assert viewer_removal.from_warehouse(postgres, ANNA) == 3
+        forget_viewer.list_in_warehouse(postgres, listed)
+        assert forget_viewer.from_hbase(hbase, WEEKS, ANNA, quiet) == {"quiz-1": 1, "quiz-2": 1, "quiz-4": 1}
+        assert forget_viewer.from_warehouse(postgres, ANNA) == 3
         assert forget(files, ANNA) == 3
 
         rebuild.rebuild(postgres, "quiz-1", map(str.encode, votes(**{ANNA: "1"})), quiet)  # as if HBase still had it
@@ -98,7 +98,7 @@ def test_postgresql_knows_a_viewer_by_the_same_hash(server: PostgresServer) -> N
     server.empty()
     listed = forgotten.add(ReadHbase(), "demo", ANNA)
     with server.connect() as postgres:
-        viewer_removal.list_in_warehouse(postgres, listed)
+        forget_viewer.list_in_warehouse(postgres, listed)
         assert postgres.execute("SELECT lane.viewer_hash(%s)", [ANNA]).fetchone() == (listed.hash(ANNA),)
 
 
@@ -110,7 +110,7 @@ def test_backups_do_not_restore_a_forgotten_viewer(tmp_path: Path) -> None:
     hbase.put("ledger", {b"a-w00-0000000001": [(b"stored:quiz-1", b"2", 1)]})
     old = snapshot.take(hbase, vault, snapshot.Backup("t", 1), None, quiet)
     forgotten.add(hbase, "demo", "anna")
-    viewer_removal.from_hbase(hbase, ["quiz-1"], "anna", quiet)
+    forget_viewer.from_hbase(hbase, ["quiz-1"], "anna", quiet)
     snapshot.restore(hbase, vault, old, quiet)
     assert len(hbase.events()) == 1
     new, fresh = snapshot.take(hbase, vault, snapshot.Backup("t", 2), old, quiet), ReadHbase()

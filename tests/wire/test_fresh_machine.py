@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from primetime.core.paths import REPO
-from primetime.machines.prerequisites import DEMO
+from primetime.machines.doctor.prerequisites import DEMO
 
 # In a mount namespace of its own: /usr with the tools of DEMO taken out, in memory; then the verb.
 BARE = """

@@ -26,7 +26,7 @@ from primetime.drivers.aws.errors import Faulty, Refusal
 from primetime.drivers.aws.metadata import Metadata
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import NAME, OWNER, SHIPPED, SPOOL_DEVICE
-from primetime.inventory.ec2_resources import Aws, find
+from primetime.inventory.ec2.resources import Aws, find
 from primetime.machines.ec2 import change_freeze, up_down
 from primetime.storage.spool.adoption import Folders, request
 from tests.aws_proxy import Proxy, proxy_before

@@ -17,8 +17,8 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from bench.ports import free_port
 from primetime.core.paths import REPO
-from primetime.inventory import ec2_discovery, ec2_live
-from primetime.inventory.ec2_resources import BAKE, Aws
+from primetime.inventory.ec2 import discovery, live
+from primetime.inventory.ec2.resources import BAKE, Aws
 from primetime.inventory.model import Inventory
 from primetime.machines.ec2 import up_down
 from primetime.topology import ec2_names
@@ -68,8 +68,8 @@ class Watching:
 
 
 def asked(services: Aws) -> dict[str, Any]:
-    found = ec2_live.inventory(WATCHED, services, here=True)
-    return ec2_discovery.service_discovery(found, found.located["watch-1"].address)
+    found = live.inventory(WATCHED, services, here=True)
+    return discovery.service_discovery(found, found.located["watch-1"].address)
 
 
 @pytest.fixture
@@ -129,7 +129,7 @@ def watching(services: Aws, moto: Moto, role: MetadataServer, tmp_path: Path) ->
 
 @pytest.mark.parametrize("found", [inventory(), replace(inventory(), coming=())], ids=["scales", "fixed"])
 def test_promtool_accepts_the_configuration(found: Inventory, tmp_path: Path) -> None:
-    config = configured(tmp_path, ec2_discovery.service_discovery(found, found.located["watch-1"].address), "")
+    config = configured(tmp_path, discovery.service_discovery(found, found.located["watch-1"].address), "")
     done = subprocess.run(["promtool", "check", "config", config], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 

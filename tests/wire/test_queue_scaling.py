@@ -13,8 +13,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from primetime.inventory import ec2_queues
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2 import queues
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from primetime.topology import parse
 from tests.moto_server import Moto, moto, moto_server  # noqa: F401
@@ -121,7 +121,7 @@ def test_messages_in_progress_count(film: Film) -> None:
     assert url
     for _ in range(40):
         assert film.services.queues.receive(url, 0, 60)
-    assert ec2_queues.status(film.services, EVENING_FILM)["resize"] == {
+    assert queues.status(film.services, EVENING_FILM)["resize"] == {
         "waiting": 0,
         "worked_on": 40,
         "dead_letters": 0,
@@ -140,7 +140,7 @@ def test_another_target_changes_the_policy_and_the_messages_stay(film: Film) -> 
     assert {"change queue resize", "change policy worker/follow"} <= set(told)
     up_down.up(film.services, changed, quiet, wait=False)
     assert up_down.look(film.services, changed).clear
-    assert ec2_queues.status(film.services, changed)["resize"]["waiting"] == 3
+    assert queues.status(film.services, changed)["resize"]["waiting"] == 3
 
 
 def test_the_plan_says_what_full_queues_cost(film: Film) -> None:

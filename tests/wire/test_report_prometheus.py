@@ -12,10 +12,10 @@ import requests
 
 from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
-from primetime.ledger.show_report.page import page
-from primetime.ledger.show_report.prometheus import Prometheus
-from primetime.ledger.show_report.summary import PANELS, Evening, watch
-from primetime.ledger.show_report.time_range import Window
+from primetime.shows.report.page import page
+from primetime.shows.report.prometheus import Prometheus
+from primetime.shows.report.summary import PANELS, Evening, watch
+from primetime.shows.report.time_range import Window
 from tests.waiting import wait_for
 
 BEGINS = datetime(2026, 11, 28, 19, 35, tzinfo=UTC)

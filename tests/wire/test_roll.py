@@ -11,7 +11,7 @@ import boto3
 import pytest
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import change_freeze, lock, roll, up_down
 from primetime.machines.ec2.roll_plan import Move
 from primetime.topology import Topology, parse

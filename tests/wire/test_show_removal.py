@@ -11,7 +11,7 @@ import pytest
 from primetime.agents.audience.settle import settle
 from primetime.cli.show_delete import require_old
 from primetime.core.errors import UsageError
-from primetime.ledger.show_removal import remove, survey
+from primetime.shows.delete import remove, survey
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.dead_letters import TABLE, DeadLetter
 from primetime.topology import parse

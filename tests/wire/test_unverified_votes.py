@@ -19,7 +19,7 @@ import pytest
 from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.spool_survey import Surveyed
-from primetime.ledger.vote_results import Result, results
+from primetime.shows.vote_results import Result, results
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import Spool
 from tests.wire.collector_server import PATIENCE_S, SHOW, Server, collector, compact, event, wait_for

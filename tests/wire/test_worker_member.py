@@ -12,7 +12,7 @@ from primetime.agents.worker.decision import Act
 from primetime.agents.worker.member import SPARE_EVERY_S, Care
 from primetime.drivers.aws import metadata as instance_metadata
 from primetime.drivers.aws.metadata import Metadata
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from tests.metadata_server import MetadataServer, metadata_server
 from tests.moto_server import Moto, moto, moto_server  # noqa: F401

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from primetime.core.errors import UsageError
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 
 NAME = "Procfile"
 ENVIRONMENT = "environment"

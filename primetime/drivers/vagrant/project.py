@@ -15,7 +15,7 @@ from pathlib import Path
 
 from primetime.core.files import read_json, write_json, write_text
 from primetime.core.paths import REPO, cache
-from primetime.core.typed_text import read_text
+from primetime.core.text_files import read_text
 from primetime.drivers.nspawn.state import Network
 
 # Set when primetime runs vagrant: the Vagrantfile then skips steps that primetime does itself.

@@ -22,9 +22,9 @@ from primetime.drivers.nspawn import cgroup, images, network
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.host_data import heap_mb
 from primetime.inventory.providers import driver_for, provider_of
-from primetime.machines import local, prerequisites
-from primetime.machines.doctor import host
+from primetime.machines.doctor import host, prerequisites
 from primetime.machines.doctor import leftovers as doctor_leftovers
+from primetime.machines.local import hosts as local
 from primetime.topology import NodeSpec, Topology
 
 # MB on disk, measured with Debian 12 and rounded up

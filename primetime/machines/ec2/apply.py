@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import AlreadyThere, NameBusy
-from primetime.inventory.ec2_resources import find
+from primetime.inventory.ec2.resources import find
 from primetime.machines.ec2 import (
     make_balancer,
     make_configuration,

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.inventory.ec2_resources import IMAGE, Aws, Key, Thing
+from primetime.inventory.ec2.resources import IMAGE, Aws, Key, Thing
 from primetime.topology import Topology, cloud_of
 
 DEBIAN = "136693071363"  # the account of Debian's cloud team

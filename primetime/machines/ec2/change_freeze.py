@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.tags import BY_HAND, ENDED, FROZEN, OWNER, SUSPENDED
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.topology import Topology, cloud_of
 from primetime.topology.schedule import Broadcast, broadcasts, on_air
 

@@ -11,9 +11,9 @@ from primetime.drivers.aws.cloudwatch import AT_ONCE
 from primetime.drivers.aws.iam import POLICY, Account, trust
 from primetime.drivers.aws.sqs import KEPT_S
 from primetime.drivers.aws.tags import DATA_DEVICE, LEAST, QUEUE
-from primetime.inventory import ec2_queue_policies as policies
-from primetime.inventory.ec2_queues import NONE, of_app
-from primetime.inventory.ec2_resources import NODE
+from primetime.inventory.ec2 import queue_policies as policies
+from primetime.inventory.ec2.queues import NONE, of_app
+from primetime.inventory.ec2.resources import NODE
 from primetime.machines.ec2 import iam_policy
 from primetime.machines.ec2.base_images import RELEASES, architecture
 from primetime.machines.ec2.desired_state import ANY, Resource, hooks, owned

@@ -16,9 +16,9 @@ from primetime.drivers.aws.autoscaling import LifecycleHook
 from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
-from primetime.inventory.ec2_queue_policies import BEGIN, FOLLOW
-from primetime.inventory.ec2_queues import NONE
-from primetime.inventory.ec2_resources import Key, hook_values
+from primetime.inventory.ec2.queue_policies import BEGIN, FOLLOW
+from primetime.inventory.ec2.queues import NONE
+from primetime.inventory.ec2.resources import Key, hook_values
 from primetime.inventory.firewall import ANY, flows
 from primetime.machines.ec2 import config_bundle, iam_policy
 from primetime.machines.ec2.user_data import source_digest

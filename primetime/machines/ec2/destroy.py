@@ -12,7 +12,7 @@ from libcloud.storage.types import ContainerDoesNotExistError
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.drivers.aws.errors import InUse, NotThere
-from primetime.inventory.ec2_resources import SPARE, Aws, Key, Thing
+from primetime.inventory.ec2.resources import SPARE, Aws, Key, Thing
 from primetime.topology import ec2_names
 
 ORDER = (

@@ -18,7 +18,7 @@ from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyThere, InUse
 from primetime.drivers.aws.query_protocol import tags
 from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
-from primetime.inventory.ec2_resources import BAKE, BASE, Aws, Key, Thing, find
+from primetime.inventory.ec2.resources import BAKE, BASE, Aws, Key, Thing, find
 from primetime.machines.ec2 import change_freeze, config_bundle, lock
 from primetime.machines.ec2.base_images import RELEASES, bases
 from primetime.machines.ec2.desired_state import owned

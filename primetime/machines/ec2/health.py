@@ -12,7 +12,7 @@ from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
-from primetime.inventory.ec2_resources import NODE, Aws, Thing, find
+from primetime.inventory.ec2.resources import NODE, Aws, Thing, find
 from primetime.machines.ec2 import launch_failures
 from primetime.topology import Topology, cloud_of
 

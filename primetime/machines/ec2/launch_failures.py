@@ -14,7 +14,7 @@ from typing import Any
 from primetime.core.errors import UsageError
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.tags import NAME, OWNER
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.topology import Topology, cloud_of, ec2_names
 
 COMING = ("Pending", "Pending:Wait", "Pending:Proceed")

@@ -13,7 +13,7 @@ from statistics import median
 from typing import Any
 
 from primetime.drivers.aws.tags import NAME, OWNER
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2.launch_failures import activities
 from primetime.topology import Topology
 from primetime.topology.ec2_schedule import collecting

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from primetime.drivers.aws.tags import SHIPPED
-from primetime.inventory.ec2_resources import Key, Thing
+from primetime.inventory.ec2.resources import Key, Thing
 from primetime.rolespec.settings import keeps
 from primetime.topology import Topology, cloud_of, inventory_groups
 

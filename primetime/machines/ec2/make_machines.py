@@ -9,8 +9,8 @@ from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import InUse
 from primetime.drivers.aws.query_protocol import tagged, tags
 from primetime.drivers.aws.tags import DATA_DEVICE
-from primetime.inventory.ec2_queues import of_app
-from primetime.inventory.ec2_resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
+from primetime.inventory.ec2.queues import of_app
+from primetime.inventory.ec2.resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
 from primetime.machines.ec2.desired_state import template as template_of
 from primetime.machines.ec2.make_configuration import user_data_for
 from primetime.machines.ec2.plan import Step

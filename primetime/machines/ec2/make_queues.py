@@ -7,7 +7,7 @@ import contextlib
 from libcloud.storage.types import ContainerAlreadyExistsError
 
 from primetime.core.errors import NotAsDeclared
-from primetime.inventory import ec2_queue_policies as policies
+from primetime.inventory.ec2 import queue_policies as policies
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.step_context import StepContext
 from primetime.topology import ec2_names

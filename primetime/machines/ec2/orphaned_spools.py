@@ -15,8 +15,8 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED
-from primetime.inventory import ec2_live
-from primetime.inventory.ec2_resources import Aws, is_orphan
+from primetime.inventory.ec2 import live
+from primetime.inventory.ec2.resources import Aws, is_orphan
 from primetime.storage.spool.adoption import Adoption
 from primetime.topology import Topology
 
@@ -108,11 +108,11 @@ def adopt(
     volume = _orphan(services, topology, name)
     if KEPT in volume.tags:
         volumes(services).ex_unmark_volume(name, [KEPT])
-    inventory = ec2_live.inventory(topology, services)
+    inventory = live.inventory(topology, services)
     machine = next(
         (
             each
-            for each in ec2_live.machines(services, topology)
+            for each in live.machines(services, topology)
             if (each.group, each.zone) == (volume.tags[NAME], volume.zone) and volume.instance in ("", each.id)
         ),
         None,

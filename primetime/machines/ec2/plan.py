@@ -11,7 +11,7 @@ from typing import Any
 
 from primetime.core import program
 from primetime.core.errors import NotAsDeclared
-from primetime.inventory.ec2_resources import SPARE, Key, Thing
+from primetime.inventory.ec2.resources import SPARE, Key, Thing
 from primetime.machines.ec2.desired_state import KINDS, Resource
 
 _SIGNS = {"make": "+", "change": "~", "remove": "-"}

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from primetime.drivers.aws.errors import NotThere
-from primetime.inventory.ec2_resources import Aws, Key, Thing
+from primetime.inventory.ec2.resources import Aws, Key, Thing
 from primetime.machines.ec2 import iam_policy
 from primetime.machines.ec2.desired_state import Resource
 from primetime.machines.ec2.plan import Step

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.core import program
 from primetime.core.errors import NotAsDeclared, UsageError
-from primetime.core.typed_text import decoded
+from primetime.core.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
-from primetime.inventory.ec2_resources import Aws, Key, Thing, aws, find
+from primetime.inventory.ec2.resources import Aws, Key, Thing, aws, find
 from primetime.machines.ec2 import base_images
 from primetime.machines.ec2.desired_state import ROOT_GB, Resource, wanted
 from primetime.machines.ec2.plan import Plan, fingerprint, plan

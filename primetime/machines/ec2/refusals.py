@@ -14,7 +14,7 @@ from typing import Any
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotThere
 from primetime.drivers.aws.service_quotas import QuotasDriver
-from primetime.inventory.ec2_resources import Aws
+from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import operator_policy
 from primetime.machines.ec2.desired_state import Resource
 from primetime.rolespec.settings import keeps

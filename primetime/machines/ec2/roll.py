@@ -21,7 +21,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.ec2 import LaunchTemplate
-from primetime.inventory.ec2_resources import Aws, Key, Thing, find
+from primetime.inventory.ec2.resources import Aws, Key, Thing, find
 from primetime.machines.ec2 import change_freeze, health, launch_failures, lock, preview, up_down
 from primetime.machines.ec2.roll_plan import Move, Next, Part, decide
 from primetime.topology import Topology

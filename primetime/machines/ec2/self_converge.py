@@ -16,8 +16,8 @@ from libcloud.common.types import LibcloudError
 
 from primetime.converge import converge
 from primetime.core.errors import PrimetimeError
-from primetime.inventory import ec2_live
-from primetime.inventory.ec2_resources import aws
+from primetime.inventory.ec2 import live
+from primetime.inventory.ec2.resources import aws
 from primetime.machines.ec2.bootstrap import LOG
 from primetime.machines.ec2.launch_failures import NOT_YET
 from primetime.topology import cloud_of, ec2_names, load
@@ -52,13 +52,13 @@ def attempt(topology: str, instance: str, progress: Callable[[str], None]) -> li
     """Converge and verify this machine, the instance `instance`. Returns the problems, root causes first."""
     declared = load(topology)
     services = aws(cloud_of(declared).region)
-    here = next((each.name for each in ec2_live.machines(services, declared) if each.id == instance), None)
+    here = next((each.name for each in live.machines(services, declared) if each.id == instance), None)
     if here is None:
         raise PrimetimeError(f"{instance} has no tag of {declared.name}, so primetime did not create it")
     report = converge(topology, here=here, progress=progress)
     if report.failures:
         return [str(each).removeprefix(f"{here}: ") for each in (*report.failures, *report.not_tried)]
-    verified = verify(ec2_live.inventory(declared, services, here=True), topology, progress, here=here)
+    verified = verify(live.inventory(declared, services, here=True), topology, progress, here=here)
     every = [str(each).removeprefix(f"{here}: ") for each in (*verified.failed, *verified.following)]
     return [f"check failed: {each}" for each in every]
 
@@ -96,7 +96,7 @@ def _keep_log(topology: str, instance: str) -> None:
     declared = load(topology)
     services = aws(cloud_of(declared).region)
     try:
-        [group] = {each.group for each in ec2_live.machines(services, declared) if each.id == instance}
+        [group] = {each.group for each in live.machines(services, declared) if each.id == instance}
         services.keep(declared.name, ec2_names.log(group, instance), LOG)
     except (
         PrimetimeError,

@@ -14,8 +14,8 @@ from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotThere, NotThere, RoleUnknown, TokenSpent
-from primetime.inventory.ec2_resources import ALIVE, Aws, Key, Thing
-from primetime.inventory.ec2_ssh import private_key
+from primetime.inventory.ec2.resources import ALIVE, Aws, Key, Thing
+from primetime.inventory.ec2.ssh import private_key
 from primetime.machines.ec2.desired_state import owned
 from primetime.topology import Topology, cloud_of, ec2_names
 

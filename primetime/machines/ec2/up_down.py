@@ -11,7 +11,7 @@ from primetime.core.progress import Progress
 from primetime.drivers.aws.autoscaling import AutoScaleMember
 from primetime.drivers.aws.errors import Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
-from primetime.inventory.ec2_resources import Aws, Key, Thing, find, find_balancers
+from primetime.inventory.ec2.resources import Aws, Key, Thing, find, find_balancers
 from primetime.machines.ec2 import change_freeze, golden_images, lock, orphaned_spools
 from primetime.machines.ec2.apply import Builder
 from primetime.machines.ec2.destroy import Remover

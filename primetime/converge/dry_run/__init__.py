@@ -1,0 +1,1 @@
+"""Predicts the changes of a converge, and saves them as a plan."""

@@ -1,0 +1,60 @@
+"""Converts predictions and changes to the messages that the parent process reads."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pyinfra.api.host import Host
+from pyinfra.api.state import State
+
+from primetime.converge.dry_run import differences
+from primetime.converge.dry_run.differences import Masks
+from primetime.converge.dry_run.prediction import Foreseen, operation_name
+
+
+def changes(foreseen: Sequence[Foreseen]) -> list[tuple[str, str]]:
+    """(host, operation name) of operations that will change something, in execution order."""
+    return [(each.host, each.operation) for each in foreseen if each.outcome == "changes"]
+
+
+def planned_operations(state: State, foreseen: Sequence[Foreseen], masks: Masks) -> list[dict[str, Any]]:
+    """All operations in execution order, with the files and services that they change."""
+    hosts: Mapping[str, Host] = {host.name: host for host in state.inventory}
+    shown = set[tuple[str, str]]()
+
+    def files(each: Foreseen) -> list[str]:
+        """Several roles of a host may declare the same file. Its difference belongs to the first one."""
+        found = differences.files(hosts[each.host], each.commands, masks)
+        new = [difference for difference in found if (each.host, difference) not in shown]
+        shown.update((each.host, difference) for difference in new)
+        return new
+
+    return [
+        {
+            "node": each.host,
+            "operation": each.operation,
+            "outcome": each.outcome,
+            "on": each.on,
+            "follows": each.follows,
+            "files": files(each),
+            "services": differences.services(each.commands),
+            "digest": differences.digest(hosts[each.host], each.commands),
+        }
+        for each in foreseen
+    ]
+
+
+def performed_changes(state: State) -> list[tuple[str, str]]:
+    """(host, operation name) of operations that changed something, in execution order."""
+    return [
+        (host.name, operation_name(state, op_hash))
+        for op_hash in state.get_op_order()
+        for host in state.inventory
+        if _changed(state, host, op_hash)
+    ]
+
+
+def _changed(state: State, host: Host, op_hash: str) -> bool:
+    data = state.ops[host].get(op_hash)
+    return data is not None and data.operation_meta.is_complete() and data.operation_meta.did_change()

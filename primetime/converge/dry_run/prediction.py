@@ -1,0 +1,181 @@
+"""Predicts what each operation of a converge will do.
+
+pyinfra evaluates operations before anything has changed. An earlier operation may still change the facts that were read
+(footprint.py), or decide an `_if`. So there are three outcomes, and "same" is only for operations that no earlier
+change can affect.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from pyinfra.api import FileUploadCommand, FunctionCommand, StringCommand
+from pyinfra.api.command import PyinfraCommand
+from pyinfra.api.host import Host
+from pyinfra.api.operation import OperationMeta
+from pyinfra.api.state import State, StateOperationHostData
+from pyinfra.context import ctx_host
+
+from primetime.converge import pyinfra_patches
+from primetime.converge.dry_run.footprint import Footprint, may_change
+from primetime.rolespec.dependencies import needing
+
+Outcome = Literal["changes", "depends", "same"]
+BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is unknown
+
+
+@dataclass(frozen=True)
+class Foreseen:
+    """The predicted outcome of an operation on a host. With `depends`, `on` names the operation that decides.
+
+    An operation that `follows` has nothing to do unless an earlier one changes something.
+    """
+
+    host: str
+    operation: str
+    outcome: Outcome
+    on: str = ""
+    follows: bool = False
+    commands: tuple[PyinfraCommand, ...] = field(default=(), repr=False)
+
+
+@dataclass(frozen=True)
+class _Earlier:
+    """An earlier operation that will or may change something."""
+
+    name: str
+    host: str
+    part: str
+    touches: tuple[Footprint, ...]
+
+
+class _Unknown(Exception):
+    """Raised in an `_if` that depends on an operation with an uncertain outcome."""
+
+    def __init__(self, key: str, operation: str) -> None:
+        self.key, self.operation = key, operation
+
+
+class Oracle:
+    """Predicts operations in execution order. `parts` maps each operation to its part (skip_dependents.py)."""
+
+    def __init__(self, state: State, parts: Mapping[str, str]) -> None:
+        self._state, self._parts = state, parts
+        every = set(parts.values())
+        self._needers = {part: needing(part, every) for part in every}
+        self._earlier: list[_Earlier] = []
+        self._planned = set[tuple[str, str]]()  # (host, command) of earlier operations
+        self._still = False  # during an `_if`: assume that nothing has changed
+        self._assumed: dict[str, bool] = {}  # during an `_if`: assumed outcomes of uncertain operations
+
+    def foresee(self) -> list[Foreseen]:
+        """Predict every operation on every active host."""
+        found, pretended = [], []
+        try:
+            for op_hash in self._state.get_op_order():
+                for host in self._state.inventory.get_active_hosts():
+                    if data := self._state.ops[host].get(op_hash):
+                        with ctx_host.use(host):
+                            foreseen = self._predict(host, op_hash, data)
+                        found.append(foreseen)
+                        pretended.append(data.operation_meta)
+                        self._pretend(data.operation_meta, f"{host.name}: {op_hash}", foreseen)
+        finally:
+            for meta in pretended:
+                pyinfra_patches.take_back(meta)
+        return found
+
+    def _predict(self, host: Host, op_hash: str, data: StateOperationHostData) -> Foreseen:
+        name, part = operation_name(self._state, op_hash), self._parts[op_hash]
+        gates, deciding = self._outcomes(gates_of(data))
+        if gates == {False}:
+            return Foreseen(host.name, name, "same")
+        commands = tuple(data.command_generator()) if data.operation_meta.will_change else ()
+        on = deciding if len(gates) == 2 else self._depends_on(host, part, questions(host, op_hash), commands)
+        outcome: Outcome = "depends" if on else "changes" if commands else "same"
+        if outcome != "same":
+            touches = tuple(map(Footprint.of_change, map(text_of, commands))) or questions(host, op_hash)
+            self._earlier.append(_Earlier(name, host.name, part, touches))
+        # A function on this machine finds nothing in a service that is down, which is not its own difference.
+        own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
+        follows = (outcome == "depends" and own <= self._planned) or not self._alone(gates_of(data))
+        self._planned |= own
+        return Foreseen(host.name, name, outcome, on, follows, commands)
+
+    def _alone(self, gates: Sequence[Callable[[], bool]]) -> bool:
+        """Whether `_if` would hold if no earlier operation changed anything."""
+        self._still = True
+        try:
+            return all(gate() for gate in gates)
+        finally:
+            self._still = False
+
+    def _depends_on(
+        self, host: Host, part: str, asked: tuple[Footprint, ...], commands: Sequence[PyinfraCommand]
+    ) -> str:
+        """The last earlier operation that may change facts which this one has read, or an empty string."""
+        written = {command.dest for command in commands if isinstance(command, FileUploadCommand)}
+        # a changed file is written even if its folder changes too
+        decisive = [question for question in asked if written & question.names] or asked
+        for each in reversed(self._earlier):
+            if each.host == host.name and may_change(each.touches, decisive):
+                return each.name
+        if commands and not any(isinstance(command, FunctionCommand) for command in commands):
+            return ""  # it reads no facts, so it always runs
+        if not asked:  # a Python function, which may use any host that its part depends on
+            for each in reversed(self._earlier):
+                if part in self._needers[each.part] or (part, host.name) == (each.part, each.host):
+                    return each.name
+        return ""
+
+    def _outcomes(self, gates: Sequence[Callable[[], bool]]) -> tuple[set[bool], str]:
+        """All possible results of `_if`, over the outcomes of uncertain operations, and the first of those."""
+        outcomes, to_try, first = set[bool](), [dict[str, bool]()], ""
+        for _ in range(BRANCHES):
+            if not to_try or len(outcomes) == 2:
+                return outcomes, first
+            self._assumed = to_try.pop()
+            try:
+                outcomes.add(all(gate() for gate in gates))
+            except _Unknown as unknown:
+                first = first or unknown.operation
+                to_try += [{**self._assumed, unknown.key: answer} for answer in (False, True)]
+        return {False, True}, first
+
+    def _pretend(self, meta: OperationMeta, key: str, foreseen: Foreseen) -> None:
+        def changed() -> bool:
+            if self._still:
+                return False
+            if foreseen.outcome != "depends":
+                return foreseen.outcome == "changes"
+            if key not in self._assumed:
+                raise _Unknown(key, foreseen.operation)
+            return self._assumed[key]
+
+        pyinfra_patches.pretend_done(meta, changed)
+
+
+def questions(host: Host, op_hash: str) -> tuple[Footprint, ...]:
+    """The facts that an operation has read from its host."""
+    connector: Any = host.connector
+    return tuple(map(Footprint.of, connector.asked.get(op_hash, ())))
+
+
+def text_of(command: PyinfraCommand) -> str:
+    """The text of a command, or the path of the file that it writes."""
+    if isinstance(command, StringCommand):
+        return command.get_raw_value()
+    return str(getattr(command, "dest", ""))
+
+
+def gates_of(data: StateOperationHostData) -> list[Callable[[], bool]]:
+    """The conditions of an operation's `_if`."""
+    found = data.global_arguments.get("_if") or []
+    return found if isinstance(found, list) else [found]
+
+
+def operation_name(state: State, op_hash: str) -> str:
+    """The name of an operation, such as `Redis | Write redis.conf`."""
+    return ", ".join(sorted(state.get_op_meta(op_hash).names))

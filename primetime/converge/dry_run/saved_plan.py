@@ -1,0 +1,82 @@
+"""Saves the plan of a dry run, so that a converge applies exactly that plan.
+
+The converge refuses the plan if the code, the topology or a host has changed since.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from primetime.core import files, program
+from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.paths import PACKAGE, places
+from primetime.core.text_files import read_text
+
+FORMAT = 1
+MOST_BYTES = 100_000_000  # enough for thousands of operations with the longest diffs
+MOST_LISTED = 5  # differences in the error message
+CODE = ("deploy.py", "group_data", "roles", "templates")
+
+
+def code(topology: str) -> str:
+    """A hash of the topology file and all source files that a converge uses."""
+    digest = hashlib.sha256(Path(topology).read_bytes())
+    for path in sources():
+        digest.update(path.name.encode() + b"\0" + path.read_bytes())
+    return digest.hexdigest()
+
+
+def folders() -> tuple[Path, ...]:
+    """The folders, and some files, with the source that a converge uses."""
+    return (PACKAGE, *(place / name for place in places() for name in CODE))
+
+
+def sources() -> Iterator[Path]:
+    """All source files in them."""
+    for top in folders():
+        for path in [top] if top.is_file() else sorted(top.rglob("*")):
+            if path.is_file() and "__pycache__" not in path.parts:
+                yield path
+
+
+def save(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
+    """Save a plan, readable by the owner only, since it includes diffs of the hosts' files (without secrets)."""
+    content = {"format": FORMAT, "code": code(topology), "operations": [dict(planned) for planned in plan]}
+    files.write_text(path, json.dumps(content, indent=1) + "\n", mode=0o600)
+
+
+def read(path: Path, topology: str) -> tuple[str, dict[tuple[str, str], Any]]:
+    """(hash of the code, operations by node and name) of a saved plan. UsageError if the file is not a plan."""
+    with suppress(ValueError, KeyError, TypeError, RecursionError):
+        saved = json.loads(read_text(path, "a saved plan", MOST_BYTES))
+        if saved["format"] == FORMAT:
+            return saved["code"], _by_name(saved["operations"])
+    raise UsageError(f"{path} is not a plan of this version", f"create one with {_save_command(path, topology)}")
+
+
+def require_same(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
+    """Raise NotAsDeclared if a saved plan is out of date, and UsageError if the file is not a plan."""
+    (saved_code, before), now = read(path, topology), _by_name(plan)
+    moved = [] if saved_code == code(topology) else ["the source or the topology has changed"]
+    for node, operation in dict.fromkeys([*before, *now]):
+        if before.get((node, operation)) != now.get((node, operation)):
+            moved.append(f"{node}: {operation}")
+    if moved:
+        listed = "\n  ".join(
+            [*moved[:MOST_LISTED], *([f"and {len(moved) - MOST_LISTED} more"] if moved[MOST_LISTED:] else [])]
+        )
+        again = _save_command(path, topology)
+        raise NotAsDeclared(f"{path} is out of date; nothing was changed. Create a new plan with {again}\n  {listed}")
+
+
+def _by_name(plan: Sequence[Mapping[str, Any]]) -> dict[tuple[str, str], Any]:
+    return {(planned["node"], planned["operation"]): dict(planned) for planned in plan}
+
+
+def _save_command(path: Path, topology: str) -> str:
+    return program.command("converge", "--dry-run", "--save", str(path), topology=topology)

@@ -1,0 +1,113 @@
+"""Reports progress and failures of a converge, from pyinfra's callbacks and log."""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections import defaultdict, deque
+from collections.abc import Callable
+from typing import Any
+
+from pyinfra.api.host import Host
+from pyinfra.api.state import BaseStateCallback, State
+
+from primetime.converge.engine import eta
+
+LINES = 8  # of a failed operation's output
+_STYLE = re.compile(r"\x1b\[[0-9;]*m")
+
+
+class Watch(BaseStateCallback):
+    """Reports each operation with the remaining time, and collects failures with the end of their output."""
+
+    def __init__(self, report: Callable[[dict[str, Any]], None]) -> None:
+        self._report = report
+        self._expected = 0
+        self._done = 0
+        self._pace = eta.Pace(eta.remembered())
+        self._running: list[str] = []
+        self.failures: list[dict[str, str]] = []
+        self._failing: list[tuple[Host, str]] = []
+        self._words = LastWords()
+
+    def expect(self, state: State, possible: frozenset[str]) -> None:
+        """Announce the operations of a run. `possible` has the names of those that may change something."""
+        names = [_name(state, op_hash) for op_hash in state.get_op_order()]
+        self._expected = len(names)
+        self._pace.expect(names, possible)
+
+    def keep_pace(self) -> None:
+        """Save durations of operations for the next converge."""
+        eta.remember(self._pace.took)
+
+    def operation_start(self, state: State, op_hash: str) -> None:  # type: ignore[override]
+        name = _name(state, op_hash)
+        self._pace.begin(name)
+        self._running.append(name)
+        self._tell(name)
+
+    def _tell(self, name: str) -> None:
+        seconds = self._pace.remaining_s()
+        left = f", about {seconds:.0f} s left" if seconds is not None else ""
+        self._report({"progress": f"[{self._done + 1}/{self._expected}{left}] {name}"})
+
+    def operation_host_error(  # type: ignore[override]
+        self, state: State, host: Host, op_hash: str, retry_count: int = 0, max_retries: int = 0
+    ) -> None:
+        # pyinfra calls this before it attaches the output, which is read when the operation has ended on all hosts.
+        self._failing.append((host, op_hash))
+
+    def operation_end(self, state: State, op_hash: str) -> None:  # type: ignore[override]
+        name = _name(state, op_hash)
+        self.settle(state, op_hash)
+        self.note_lost(state, name, op_hash)
+        self._pace.end(name)
+        self._done += 1
+        self._running.remove(name)
+        if self._running and self._done + len(self._running) == self._expected:  # no other begins
+            self._tell(self._running[0])
+
+    def settle(self, state: State, ended: str = "") -> None:
+        """Read the output of a failed operation that has `ended`, or of all failed ones.
+
+        pyinfra reports no end for the operation at which the last host fails.
+        """
+        failed = [failing for failing in self._failing if ended in ("", failing[1])]
+        self._failing = [failing for failing in self._failing if failing not in failed]
+        for host, op_hash in failed:
+            data = state.ops[host].get(op_hash)
+            meta = data.operation_meta if data else None
+            said = (meta.stderr_lines or meta.stdout_lines) if meta and meta.is_complete() else []
+            self._note(host, _name(state, op_hash), said)
+
+    def note_lost(self, state: State, during: str, op_hash: str = "") -> None:
+        """Record hosts that failed outside of an operation, because they were unreachable."""
+        told = {failure["host"] for failure in self.failures}
+        for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
+            if host.name not in told and (not op_hash or op_hash in state.ops[host]):
+                self._note(host, during, [])
+
+    def _note(self, host: Host, operation: str, said: list[str]) -> None:
+        lines = [line for line in said if line.strip()][-LINES:] or self._words.lines_of(str(host.name))
+        self.failures.append({"host": str(host.name), "operation": operation, "said": "\n".join(lines)})
+
+
+class LastWords(logging.Handler):
+    """Keeps the last errors of each host in pyinfra's log, for failures without output."""
+
+    def __init__(self) -> None:
+        super().__init__(logging.WARNING)
+        self._said: dict[str, deque[str]] = defaultdict(lambda: deque(maxlen=LINES))
+        logging.getLogger("pyinfra").addHandler(self)
+
+    def emit(self, record: logging.LogRecord) -> None:
+        found = re.match(r"\[([^]]+)\]\s*(.*)", _STYLE.sub("", record.getMessage()), re.DOTALL)
+        if found and found[2].strip() and not found[2].startswith("Error: executed "):
+            self._said[found[1]].append(found[2].strip())
+
+    def lines_of(self, host: str) -> list[str]:
+        return list(self._said[host])
+
+
+def _name(state: State, op_hash: str) -> str:
+    return ", ".join(sorted(state.get_op_meta(op_hash).names))

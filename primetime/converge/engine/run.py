@@ -1,0 +1,113 @@
+"""Starts the process that runs pyinfra, prints its progress and returns its report."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
+from pathlib import Path
+from typing import IO, Any, NamedTuple
+
+from primetime.converge.engine.report import ConvergeReport, Failure, NotTried, Planned
+from primetime.converge.facts import unchanged
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.paths import REPO, child_environment
+from primetime.core.progress import Progress
+from primetime.core.subprocesses import bound
+from primetime.topology import absolute, load
+
+
+class Runner(NamedTuple):
+    """The process that runs pyinfra, and its log."""
+
+    process: subprocess.Popen[str]
+    log: IO[str]
+
+
+@contextmanager
+def started() -> Iterator[Runner]:
+    """Start the process for a converge of a loaded topology. Its imports take a second, in which hosts can boot."""
+    command, pipe = bound([sys.executable, "-m", "primetime.converge.engine.runner"]), subprocess.PIPE
+    with (
+        tempfile.TemporaryFile("w+") as log,
+        subprocess.Popen(
+            command, cwd=REPO, stdin=pipe, stdout=pipe, stderr=log, text=True, env=child_environment()
+        ) as process,
+    ):
+        try:
+            yield Runner(process, log)
+        finally:
+            process.terminate()
+            process.wait()
+
+
+def converge(
+    topology: str,
+    *,
+    dry: bool = False,
+    limit: Sequence[str] = (),
+    here: str = "",
+    plan: str = "",
+    listed: bool = True,
+    progress: Progress = lambda _: None,
+    runner: Runner | None = None,
+) -> ConvergeReport:
+    """Run deploy.py on the live hosts of a topology (name or path).
+
+    `dry` changes nothing; `listed` asks for its plan. `limit` names hosts; empty means all. With `here`, the node on
+    which this process runs, only that node is converged, without ssh. `plan` is a file from saved_plan.save; raises
+    NotAsDeclared if it is out of date. The report includes failed operations. Raises PrimetimeError, with the end of
+    pyinfra's log, if pyinfra itself fails. `runner` is from `started`, and serves once.
+    """
+    declared = load(topology)
+    whole = not (limit or here or plan or declared.cloud)
+    sources = unchanged.stamp_sources(declared) if whole else ""
+    if whole and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
+        progress("nothing has changed since the last converge")
+        return ConvergeReport(0, operations, (), ())
+    words = [absolute(topology), *(["--dry"] if dry else [])]
+    words += ["--limit", ",".join(limit)] if limit else []
+    words += ["--here", here] if here else []
+    words += ["--plan", str(Path(plan).resolve())] if plan else []
+    with nullcontext(runner) if runner else started() as (process, log):
+        assert process.stdin is not None and process.stdout is not None
+        with suppress(BrokenPipeError), process.stdin:  # if it has ended, its log has the reason
+            json.dump(words, process.stdin)
+        result = _follow(process.stdout, progress)
+        process.wait()
+        if result is None:
+            raise PrimetimeError(f"converge of {topology} was aborted (exit code {process.returncode}):\n{_tail(log)}")
+    if "error" in result:
+        kinds: dict[int, type[PrimetimeError]] = {
+            cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
+        }
+        raise kinds[result["exit_code"]](result["error"])
+    if whole:
+        unchanged.remember(declared, sources, result["operations"], result["depends_on"])
+    return ConvergeReport(
+        changed=len(result["changes"]),
+        operations=result["operations"],
+        changes=tuple((host, operation) for host, operation in result["changes"]),
+        failures=tuple(Failure(**failure) for failure in result["failures"]),
+        not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
+        plan=tuple(Planned(**planned) for planned in result["plan"]),
+    )
+
+
+def _follow(lines: IO[str], progress: Progress) -> dict[str, Any] | None:
+    result = None
+    for line in lines:
+        message = json.loads(line)
+        if "progress" in message:
+            progress(message["progress"])
+        else:
+            result = message
+    return result
+
+
+def _tail(log: IO[str], lines: int = 20) -> str:
+    log.seek(0)
+    return "\n".join(log.read().splitlines()[-lines:])

@@ -1,0 +1,207 @@
+"""Runs pyinfra. Standard input has the arguments as a JSON list: TOPOLOGY [--dry] [--limit a,b] [--here a].
+
+Prints JSON lines: {"progress": "..."} while it works, then the result. pyinfra's log goes to standard error.
+"""
+
+import gc
+
+from gevent import events, monkey
+
+gc.set_threshold(50_000, 20, 100)  # as in primetime/__main__.py
+events.notify_and_call_entry_points = events.notify  # else gevent searches for plugins 28 times
+monkey.patch_all()
+
+import sys  # noqa: E402
+
+sys.modules["invoke"] = None  # type: ignore[assignment]  # paramiko can do without, and it takes 0.05 s
+
+import argparse  # noqa: E402
+import json  # noqa: E402
+import logging  # noqa: E402
+import os  # noqa: E402
+from collections.abc import Callable, Sequence  # noqa: E402
+from contextlib import suppress  # noqa: E402
+from functools import partial  # noqa: E402
+from pathlib import Path  # noqa: E402
+from typing import Any  # noqa: E402
+
+import pyinfra  # noqa: E402
+from pyinfra.api.config import Config  # noqa: E402
+from pyinfra.api.connect import connect_all, disconnect_all  # noqa: E402
+from pyinfra.api.exceptions import PyinfraError  # noqa: E402
+from pyinfra.api.inventory import Inventory as Hosts  # noqa: E402
+from pyinfra.api.state import State, StateStage  # noqa: E402
+from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state  # noqa: E402
+from pyinfra_cli.exceptions import CliError, UnexpectedExternalError  # noqa: E402
+from pyinfra_cli.util import exec_file, load_func  # noqa: E402
+
+from primetime.converge import pyinfra_patches  # noqa: E402
+from primetime.converge.dry_run import saved_plan  # noqa: E402
+from primetime.converge.dry_run.differences import Masks  # noqa: E402
+from primetime.converge.dry_run.plan import changes, performed_changes, planned_operations  # noqa: E402
+from primetime.converge.dry_run.prediction import Oracle  # noqa: E402
+from primetime.converge.engine import scheduler  # noqa: E402
+from primetime.converge.engine.operation_order import OrderedState  # noqa: E402
+from primetime.converge.engine.progress import Watch  # noqa: E402
+from primetime.converge.engine.skip_dependents import Dependants, parts_of  # noqa: E402
+from primetime.converge.engine.working_folder import working_folder  # noqa: E402
+from primetime.converge.facts import fast_ssh, unchanged  # noqa: E402
+from primetime.converge.facts.prefetch import Questions  # noqa: E402
+from primetime.core import program  # noqa: E402
+from primetime.core.errors import PrimetimeError, UsageError  # noqa: E402
+from primetime.core.masking import masked  # noqa: E402
+from primetime.core.paths import places  # noqa: E402
+from primetime.inventory.host_data import check_host_data, groups_of  # noqa: E402
+from primetime.inventory.live import live  # noqa: E402
+from primetime.inventory.model import Inventory  # noqa: E402
+from primetime.rolespec.group_data import group_data  # noqa: E402
+from primetime.topology import Topology, load  # noqa: E402
+from primetime.topology.secrets import topology as secrets  # noqa: E402
+
+
+def print_message(message: dict[str, Any]) -> None:
+    print(masked(json.dumps(message)), flush=True)
+
+
+def main() -> None:
+    arguments = _arguments()
+    program.work_on(arguments.topology)
+    logging.basicConfig(stream=sys.stderr, level=logging.WARNING, format="%(message)s")
+    pyinfra_patches.install()
+    pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
+    try:
+        reads = unchanged.Reads()
+        inventory = live(load(arguments.topology), here=bool(arguments.here))
+        limit = arguments.limit.split(",") if arguments.limit else []
+        inventory.topology.require_nodes(limit)
+        state = _state(inventory, limit, arguments.here)
+        try:
+            masks = Masks(lambda: _secrets(inventory.topology))
+            saved = partial(saved_plan.require_same, Path(arguments.plan), inventory.topology.file)
+            depends = unchanged.Dependencies(inventory, reads)
+            print_message(_converge(state, depends, arguments.dry, masks, saved if arguments.plan else None))
+        finally:
+            disconnect_all(state)
+    except (PrimetimeError, PyinfraError, CliError, UnexpectedExternalError) as error:
+        cause = error.exception if isinstance(error, UnexpectedExternalError) else error
+        if isinstance(cause, PrimetimeError):
+            print_message({"error": str(cause), "exit_code": cause.exit_code})
+        else:
+            print_message({"error": f"pyinfra: {_sentence(error)}", "exit_code": 1})
+
+
+def _secrets(topology: Topology) -> list[str]:
+    """All values that must be masked."""
+    found = (secrets.store(topology).get(name) for name in secrets.declared(topology))
+    return [value.text for value in found if value]
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("topology")
+    parser.add_argument("--dry", action="store_true")
+    parser.add_argument("--limit", default="")
+    parser.add_argument("--plan", default="")
+    parser.add_argument("--here", default="")
+    return parser.parse_args(json.load(sys.stdin))
+
+
+def _sentence(error: Exception) -> str:
+    if isinstance(error, UnexpectedExternalError):
+        # pyinfra wraps exceptions of deploy files; the cause is more useful than the wrapper
+        return f"{error.filename}: {type(error.exception).__name__}: {error.exception}"
+    return str(error)
+
+
+def _state(inventory: Inventory, limit: list[str], here: str) -> State:
+    """The pyinfra state of the live hosts, with validated group_data, not yet connected."""
+    groups = groups_of(inventory, here)
+    state = OrderedState(check_for_changes=True)
+    state.cwd = str(working_folder())
+    os.chdir(state.cwd)  # templates import files relative to the current folder
+    ctx_state.set(state)
+    overrides = group_data()
+    named = {name: (hosts, dict(overrides.get(name, {}))) for name, hosts in groups.items() if name != "all"}
+    hosts = Hosts((groups["all"], dict(overrides.get("all", {}))), **named)
+    for host in hosts:
+        check_host_data(pyinfra_patches.merge_data(host), host.name)
+        host.connector_cls = fast_ssh.NamedLocalConnector if here else fast_ssh.FastSSH
+    config = Config(DIFF=True)
+    ctx_config.set(config)
+    ctx_inventory.set(hosts)
+    config.lock_current_state()
+    state.init(hosts, config, initial_limit=[hosts.get_host(name) for name in limit] if limit else None)
+    return state
+
+
+def _converge(
+    state: State,
+    depends: unchanged.Dependencies,
+    dry: bool,
+    masks: Masks,
+    check: Callable[[Sequence[dict[str, Any]]], None] | None,
+) -> dict[str, Any]:
+    watch, dependants = Watch(print_message), Dependants()
+    state.add_callback_handler(watch)
+    state.add_callback_handler(dependants)
+    state.set_stage(StateStage.Connect)
+    with suppress(PyinfraError):  # "no hosts remaining"; each host's failure is reported below
+        connect_all(state)
+    watch.note_lost(state, "connect")
+    state.set_stage(StateStage.Prepare)
+    print_message({"progress": f"reading the state of {len(state.active_hosts)} hosts"})
+    questions = Questions(depends.topology, state.active_hosts)
+    questions.ask_ahead()
+    _prepare(state)
+    questions.remember()
+    watch.note_lost(state, "read its state")
+    number = sum(len(ops) for ops in state.ops.values())
+    foreseen = Oracle(state, parts_of(state)).foresee()
+    wanted = changes(foreseen)
+    plan = planned_operations(state, foreseen, masks) if dry or check else []
+    if check:
+        check(plan)
+    print_message({"progress": f"{len(wanted)} of {number} operations will change something"})
+    # Without any change, no operation can depend on an earlier one, so the plan is exact.
+    if not dry and wanted:
+        state.set_stage(StateStage.Execute)
+        watch.expect(state, frozenset(each.operation for each in foreseen if each.outcome != "same"))
+        dependants.begin(state)
+        with suppress(PyinfraError):
+            scheduler.run_ops(state, dependants.parts)
+        watch.settle(state)
+        watch.keep_pace()
+    return {
+        "operations": number,
+        "changes": wanted if dry else performed_changes(state),
+        "plan": plan,
+        "failures": watch.failures,
+        "not_tried": [vars(left_out) for left_out in dependants.not_tried],
+        "depends_on": None if wanted or watch.failures else depends.found(questions.digests()),
+    }
+
+
+def _prepare(state: State) -> None:
+    """Load primetime's deploy.py for every host, then the user's own.
+
+    Exceptions are ignored on a host that became unreachable, since they are a consequence.
+    """
+
+    def load() -> None:
+        try:
+            exec_file(state.current_deploy_filename)
+        except SyntaxError as error:
+            raise UsageError(f"{error.filename}:{error.lineno}: syntax error: {error.msg}") from None
+        except Exception:
+            if ctx_host.get() not in state.failed_hosts:
+                raise
+
+    for number, place in enumerate(places()):
+        if (place / "deploy.py").is_file():
+            state.current_deploy_filename, state.current_op_file_number = str(place / "deploy.py"), number
+            load_func(state, load)
+
+
+if __name__ == "__main__":
+    main()
+    gc.freeze()  # otherwise Python searches all objects for garbage before it exits

@@ -1,0 +1,89 @@
+"""Runs each operation as soon as its dependencies are done, so that hosts of different roles work in parallel.
+
+pyinfra itself makes all hosts wait for each operation: Prometheus would wait for HBase's tables. Here an operation
+waits for the previous one on each of its hosts, and for earlier operations of parts that its own part needs, on any
+host. A part is a service, or a step after a role's services have started (`hbase_tables`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from itertools import pairwise
+from typing import Any
+
+import gevent
+import pyinfra
+from pyinfra.api.host import Host
+from pyinfra.api.operations import run_host_op
+from pyinfra.api.state import State
+from pyinfra.context import ctx_host, ctx_state
+
+from primetime.converge.facts.fast_ssh import FastSSH
+from primetime.rolespec.dependencies import needing
+
+
+def run_ops(state: State, parts: Mapping[str, str]) -> None:
+    """Run all operations. `parts` maps each to its part. Raises PyinfraError if all hosts have failed."""
+    order = state.get_op_order()
+    hosts = {name: [host for host in state.inventory if name in state.ops[host]] for name in order}
+    waits = waits_for({host.name: host.op_hash_order for host in state.inventory}, order, parts)
+    state.is_executing = True
+    done: set[str] = set()
+    to_come = dict.fromkeys(order)
+    with ctx_state.use(state):
+        running: dict[Any, str] = {}
+        try:
+            while to_come or running:
+                for name in [name for name in to_come if waits[name] <= done]:
+                    del to_come[name]
+                    running[gevent.spawn(_run_op, state, name, hosts[name])] = name
+                for ended in gevent.joinall(list(running), count=1):
+                    done.add(running.pop(ended))
+                    ended.get()
+        finally:
+            gevent.joinall(list(running))
+
+
+def waits_for(
+    chains: Mapping[str, Sequence[str]], order: Sequence[str], parts: Mapping[str, str]
+) -> dict[str, set[str]]:
+    """Operation → operations that it waits for. `chains` has the order on each host, `order` the order of all."""
+    waits: dict[str, set[str]] = {name: set() for name in order}
+    for chain in chains.values():
+        for before, after in pairwise(chain):
+            waits[after].add(before)
+    every = set(parts.values())
+    needers = {part: needing(part, every) for part in every}
+    earlier: dict[str, set[str]] = {part: set() for part in every}  # part → earlier operations that it needs
+    for name in order:
+        part = parts[name]
+        waits[name] |= earlier[part]
+        for needer in needers[part]:
+            earlier[needer].add(name)
+    return waits
+
+
+def _run_op(state: State, op_hash: str, hosts: Collection[Host]) -> None:
+    state.trigger_callbacks("operation_start", op_hash)
+    active = [host for host in hosts if host in state.active_hosts]
+    if state.get_op_meta(op_hash).global_arguments["_serial"]:
+        failed = {host for host in active if not _run_on(state, host, op_hash)}
+    else:
+        runs = {host: gevent.spawn(_run_on, state, host, op_hash) for host in active}
+        failed = {host for host, run in runs.items() if not run.get()}
+    state.fail_hosts(failed)
+    state.trigger_callbacks("operation_end", op_hash)
+
+
+def _run_on(state: State, host: Host, op_hash: str) -> bool:
+    """Run an operation on a host. An exception counts as a failure on that host."""
+    with ctx_host.use(host):
+        try:
+            done = run_host_op(state, host, op_hash)
+            if op_hash == host.op_hash_order[-1] and isinstance(host.connector, FastSSH):
+                host.connector.finish()  # while other hosts are still at work
+            return done
+        except Exception as error:
+            host.log(f"{type(error).__name__}: {error}", log_func=pyinfra.logger.error)
+            state.trigger_callbacks("operation_host_error", host, op_hash)
+            return False

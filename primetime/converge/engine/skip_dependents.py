@@ -1,0 +1,129 @@
+"""Skips operations that depend on a failed one, and stops rolling restarts at the first failure.
+
+pyinfra itself only drops the failed host. It would start HBase on the other hosts although HDFS has failed, and repeat
+a restart that broke one member of a quorum on the next member. Here such operations are removed from the run as soon as
+one fails.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable
+from typing import Any
+
+from pyinfra.api.host import Host
+from pyinfra.api.state import BaseStateCallback, State, StateOperationHostData
+from pyinfra.context import ctx_host
+
+from primetime.converge.dry_run.prediction import gates_of
+from primetime.converge.engine.report import NotTried
+from primetime.rolespec.dependencies import daemons, label, needing
+
+
+class Dependants(BaseStateCallback):
+    """A callback for a pyinfra state. Call `begin` when all operations are prepared.
+
+    `not_tried` lists skipped roles and operations, with the reason. `parts` maps all operations, in order, to their
+    part: a service, or `hbase_tables`.
+    """
+
+    def __init__(self) -> None:
+        self.not_tried: list[NotTried] = []
+        self.parts: dict[str, str] = {}
+        self._failed: set[Host] = set()
+
+    def begin(self, state: State) -> None:
+        """Skip operations that need a host which failed before the run."""
+        self.parts = parts_of(state)
+        for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
+            self._failed.add(host)
+            lost = {part for group in host.groups for part in [group] if group in daemons(group)}
+            self._skip_members(state, host, lost, f"{host.name} is unreachable")
+            self._leave_dependants(state, host, lost, f"{host.name} is unreachable")
+
+    def operation_host_error(  # type: ignore[override]
+        self, state: State, host: Host, op_hash: str, retry_count: int = 0, max_retries: int = 0
+    ) -> None:
+        self._fail(state, host, op_hash)
+
+    def operation_end(self, state: State, op_hash: str) -> None:  # type: ignore[override]
+        for host in state.failed_hosts - self._failed:  # an unreachable host fails without a callback
+            if op_hash in state.ops[host]:
+                self._fail(state, host, op_hash)
+
+    def _fail(self, state: State, host: Host, op_hash: str) -> None:
+        if host in self._failed:
+            return
+        self._failed.add(host)
+        failed = self.parts[op_hash]
+        because = f"{label(failed)} failed on {host.name}"
+        # in execution order, from begin()
+        ahead = list(self.parts)[list(self.parts).index(op_hash) + 1 :]
+        after = {self.parts[later] for later in ahead if later in state.ops[host]} - {failed}
+        self._note(host, after, because)
+        self._skip_members(state, host, {failed} | after, because)
+        self._leave_dependants(state, host, {failed} | after, because)
+
+    def _skip_members(self, state: State, failed: Host, parts: set[str], because: str) -> None:
+        """Stop operations that run on one host at a time, since a quorum may not survive a second failure."""
+        for op_hash, part in self.parts.items():
+            if part in parts and state.get_op_meta(op_hash).global_arguments["_serial"]:
+                for host in self._skip(state, failed, {op_hash}):
+                    name = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[2]
+                    self.not_tried.append(NotTried(host.name, f"{label(part)}: {name}", because))
+
+    def _leave_dependants(self, state: State, failed: Host, parts: set[str], because: str) -> None:
+        every = set(self.parts.values())
+        for needer in sorted({needer for part in parts for needer in needing(part, every)}):
+            ours = {op_hash for op_hash, part in self.parts.items() if part == needer}
+            for host in self._skip(state, failed, ours):
+                self._note(host, {needer}, because)
+
+    def _note(self, host: Host, parts: Iterable[str], because: str) -> None:
+        self.not_tried += [NotTried(host.name, label(part), because) for part in sorted(parts)]
+
+    def _skip(self, state: State, failed: Host, operations: set[str]) -> list[Host]:
+        """Remove operations from all other hosts. Returns the hosts that had any."""
+        hosts = []
+        for host in sorted(state.active_hosts - {failed}, key=lambda host: str(host.name)):
+            ours = [name for name, data in state.ops[host].items() if name in operations and _to_come(host, data)]
+            for op_hash in ours:
+                del state.ops[host][op_hash]
+            hosts += [host] if ours else []
+        return hosts
+
+
+def _to_come(host: Host, data: StateOperationHostData) -> bool:
+    """Whether an operation is still to run, and its `_if` does not rule it out."""
+    if data.operation_meta.is_complete():
+        return False
+    try:
+        with ctx_host.use(host):
+            return all(gate() for gate in gates_of(data))
+    except RuntimeError:  # its `_if` depends on an operation that has not run yet
+        return True
+
+
+def parts_of(state: State) -> dict[str, str]:
+    """All operations in order, each with its part: a service, or `hbase_tables`."""
+    by_deploy, parts = _parts_by_deploy(), {}
+    for op_hash in state.get_op_order():
+        deploy = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[0]
+        parts[op_hash] = by_deploy.get(deploy, deploy)
+    return parts
+
+
+def _parts_by_deploy() -> dict[str, str]:
+    """Title of a deploy → name of its function, which is the inventory group (or `hbase_tables`).
+
+    If two deploys share a title, the first counts; the second one only keeps its services running.
+    """
+    found: dict[str, str] = {}
+    for name, module in list(sys.modules.items()):
+        if re.fullmatch(r"roles\.\w+\.\w+", name):
+            functions: list[Any] = [getattr(value, "_inner", None) for value in vars(module).values()]
+            for function in functions:
+                if title := getattr(function, "deploy_name", ""):
+                    found.setdefault(title, function.__name__)
+    return found

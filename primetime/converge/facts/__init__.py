@@ -1,0 +1,1 @@
+"""Reads facts from hosts with few round trips, and caches them."""

@@ -1,0 +1,92 @@
+"""Combines requests for facts about files and units, so that a host answers most of them with three processes.
+
+pyinfra runs one or two processes for each file and each unit. Here one command asks about all of them, and its output
+is split into what the separate commands would have printed. Other requests are not combined, and those with an
+unexpected output are sent again separately.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+from primetime.converge.facts.commands import ATTRIBUTES, CONTENT, UNIT, properties
+
+Answers = dict[str, list[str]]  # request → lines of its output; each of these requests ends with exit code 0
+
+_IS_PLAIN = re.compile(r"/[\w./@:+-]*").fullmatch  # without characters that a shell, `stat` or `sha1sum` would change
+
+
+@dataclass(frozen=True)
+class Combined:
+    """One command for several requests. `split` returns their answers, or nothing if the output is unexpected."""
+
+    command: str
+    split: Callable[[list[str]], Answers]
+
+
+def combine(requests: Iterable[str]) -> Iterator[Combined | str]:
+    """Yield the commands to run: combined ones first, then the requests that cannot be combined."""
+    attributes: dict[str, dict[str, str]] = {}  # format → request → path
+    contents: dict[str, str] = {}  # request → path
+    units: dict[str, tuple[str, Sequence[str]]] = {}  # request → unit, properties
+    others = []
+    for request in requests:
+        if (found := ATTRIBUTES.fullmatch(request)) and _IS_PLAIN(found["path"]):
+            attributes.setdefault(found["format"], {})[request] = found["path"]
+        elif (found := CONTENT.fullmatch(request)) and _IS_PLAIN(found["path"]):
+            contents[request] = found["path"]
+        elif found := UNIT.fullmatch(request):
+            units[request] = found["unit"], properties(request)
+        else:
+            others.append(request)
+    yield from (_attributes(form, paths) for form, paths in attributes.items())
+    if contents:
+        yield _contents(contents)
+    if units:
+        yield _units(units)
+    yield from others
+
+
+def file_of(request: str) -> str:
+    """The file that a request is about, or an empty string if it is another one."""
+    found = ATTRIBUTES.fullmatch(request) or CONTENT.fullmatch(request)
+    return found["path"] if found else ""
+
+
+def _attributes(form: str, paths: dict[str, str]) -> Combined:
+    def split(lines: list[str]) -> Answers:
+        found = dict(line.split("\t", 1) for line in lines if "\t" in line)
+        if "/" not in found:  # no GNU stat
+            return {}
+        return {request: [found[path]] if path in found else [] for request, path in paths.items()}
+
+    return Combined(f"stat -c '%n\t{form}' / {' '.join(dict.fromkeys(paths.values()))} 2>/dev/null", split)
+
+
+def _contents(paths: dict[str, str]) -> Combined:
+    def split(lines: list[str]) -> Answers:
+        found = {line.partition("  ")[2]: line for line in lines}
+        if "/dev/null" not in found:
+            return {}
+        return {request: [found[path]] if path in found else [] for request, path in paths.items()}
+
+    return Combined(f"sha1sum /dev/null {' '.join(dict.fromkeys(paths.values()))} 2>/dev/null", split)
+
+
+def _units(asked: dict[str, tuple[str, Sequence[str]]]) -> Combined:
+    names = list(dict.fromkeys(unit for unit, _ in asked.values()))
+    every = sorted({each for _, wanted in asked.values() for each in wanted})
+
+    def split(lines: list[str]) -> Answers:
+        blocks = [block.split("\n") for block in "\n".join(lines).split("\n\n")]
+        if not lines or len(blocks) != len(names):
+            return {}
+        found = dict(zip(names, blocks, strict=True))
+        return {
+            request: [line for line in found[unit] if line.partition("=")[0] in wanted]
+            for request, (unit, wanted) in asked.items()
+        }
+
+    return Combined(f"systemctl show --all --timestamp=us+utc --property={','.join(every)} {' '.join(names)}", split)

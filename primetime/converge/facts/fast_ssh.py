@@ -1,0 +1,225 @@
+"""A faster version of pyinfra's ssh connector, with the same behaviour.
+
+28 operations without changes take 0.5 s instead of 3.4 s on 2 cores:
+
+- TCP_NODELAY avoids about 45 ms per command, caused by Nagle's algorithm and delayed ACKs.
+- One open remote shell per host replaces a channel per command.
+- Facts are cached until a command that may change them (lasting_facts.py).
+- systemd reads its files again once, at the end, and not for each of our units that is enabled.
+
+Facts that were needed last time are also requested in advance (questions.py), most of them by one command
+(combined_facts.py).
+"""
+
+from __future__ import annotations
+
+import re
+import socket
+import threading
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from paramiko import SSHException
+from pyinfra.api.command import StringCommand
+from pyinfra.api.exceptions import ConnectError
+from pyinfra.api.host import Host
+from pyinfra.api.state import State
+from pyinfra.connectors.local import LocalConnector
+from pyinfra.connectors.ssh import SSHConnector
+from pyinfra.connectors.ssh_util import raise_connect_error
+from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
+
+from primetime.converge.facts.batching import Combined, combine
+from primetime.converge.facts.invalidation import IsValid, after_change, after_command
+from primetime.core.remote_shell import RemoteShell
+
+KEEPALIVE_S = 10
+DEAD_AFTER_S = 60  # without a TCP acknowledgement; longer than a host takes to restart its network
+
+ATTEMPTS = 4  # logins to a busy host
+BUSY = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
+
+# The open shell does not support these arguments, so such commands get their own channel.
+_OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
+_ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
+
+Answer = tuple[int, list[str], list[str]]  # exit code, lines of standard output, and of standard error
+
+
+def _lined(code: int, out: bytes, err: bytes) -> Answer:
+    return code, _lines(out), _lines(err)
+
+
+def _lines(data: bytes) -> list[str]:
+    return data.decode(errors="replace").removesuffix("\n").split("\n") if data else []
+
+
+def _text(command: StringCommand | str) -> str:
+    return command if isinstance(command, str) else command.get_raw_value()
+
+
+_asking = threading.local()  # with gevent, of each greenlet
+
+
+class Reading:
+    """Whether a fact is being read, so that the connector's command changes nothing.
+
+    Each thread has its own answer: a deploy may read facts of other hosts than its own. With a common one, a fact would
+    turn into a command when another thread's fact ends, and get the answer to a question that was asked in advance.
+    """
+
+    def __get__(self, connector: Any, owner: Any = None) -> bool:
+        return id(connector) in getattr(_asking, "connectors", ())
+
+    def __set__(self, connector: Any, value: bool) -> None:
+        others = getattr(_asking, "connectors", frozenset[int]()) - {id(connector)}
+        _asking.connectors = others | {id(connector)} if value else others
+
+
+class NamedLocalConnector(LocalConnector):
+    """pyinfra's @local connector, with the node's name."""
+
+    reading = Reading()
+
+    def __init__(self, state: State, host: Host) -> None:
+        super().__init__(state, host)
+        self.asked: dict[str | None, list[str]] = defaultdict(list)
+
+    def run_shell_command(self, command: StringCommand, *args: Any, **arguments: Any) -> tuple[bool, CommandOutput]:
+        if self.reading:
+            self.asked[self.host.current_op_hash].append(_text(command))
+        return super().run_shell_command(command, *args, **arguments)
+
+
+class FastSSH(SSHConnector):
+    """Described in the module's docstring."""
+
+    _shell: RemoteShell | None = None
+    _enabled = False  # whether a unit was enabled, and systemd has not read that yet
+    reading = Reading()
+
+    def __init__(self, state: State, host: Host) -> None:
+        super().__init__(state, host)
+        self.asked: dict[str | None, list[str]] = defaultdict(list)  # operation → commands that read its facts
+        self.questions: dict[str, None] = {}  # all such commands, in order
+
+    def connect(self) -> None:
+        self._log_in()
+        try:
+            self._open()
+        except (OSError, SSHException, EOFError) as error:
+            raise_connect_error(self.host, "Could not start a shell", error)
+
+    def _log_in(self) -> None:
+        """Log in as pyinfra does, with more attempts if the host is busy."""
+        for attempt in range(1, ATTEMPTS + 1):
+            try:
+                super().connect()
+                return
+            except ConnectError as error:
+                if attempt == ATTEMPTS or not any(sign in str(error) for sign in BUSY):
+                    raise
+
+    def _open(self) -> None:
+        self._facts: dict[str, Answer] = {}
+        self._ahead: dict[str, Combined | str] = {}  # commands that read facts, without an answer yet
+        assert self.client is not None
+        transport: Any = self.client.get_transport()
+        transport.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # If a host disappears, its operation fails instead of blocking for ever.
+        transport.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, DEAD_AFTER_S * 1000)
+        transport.set_keepalive(KEEPALIVE_S)
+        self._turn = threading.Lock()  # roles may use several hosts in parallel, but a shell runs one command at a time
+        channel = transport.open_session()
+        channel.exec_command("exec sh")
+        self._shell = RemoteShell(channel.sendall, lambda: bytes(channel.recv(65536)))
+
+    def finish(self) -> None:
+        """After the host's last operation: have systemd read which units are enabled."""
+        if self._shell and self._enabled:
+            self._enabled = False
+            with suppress(OSError, SSHException, EOFError):  # the next converge would enable the units again
+                self.run_shell_command(StringCommand("systemctl daemon-reload"), _shell_executable=None)
+
+    def disconnect(self) -> None:
+        self.finish()
+        self._shell = None
+        super().disconnect()
+
+    def ask_ahead(self, lines: Iterable[str]) -> None:
+        """Request facts in advance, so that the host reads them one after another without waiting."""
+        assert self._shell is not None
+        with self._turn:
+            for each in combine(lines):
+                line = each if isinstance(each, str) else each.command
+                if line not in self._ahead:
+                    self._ahead[line] = each
+                    self._shell.tell(line)
+
+    def heard(self, line: str) -> str:
+        """The output of a line that was asked ahead."""
+        with self._turn:
+            while line in self._ahead:
+                self._hear()
+            return "\n".join(self._facts[line][1])
+
+    def run_shell_command(
+        self, command: StringCommand, print_output: bool = False, print_input: bool = False, **arguments: Any
+    ) -> tuple[bool, CommandOutput]:
+        if self.reading:
+            self.asked[self.host.current_op_hash].append(_text(command))
+        else:
+            self._keep(after_command(_text(command)))
+        if any(arguments.get(name) for name in _OWN_CHANNEL):
+            return super().run_shell_command(command, print_output, print_input, **arguments)
+        accepted = arguments.pop("_success_exit_codes", None) or [0]
+        for name in _OWN_CHANNEL:
+            arguments.pop(name, None)
+        if arguments.get("_shell_executable") == "sh":  # pyinfra's default, which the open shell is anyway
+            arguments["_shell_executable"] = None
+        line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
+        code, out, err = self._answer(line)
+        output = [OutputLine("stdout", text) for text in out] + [OutputLine("stderr", text) for text in err]
+        return code in accepted, CommandOutput(output)
+
+    def put_file(self, filename_or_io: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
+        self._keep(after_change([remote_filename]))
+        try:
+            return bool(super().put_file(filename_or_io, remote_filename, *args, **kwargs))
+        except EOFError as error:  # pyinfra does not treat it as a lost connection
+            raise OSError("the connection was lost during a file transfer") from error
+
+    def _answer(self, line: str) -> Answer:
+        """Run a command, or return a cached fact if nothing has changed since."""
+        assert self._shell is not None
+        with self._turn:
+            if not self.reading:
+                line, enabled = _ENABLE.subn("systemctl enable --no-reload ", line)
+                self._enabled |= bool(enabled)
+                return _lined(*self._shell.run(line))
+            self.questions[line] = None
+            while line not in self._facts and self._ahead:
+                self._hear()
+            if line not in self._facts:
+                self._facts[line] = _lined(*self._shell.run(line))
+            return self._facts[line]
+
+    def _hear(self) -> None:
+        """Read the next answer to a request in advance."""
+        assert self._shell is not None
+        line, request = next(iter(self._ahead.items()))
+        answer = _lined(*self._shell.answer())
+        if isinstance(request, str):
+            self._facts[line] = answer
+        else:
+            self._facts |= {question: (0, lines, []) for question, lines in request.split(answer[1]).items()}
+        del self._ahead[line]
+
+    def _keep(self, is_valid: IsValid) -> None:
+        """Before a change: forget all other facts."""
+        with self._turn:
+            while self._ahead:
+                self._hear()
+            self._facts = {line: said for line, said in self._facts.items() if is_valid(line, said[1])}

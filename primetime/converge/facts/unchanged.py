@@ -1,0 +1,160 @@
+"""Detects that nothing has changed since the last converge, if that one had nothing to change.
+
+The result of a converge depends on files on this machine, on facts about the hosts, and on the tables of HBase. A
+converge without changes saves a record of all three. The next converge compares this record first, which takes a fifth
+of the time of a full converge. It does a full one if anything differs, or if the record is missing or too old.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from primetime.converge.dry_run import saved_plan
+from primetime.core import files, program, ssh
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import cache, home
+from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
+from primetime.topology import Topology
+
+FORMAT = 1
+OLDEST_S = 12 * 3600  # certificates and secrets expire
+ANSWER_S = 20.0
+TABLES_S = 5.0
+SSH_PORT = 22
+# HBase's Thrift2 call getTableNamesByPattern(regex=".*", includeSysTables=false), in the binary protocol.
+ASK_TABLES = b"".join(
+    (
+        b"\x80\x01\x00\x01\x00\x00\x00\x16getTableNamesByPattern\x00\x00\x00\x00",
+        b"\x0b\x00\x01\x00\x00\x00\x02.*\x02\x00\x02\x00\x00",
+    )
+)
+
+Stamp = list[int] | None  # mtime, inode and size of a file; None if it does not exist
+Address = tuple[str, int]
+
+
+class Reads:
+    """Records the files that this process opens from now on, and the addresses that it connects to."""
+
+    def __init__(self) -> None:
+        self.files: dict[str, Stamp] = {}
+        self.addresses: set[Address] = set()
+        # Python itself, caches of earlier converges, and the source, which has its own stamp
+        ours = [cache() / "templates", home() / "questions", home() / "operations.json", *saved_plan.folders()]
+        self._ignored = tuple(map(str, ("/proc", "/dev", sys.prefix, Path(os.__file__).parent, *ours)))
+        sys.addaudithook(self._note)
+
+    def _note(self, event: str, given: tuple[Any, ...]) -> None:
+        if event == "open" and isinstance(given[0], str) and given[2] & os.O_ACCMODE == os.O_RDONLY:
+            path = str(Path(given[0]).absolute())
+            if path not in self.files and not path.startswith(self._ignored) and not path.endswith(".pyc"):
+                self.files[path] = _stamp(path)
+        elif event == "socket.connect" and isinstance(given[1], tuple):
+            self.addresses.add(given[1][:2])
+
+
+class Dependencies:
+    """Everything except the source that the result of a converge depends on."""
+
+    def __init__(self, inventory: Inventory, reads: Reads) -> None:
+        self.topology = inventory.topology.name
+        self._reads = reads
+        self._gateway = inventory.endpoint("hbase_thrift", "thrift") if "hbase_thrift" in inventory.cluster else None
+        self._tables = ""
+        with suppress(OSError):  # HBase is not installed yet
+            self._tables = ask_tables(self._gateway)
+
+    def found(self, hosts: Mapping[str, tuple[str, str]] | None) -> dict[str, Any] | None:
+        """The record for `remember`, or None if the converge also read other sources.
+
+        `hosts` has the digest command of each host, and its output.
+        """
+        others = {address for address in self._reads.addresses if address[1] != SSH_PORT} - {self._gateway}
+        if hosts is None or others:
+            return None
+        return {"files": self._reads.files, "hosts": hosts, "gateway": self._gateway, "tables": self._tables}
+
+
+def stamp_sources(topology: Topology) -> str:
+    """A hash of the source, the topology file, and the environment variables of primetime."""
+    stamps = [(str(path), _stamp(path)) for path in (Path(topology.file), *saved_plan.sources())]
+    settings = sorted(
+        (name, value) for name, value in os.environ.items() if name.startswith("PRIMETIME_") and name != program.CALLED
+    )
+    return sha256(repr((sys.version, settings, stamps)).encode()).hexdigest()
+
+
+def remember(topology: Topology, sources: str, operations: int, depends_on: Mapping[str, Any] | None) -> None:
+    """Save the record of a converge without changes, or delete it if `depends_on` is None.
+
+    `sources` is from `stamp_sources`, called before the converge.
+    """
+    if depends_on is None:
+        _file(topology).unlink(missing_ok=True)
+        return
+    content = {"format": FORMAT, "at": time.time(), "sources": sources, "operations": operations, **depends_on}
+    _file(topology).parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    files.write_text(_file(topology), json.dumps(content), mode=0o600)
+
+
+def operations(topology: Topology, sources: str) -> int | None:
+    """The number of operations of the last converge, or None if something may have changed since."""
+    kept = files.read_json(_file(topology)) or {}
+    if kept.get("format") != FORMAT or kept["sources"] != sources or not 0 <= time.time() - kept["at"] < OLDEST_S:
+        return None
+    if any(_stamp(path) != stamp for path, stamp in kept["files"].items()):
+        return None
+    located = live(topology).located
+    if located.keys() != kept["hosts"].keys():
+        return None
+
+    def is_same(node: str) -> bool:
+        command, printed = kept["hosts"][node]
+        return ssh.run(located[node].ssh_config, node, command, ANSWER_S) == str(printed)
+
+    with ThreadPoolExecutor(len(located) + 1) as pool:
+        tables = pool.submit(ask_tables, kept["gateway"])
+        try:
+            same = all(pool.map(is_same, located)) and tables.result() == kept["tables"]
+        except (PrimetimeError, OSError):  # a full converge reports the error
+            return None
+    return int(kept["operations"]) if same else None
+
+
+def forget(name: str) -> None:
+    """Delete all that converges remember of a topology's hosts. For temporary hosts."""
+    for folder in ("unchanged", "questions"):
+        (home() / folder / f"{name}.json").unlink(missing_ok=True)
+
+
+def ask_tables(gateway: Sequence[Any] | None) -> str:
+    """A hash of the names of HBase's tables; empty without a gateway. Raises OSError if it does not respond."""
+    if gateway is None:
+        return ""
+    with socket.create_connection((gateway[0], gateway[1]), TABLES_S) as connection:
+        connection.sendall(ASK_TABLES)
+        connection.shutdown(socket.SHUT_WR)  # the gateway closes the connection after its response
+        return sha256(b"".join(iter(lambda: connection.recv(65536), b""))).hexdigest()
+
+
+def _file(topology: Topology) -> Path:
+    return home() / "unchanged" / f"{topology.name}.json"
+
+
+def _stamp(path: str | Path) -> Stamp:
+    try:
+        found = Path(path).stat()
+    except OSError:
+        return None
+    return [found.st_mtime_ns, found.st_ino, found.st_size]

@@ -1,0 +1,1 @@
+"""A topology's resources and live hosts on EC2."""

@@ -1,0 +1,121 @@
+"""The live machines of a topology on EC2, found by their tags: declared nodes and members of scaling groups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from ipaddress import IPv4Network
+from typing import Any
+
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.aws.ec2 import ec2_filters
+from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.tags import DATA_DEVICE, NAME, OWNER, SPOOL_DEVICE
+from primetime.inventory.ec2 import ssh as ec2_ssh
+from primetime.inventory.ec2.resources import BAKE, NODE, Aws, aws
+from primetime.inventory.ec2.ssh import Machine, SshFiles
+from primetime.inventory.model import Inventory, Located
+from primetime.topology import NodeSpec, Topology, cloud_of, inventory_groups
+from primetime.topology.ec2_cluster import Cloud, CloudGroup
+from primetime.topology.validate_values import PRIVATE
+
+
+def machines(services: Aws, topology: Topology) -> list[Machine]:
+    """All pending and running machines. Members of scaling groups are named after their instance."""
+    filters = ec2_filters({f"tag:{OWNER}": topology.name, "instance-state-name": ["pending", "running"]})
+    answer = services.ec2.connection.ask("DescribeInstances", Filter=filters)
+    every = [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
+    return sorted(map(_machine, every), key=lambda each: each.name)
+
+
+def _machine(plain: Mapping[str, Any]) -> Machine:
+    tags = untagged(plain["tagSet"], "key", "value")
+    name = tags.get(NODE) or f"{tags[NAME]}-{plain['instanceId']}"
+    group = name.rpartition("-")[0] if NODE in tags else tags[NAME]
+    public = plain.get("ipAddress") or ""
+    zone = plain["placement"]["availabilityZone"]
+    return Machine(
+        plain["instanceId"],
+        name,
+        group,
+        plain["privateIpAddress"],
+        public,
+        zone,
+        attached(plain),
+        BAKE in tags,
+        attached(plain, DATA_DEVICE),
+    )
+
+
+def attached(plain: Mapping[str, Any], device: str = SPOOL_DEVICE) -> str:
+    """The volume attached to an instance as `device`, by default its spool; empty if there is none."""
+    for each in plain.get("blockDeviceMapping") or []:
+        if each["deviceName"] == device and each.get("ebs"):
+            return str(each["ebs"]["volumeId"])
+    return ""
+
+
+def inventory(topology: Topology, services: Aws | None = None, here: bool = False) -> Inventory:
+    """Return the live inventory. UsageError if declared nodes are not up. `here`: without SSH to other hosts."""
+    cloud = cloud_of(topology)
+    services = services or aws(cloud.region)
+    found = [each for each in machines(services, topology) if here or not each.baking]
+    _require_nodes(topology, found)
+    disks = {group.name: group.disk_gb or 0 for group in cloud.groups}
+    _require_disks(topology, found, disks)
+    reached = {each.name: _reached(cloud, each) for each in found}
+    ssh = SshFiles("", "", "") if here else ec2_ssh.write_ssh_files(services, topology, found, reached)
+    located = {
+        each.name: Located(
+            each.address,
+            ssh.key,
+            ssh.known_hosts,
+            ssh.config,
+            reached[each.name],
+            each.spool,
+            each.disk,
+            disks[each.group],
+            each.baking,
+        )
+        for each in found
+    }
+    scaling = {group.name: group for group in cloud.groups if group.scales}
+    coming = tuple(_member(group, name) for name, group in scaling.items())
+    members = frozenset(each.name for each in found if each.group in scaling)
+    live = replace(topology, nodes=tuple(_specs(topology, cloud, found)))
+    return Inventory(live, located, cloud.network, cloud.controllers, coming, members)
+
+
+def _specs(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> Iterator[NodeSpec]:
+    """The declared nodes in order, then the existing members of scaling groups."""
+    yield from topology.nodes
+    for group in cloud.groups:
+        for each in found:
+            if group.scales and each.group == group.name:
+                yield _member(group, each.name)
+
+
+def _member(group: CloudGroup, name: str) -> NodeSpec:
+    return NodeSpec(name, inventory_groups(list(group.roles)), group.memory_mb)
+
+
+def _require_nodes(topology: Topology, found: Iterable[Machine]) -> None:
+    missing = sorted({node.name for node in topology.nodes} - {each.name for each in found})
+    if missing or not found:
+        which = f"{', '.join(missing)} not running" if missing and found else "no host is up"
+        raise UsageError(f"{topology.name}: {which}: start them with {topology.command('up', '--yes')}")
+
+
+def _require_disks(topology: Topology, found: Iterable[Machine], disks: Mapping[str, int]) -> None:
+    """Raise PrimetimeError if a node's data disk is not attached: its roles would use the root disk."""
+    if lacking := [each.name for each in found if disks.get(each.group) and not each.disk and not each.baking]:
+        raise PrimetimeError(
+            f"{topology.name}: the data disk of {', '.join(lacking)} is not attached yet: attach it with "
+            f"{topology.command('up', '--yes')}"
+        )
+
+
+def _reached(cloud: Cloud, machine: Machine) -> str:
+    """Return the address for SSH: the private one if a controller's network is private, else the public one."""
+    inside = any(IPv4Network(cidr).subnet_of(pool) for cidr in cloud.controllers for pool in PRIVATE)
+    return machine.address if inside or not machine.public else machine.public

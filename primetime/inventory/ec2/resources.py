@@ -1,0 +1,371 @@
+"""The existing EC2 resources of a topology, found by their tags: one Describe call for each kind (and page)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from libcloud.common.types import LibcloudError
+from libcloud.storage.base import Container
+from libcloud.storage.types import ContainerDoesNotExistError, ObjectDoesNotExistError
+
+from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, LifecycleHook
+from primetime.drivers.aws.connection import AwsDriver
+from primetime.drivers.aws.ebs_volumes import Volume, Volumes
+from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
+from primetime.drivers.aws.iam import Account, IamDriver, StsDriver
+from primetime.drivers.aws.load_balancer import BalancingDriver, NetworkBalancer, TargetGroup
+from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.s3 import StorageDriver
+from primetime.drivers.aws.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.tags import ADOPTED_DEVICES, LEAST, NAME, OWNER
+from primetime.inventory.ec2 import queues as ec2_queues
+from primetime.topology import ec2_names
+
+if TYPE_CHECKING:
+    from primetime.drivers.aws.cloudwatch import AlarmsDriver
+    from primetime.drivers.aws.sqs import QueuesDriver
+
+DIGEST, NODE = "primetime:digest", "primetime:node"
+IMAGE = "primetime:image"  # on a launch template: the declared release, and the image chosen for it
+PROTECTED = "primetime:protected"  # on a node: EC2 refuses to terminate it
+# on images and machines that become one: the version, and the base image
+BAKE, BASE = "primetime:bake", "primetime:base"
+ALIVE = ["pending", "running", "stopping", "stopped"]
+Key = tuple[str, str]  # kind, name
+Rule = tuple[str, int, str]  # transport, port, source
+SPARE = "spare-"  # prefix of a kind: a duplicate that should be removed
+
+
+@dataclass(frozen=True)
+class Aws:
+    """The AWS services in one region."""
+
+    ec2: Ec2Driver
+    scaling: AutoScalingDriver
+    balancing: BalancingDriver
+    parameters: ParametersDriver
+    storage: StorageDriver
+    iam: IamDriver
+    sts: StsDriver
+
+    @property
+    def calls(self) -> list[str]:
+        """Every action that was sent."""
+        return [call for driver in vars(self).values() if isinstance(driver, AwsDriver) for call in driver.calls]
+
+    @cached_property
+    def queues(self) -> QueuesDriver:
+        """SQS, for apps with queues."""
+        from primetime.drivers.aws.sqs import QueuesDriver
+
+        return QueuesDriver(region=self.ec2.region_name)
+
+    @cached_property
+    def alarms(self) -> AlarmsDriver:
+        """CloudWatch, for groups that scale by a queue."""
+        from primetime.drivers.aws.cloudwatch import AlarmsDriver
+
+        return AlarmsDriver(region=self.ec2.region_name)
+
+    @property
+    def volumes(self) -> Volumes:
+        return Volumes(self.ec2.connection)
+
+    @cached_property
+    def account(self) -> Account:
+        """The account of these credentials."""
+        return self.sts.account()
+
+    def read(self, topology: str, key: str) -> bytes | None:
+        """An object in the topology's bucket; None if it does not exist."""
+        try:
+            found = self.storage.get_object(ec2_names.bucket(topology, self.ec2.region_name, self.account), key)
+            return b"".join(found.as_stream())
+        except (ContainerDoesNotExistError, ObjectDoesNotExistError):
+            return None
+
+    def keep(self, topology: str, key: str, path: Path) -> None:
+        """Upload a file to the topology's bucket."""
+        bucket = ec2_names.bucket(topology, self.ec2.region_name, self.account)
+        self.storage.upload_object(str(path), Container(bucket, {}, self.storage), key)
+
+
+def aws(region: str) -> Aws:
+    """The services of a region, with credentials and endpoints from the environment."""
+    return Aws(
+        Ec2Driver(region=region),
+        AutoScalingDriver(region=region),
+        BalancingDriver(region=region),
+        ParametersDriver(region=region),
+        StorageDriver(region=region),
+        IamDriver(region=region),
+        StsDriver(region=region),
+    )
+
+
+@dataclass(frozen=True)
+class Thing:
+    """An existing resource: its AWS id, and its values in the same format as `wanted`."""
+
+    kind: str
+    name: str
+    id: str
+    values: Mapping[str, Any] = field(default_factory=dict)
+    sizes: tuple[str, ...] = ()
+    extra: Any = None
+    within: str = ""  # id of its network
+
+    @property
+    def key(self) -> Key:
+        return self.kind, self.name
+
+
+def find(services: Aws, topology: str) -> dict[Key, Thing]:
+    """All resources with the topology's tag, path or name. The services are queried in parallel.
+
+    If there are two of the same kind and name (a repeated call came before the first one was visible), the second is
+    marked as spare.
+    """
+    with ThreadPoolExecutor(7) as pool:
+        ec2 = pool.submit(list, _ec2(services.ec2, topology))
+        disks = pool.submit(list, _disks(services.ec2, topology))
+        balancing = pool.submit(list, _balancing(services.balancing, topology))
+        scaling = pool.submit(list, _scaling(services, topology))
+        parameters = pool.submit(list, _parameters(services.parameters, topology))
+        roles = pool.submit(list, _roles(services, topology))
+        objects = pool.submit(list, _objects(services, topology))
+    asked = (ec2, disks, balancing, scaling, parameters, roles, objects)
+    every = [thing for each in asked for thing in each.result()]
+    every += [Thing(*each) for each in ec2_queues.find(services, topology, every)]
+    names = {thing.id: thing.name for thing in every if thing.kind in ("subnet", "target-group")}
+    found: dict[Key, Thing] = {}
+    used = Counter(thing.within for thing in every)
+    for thing in sorted(every, key=lambda each: (-used[each.id], not each.within)):
+        each = _with_names(thing, names)
+        if thing.key in found:
+            holds = {"holds": used[thing.id] if thing.kind == "network" else 0}
+            each = replace(each, kind=f"{SPARE}{thing.kind}", name=thing.id, values=holds)
+        found[each.key] = each
+    return found
+
+
+def find_balancers(services: Aws, topology: str) -> list[Thing]:
+    """Only load balancers, with their target groups and listeners."""
+    return list(_balancing(services.balancing, topology))
+
+
+def _with_names(thing: Thing, names: Mapping[str, str]) -> Thing:
+    """The same, with zones instead of subnet ids, and names instead of target group ids."""
+    values = dict(thing.values)
+    if "subnets" in values:
+        values["zones"] = tuple(sorted(names.get(subnet, subnet) for subnet in values.pop("subnets")))
+    if "targets" in values:
+        values["targets"] = tuple(sorted(names.get(each, each) for each in values["targets"]))
+    return replace(thing, values=values)
+
+
+def _ec2(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    for finder in (_network, _routes, _security, _templates, _machines, _images):
+        yield from finder(ec2, topology)
+
+
+def _described(ec2: Ec2Driver, action: str, into: str, topology: str, **more: Any) -> Iterator[tuple[Any, str]]:
+    """(description, primetime:name) of each resource with the topology's tag."""
+    answer = ec2.connection.ask(action, Filter=ec2_filters({f"tag:{OWNER}": topology, **more}))
+    for each in answer.get(into) or []:
+        yield each, untagged(each.get("tagSet"), "key", "value").get(NAME, "")
+
+
+def _network(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    for each, name in _described(ec2, "DescribeVpcs", "vpcSet", topology):
+        yield Thing("network", name, each["vpcId"], {"cidr": each["cidrBlock"]})
+    for each, name in _described(ec2, "DescribeInternetGateways", "internetGatewaySet", topology):
+        attached = [one["vpcId"] for one in each.get("attachmentSet") or []]
+        within = attached[0] if attached else ""
+        yield Thing("gateway", name, each["internetGatewayId"], {"attached": bool(attached)}, (), attached, within)
+    for each, name in _described(ec2, "DescribeSubnets", "subnetSet", topology):
+        yield Thing("subnet", name, each["subnetId"], {"cidr": each["cidrBlock"]}, within=each["vpcId"])
+        if each.get("mapPublicIpOnLaunch") == "true":
+            yield Thing("addresses", name, each["subnetId"], {"public": True})
+
+
+def _routes(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    for each, name in _described(ec2, "DescribeRouteTables", "routeTableSet", topology):
+        default = any(
+            route.get("destinationCidrBlock") == "0.0.0.0/0" and route.get("gatewayId") for route in each["routeSet"]
+        )
+        joined = {
+            one["subnetId"]: one["routeTableAssociationId"]
+            for one in each.get("associationSet") or []
+            if one.get("subnetId")
+        }
+        values = {"default": default, "subnets": tuple(joined)}
+        yield Thing("routes", name, each["routeTableId"], values, (), joined, each["vpcId"] if joined else "")
+
+
+def _security(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    every = list(_described(ec2, "DescribeSecurityGroups", "securityGroupInfo", topology))
+    names = {each["groupId"]: name for each, name in every}
+    for each, name in every:
+        yield Thing("security-group", name, each["groupId"])
+        rules = dict(rule for permission in each.get("ipPermissions") or [] for rule in _rules(permission, names))
+        if rules:
+            yield Thing("rules", name, each["groupId"], {"rules": tuple(sorted(rules))}, extra=rules)
+
+
+_SOURCES = {  # list name in answers → in calls, and the key of the source
+    "groups": ("Groups", "groupId"),
+    "ipRanges": ("IpRanges", "cidrIp"),
+    "ipv6Ranges": ("Ipv6Ranges", "cidrIpv6"),
+    "prefixListIds": ("PrefixListIds", "prefixListId"),
+}
+
+
+def _rules(permission: Mapping[str, Any], names: Mapping[str, str]) -> Iterator[tuple[Rule, dict[str, Any]]]:
+    """Return (rule as in plans, permission that revokes it) of all sources, including manual additions."""
+    first, last = (int(permission.get(key) or -1) for key in ("fromPort", "toPort"))
+    transport = permission["ipProtocol"]
+    ports = {"FromPort": first, "ToPort": last} if transport != "-1" else {}
+    for answered, (asked, word) in _SOURCES.items():
+        for each in permission.get(answered) or []:
+            source = names.get(each[word], each[word]) + (f" (up to port {last})" if last != first else "")
+            wire = {"IpProtocol": transport, **ports, asked: [{f"{word[0].upper()}{word[1:]}": each[word]}]}
+            yield (transport, first, source), wire
+
+
+def _templates(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    for each in ec2.ex_list_launch_templates({f"tag:{OWNER}": topology}):
+        known, _, version = each.tags.get(DIGEST, "").partition("@")
+        as_declared = known if version == str(each.latest) else f"version {each.latest} was created by hand"
+        yield Thing("template", each.tags[NAME], each.id, {"digest": as_declared}, extra=each)
+
+
+def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[Thing]:
+    balancers, targets = balancing.list_balancers(), balancing.ex_list_target_groups()
+    tags = balancing.ex_tags([*(each.id for each in balancers), *(each.id for each in targets)])
+
+    def mine(each: NetworkBalancer | TargetGroup) -> bool:
+        return tags.get(each.id, {}).get(OWNER) == topology
+
+    for target in [each for each in targets if mine(each)]:
+        values = {"port": target.port, "health": target.health_path}
+        yield Thing("target-group", tags[target.id][NAME], target.id, values, extra=target)
+    for balancer in [each for each in balancers if mine(each)]:
+        name = tags[balancer.id][NAME]
+        yield Thing("balancer", name, balancer.id, extra=balancer)
+        if balancing.ex_is_spread_over_zones(balancer.id):
+            yield Thing("spread", name, balancer.id, {"zones": "all"})
+        targets_of = {each.id: tags[each.id][NAME] for each in targets if mine(each)}
+        for listener in balancing.ex_list_listeners(balancer.id):
+            yield Thing("listener", targets_of.get(listener.target_group, name), listener.id, {"port": listener.port})
+
+
+def _scaling(services: Aws, topology: str) -> Iterator[Thing]:
+    scaling = services.scaling
+    for group in scaling.list_auto_scale_groups(ex_tags={OWNER: topology}):
+        name = group.tags[NAME]
+        sizes = tuple(member.size for member in group.members)
+        yield Thing("group", name, group.name, _group_values(group), sizes, group)
+        for hook in scaling.ex_list_hooks(group.name):
+            yield Thing("hook", f"{name}/{hook.name}", hook.name, hook_values(hook), extra=group.name)
+        for (_, key), action in scaling.ex_list_scheduled_actions(group.name).items():
+            values = {"min": action.min_size, "desired": action.desired, "start": action.start}
+            yield Thing("action", f"{name}/{key}", key, values, extra=group.name)
+        yield from (Thing(*each) for each in ec2_queues.following(services, group, name))
+
+
+def hook_values(hook: LifecycleHook) -> dict[str, Any]:
+    """A hook in the format that plans compare."""
+    return {"transition": hook.transition, "seconds": hook.timeout_s, "otherwise": hook.otherwise}
+
+
+def _group_values(group: AutoScaleGroup) -> dict[str, Any]:
+    """The group's values. `min` comes from a tag, because scheduled actions change the real minimum."""
+    subnets = (group.extra.get("VPCZoneIdentifier") or "").split(",")
+    mix = group.extra.get("MixedInstancesPolicy") or {}
+    share = (mix.get("InstancesDistribution") or {}).get("OnDemandPercentageAboveBaseCapacity", "100")
+    overrides = (mix.get("LaunchTemplate") or {}).get("Overrides") or []
+    return {
+        "min": int(group.tags.get(LEAST, group.min_size)),
+        "max": group.max_size,
+        "subnets": tuple(subnet for subnet in subnets if subnet),
+        "targets": tuple(group.extra.get("TargetGroupARNs") or ()),
+        "sizes": tuple(each["InstanceType"] for each in overrides),
+        "spot": f"{100 - int(share)}%",
+    }
+
+
+def _machines(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    filters = ec2_filters({f"tag:{OWNER}": topology, "tag-key": [NODE, BAKE], "instance-state-name": ALIVE})
+    answer = ec2.connection.ask("DescribeInstances", Filter=filters)
+    for reservation in answer.get("reservationSet") or []:
+        for each in reservation["instancesSet"]:
+            values = {"size": each["instanceType"], "zone": each["placement"]["availabilityZone"]}
+            marks, state = untagged(each["tagSet"], "key", "value"), each["instanceState"]["name"]
+            kind, name = ("node", marks[NODE]) if NODE in marks else ("baking", marks[NAME])
+            values |= {"version": marks[BAKE]} if kind == "baking" else {}
+            yield Thing(kind, name, each["instanceId"], values, (each["instanceType"],), state)
+            if PROTECTED in marks:
+                yield Thing("protection", name, each["instanceId"], {"from": "termination"})
+
+
+def _disks(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    """Volumes that outlive their machines: data disks, and spools that are detached or taken over."""
+    for each in Volumes(ec2.connection).list_volumes({OWNER: topology}):
+        if name := each.tags.get(NODE):
+            yield Thing("disk", name, each.id, {"gb": each.gb}, extra=each)
+            if each.instance:
+                yield Thing("attachment", name, each.id, {"attached": True}, extra=each)
+        elif is_orphan(each):
+            yield Thing("spool", each.id, each.id, extra=each)
+
+
+def is_orphan(volume: Volume) -> bool:
+    """Whether the volume is a spool whose own machine no longer exists."""
+    return NODE not in volume.tags and (volume.state == "available" or volume.device in ADOPTED_DEVICES)
+
+
+def _images(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
+    """Baked images."""
+    answer = ec2.connection.ask("DescribeImages", Owner=["self"], Filter=ec2_filters({f"tag:{OWNER}": topology}))
+    for each in answer.get("imagesSet") or []:
+        marks = untagged(each.get("tagSet"), "key", "value")
+        values = {"group": marks[NAME], "base": marks.get(BASE, ""), "state": each["imageState"]}
+        values["made"] = each.get("creationDate") or ""
+        disks = [one["ebs"]["snapshotId"] for one in each.get("blockDeviceMapping") or [] if one.get("ebs")]
+        yield Thing("image", f"{marks[NAME]}/{marks.get(BAKE, '')}", each["imageId"], values, extra=disks)
+
+
+def _parameters(parameters: ParametersDriver, topology: str) -> Iterator[Thing]:
+    path = ec2_names.parameters(topology)
+    for each in parameters.list_parameters(path):
+        yield Thing("parameter", each.name.removeprefix(path), each.name)
+
+
+def _roles(services: Aws, topology: str) -> Iterator[Thing]:
+    for each in services.iam.list_machine_roles(ec2_names.roles(services.ec2.region_name, topology)):
+        group, _, digest = each.description.partition(" ")
+        yield Thing("role", group, each.name, {"digest": digest})
+
+
+def _objects(services: Aws, topology: str) -> Iterator[Thing]:
+    """The bucket and the complete bundles in it."""
+    bucket = ec2_names.bucket(topology, services.ec2.region_name, services.account)
+    try:
+        container = Container(bucket, {}, services.storage)
+        objects = services.storage.list_container_objects(container, prefix=f"{ec2_names.BUNDLES}/")
+    except LibcloudError as error:  # one call shows whether the bucket exists and what it contains
+        if "404" not in str(error):
+            raise
+        return
+    yield Thing("bucket", topology, bucket)
+    for each in objects:
+        _, version, name = each.name.split("/")
+        if name == ec2_names.SIGNATURE:
+            yield Thing("bundle", version, each.name)

@@ -1,0 +1,73 @@
+"""SSH access to machines on EC2: the operators' key and the machines' host keys.
+
+The key is a parameter that only operators may read. Each machine uploads its host key to the topology's bucket during
+its configuration, so no host key is accepted unchecked.
+"""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from primetime.core.errors import PrimetimeError
+from primetime.core.files import write_text
+from primetime.core.paths import home
+from primetime.core.ssh_config import Host, host_key, key_pair, write_config
+from primetime.inventory.ec2.resources import Aws
+from primetime.topology import Topology, ec2_names
+
+
+@dataclass(frozen=True)
+class Machine:
+    """A live instance. `name` as in the inventory, `group` as in the topology file."""
+
+    id: str
+    name: str
+    group: str
+    address: str
+    public: str
+    zone: str = ""
+    spool: str = ""  # volume of its spool
+    baking: bool = False  # it only exists to become an image
+    disk: str = ""  # volume of its data disk
+
+
+@dataclass(frozen=True)
+class SshFiles:
+    """Paths of SSH's files on this machine."""
+
+    key: str
+    known_hosts: str
+    config: str
+
+
+def private_key(text: str) -> Ed25519PrivateKey:
+    """The key in a parameter: 32 bytes in URL-safe base64."""
+    return Ed25519PrivateKey.from_private_bytes(base64.urlsafe_b64decode(text + "=" * (-len(text) % 4)))
+
+
+def write_ssh_files(
+    services: Aws, topology: Topology, machines: Sequence[Machine], reached: Mapping[str, str]
+) -> SshFiles:
+    """Write key, known_hosts and ssh_config for all machines. Machines without an uploaded host key are refused."""
+    text = services.parameters.get_parameter(ec2_names.parameters(topology.name) + ec2_names.SSH)
+    if text is None:
+        raise PrimetimeError(f"{topology.name} has no SSH key: create it with {topology.command('up', '--yes')}")
+    folder = home() / "ec2" / topology.name
+    folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+    key, known, config = (folder / name for name in ("ssh_key", "known_hosts", "ssh_config"))
+    write_text(key, key_pair(private_key(text), "")[0], mode=0o600)
+    with ThreadPoolExecutor(max_workers=8) as pool:
+        host_keys = list(pool.map(lambda each: _host_key(services, topology, each), machines))
+    hosts = [Host(each.name, reached[each.name], found) for each, found in zip(machines, host_keys, strict=True)]
+    write_config(config, known, key, hosts)
+    return SshFiles(str(key), str(known), str(config))
+
+
+def _host_key(services: Aws, topology: Topology, machine: Machine) -> str:
+    found = services.read(topology.name, ec2_names.host_key(machine.group, machine.id))
+    return host_key(found.decode()) if found else ""

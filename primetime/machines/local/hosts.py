@@ -1,0 +1,192 @@
+"""Hosts of a local topology: create, start and remove them, and find leftovers."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from primetime import artifacts
+from primetime.artifacts import jvm_class_archive
+from primetime.core import distributions
+from primetime.core.errors import NotAsDeclared
+from primetime.core.progress import Progress
+from primetime.drivers.base import MakesMany, Prepares
+from primetime.drivers.nspawn import leftovers
+from primetime.drivers.vagrant import containers
+from primetime.inventory.host_data import heap_mb
+from primetime.inventory.providers import driver_for
+from primetime.machines.local import expiry
+from primetime.rolespec.settings import packages
+from primetime.topology import NodeSpec, Topology
+from primetime.topology.secrets import topology as secrets
+
+
+@dataclass(frozen=True)
+class Step:
+    """A difference between the declared and the existing hosts, and the action that removes it."""
+
+    action: str  # "create" or "start"
+    node: NodeSpec
+
+    def __str__(self) -> str:
+        return f"{self.action} {self.node.name} ({self.node.memory_mb} MiB: {', '.join(self.node.groups)})"
+
+
+def plan(topology: Topology, found: dict[str, str]) -> list[Step]:
+    """Steps from the existing hosts (node name → libcloud state) to the declared ones."""
+    steps = []
+    for node in topology.nodes:
+        if node.name not in found:
+            steps.append(Step("create", node))
+        elif found[node.name] != "running":
+            steps.append(Step("start", node))
+    return steps
+
+
+def found(topology: Topology) -> dict[str, str]:
+    """Node name → libcloud state of every existing host of this topology."""
+    return {node.name: str(node.state) for node in driver_for(topology).list_nodes()}
+
+
+def undeclared(topology: Topology, found: dict[str, str]) -> list[str]:
+    """Hosts that exist but are not declared (any more)."""
+    return sorted(found.keys() - {node.name for node in topology.nodes})
+
+
+def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool = False) -> int:
+    """Create and start the declared hosts; returns the number of hosts created or started.
+
+    With `wait`, returns when all hosts accept SSH connections. New hosts start with the packages of their roles
+    installed, unless `plain` is set.
+    """
+    for node in topology.nodes:
+        heap_mb(node)  # fails for a host that is too small for its daemons, before anything is created
+    driver = driver_for(topology)
+    created = secrets.make_missing(topology)
+    if created:
+        progress(f"created secrets: {', '.join(created)}")
+    exists = found(topology)
+    extra = undeclared(topology, exists)
+    if extra:
+        raise NotAsDeclared(
+            f"{topology.name} has hosts that are not declared: {', '.join(extra)}: declare them, or remove them and "
+            f"all show data with {topology.command('demo', 'reset')}, or remove everything with "
+            f"{topology.command('down', '--yes')}"
+        )
+    _require_addresses(topology, driver)
+    steps = plan(topology, exists)
+    image = driver.ex_ensure_image(topology.image, progress=progress) if steps else None
+    with ThreadPoolExecutor(max_workers=8) as pool:
+        if isinstance(driver, Prepares) and not plain:
+            prepared = _prepare(driver, steps, image, pool, progress)
+            _take(driver, steps, image, pool, progress, prepared)
+        else:
+            fetched = pool.submit(_fetch_debs, steps, image, progress)
+            _take(driver, steps, image, pool, progress, {})
+            fetched.result()
+    if wait:
+        driver.ex_wait_for_ssh(driver.list_nodes())
+    return len(steps)
+
+
+def prepare(topology: Topology, progress: Progress) -> None:
+    """Create the network and the image that the hosts need."""
+    driver = driver_for(topology)
+    driver.ex_create_network()
+    driver.ex_ensure_image(topology.image, progress=progress)
+
+
+def _prepare(
+    driver: Any, steps: list[Step], image: Any, pool: ThreadPoolExecutor, progress: Progress
+) -> dict[tuple[str, ...], list[str]]:
+    """Return image layers with the packages and archives of each host's roles, so that no converge waits for them."""
+    kinds = {step.node.groups for step in steps if step.action == "create"}
+    if not kinds:
+        return {}
+    built = artifacts.ensure({group for groups in kinds for group in groups}, image.id, progress)
+
+    def prepare(groups: tuple[str, ...]) -> list[str]:
+        wanted = packages(groups, distributions.release(image.id))
+        tars, jvms = artifacts.unpacked(groups, built), jvm_class_archive.units(groups)
+        return list(driver.ex_prepare(image, wanted, tars, jvms, progress))
+
+    return dict(zip(kinds, pool.map(prepare, kinds), strict=True))
+
+
+def _take(
+    driver: Any,
+    steps: list[Step],
+    image: Any,
+    pool: ThreadPoolExecutor,
+    progress: Progress,
+    prepared: dict[tuple[str, ...], list[str]],
+) -> None:
+    """Carry out the steps, in one call if the driver supports it."""
+    if isinstance(driver, MakesMany):
+        for step in steps:
+            progress(str(step))
+        if steps:
+            driver.ex_create_nodes([step.node.name for step in steps], progress)
+        return
+    nodes = {node.name: node for node in driver.list_nodes()}
+
+    def take(step: Step) -> None:
+        progress(str(step))
+        if step.action == "create":
+            size = driver.ex_size(step.node.memory_mb, step.node.cpus, step.node.cpu_weight)
+            layers = {"ex_prepared": prepared[step.node.groups]} if prepared else {}
+            driver.create_node(step.node.name, size=size, image=image, ex_address=step.node.address, **layers)
+        else:
+            driver.start_node(nodes[step.node.name])
+
+    list(pool.map(take, steps))
+
+
+def _require_addresses(topology: Topology, driver: Any) -> None:
+    """NotAsDeclared if the network or a host has other addresses than declared: they cannot change later."""
+    made = driver.ex_network()
+    declared = {node.name: node.address for node in topology.nodes if node.address}
+    differ = [
+        f"{node.name} has {node.extra['address']}, not {declared[node.name]}"
+        for node in driver.list_nodes()
+        if declared.get(node.name) not in (None, node.extra["address"])
+    ]
+    if made and topology.network not in (None, made["cidr"]):
+        differ.append(f"its network is {made['cidr']}, not {topology.network}")
+    if differ:
+        raise NotAsDeclared(
+            f"{topology.name} has other addresses than declared: {', '.join(differ)}: declare the existing ones, "
+            f"or remove everything with {topology.command('down', '--yes')} and create it again"
+        )
+
+
+def _fetch_debs(steps: list[Step], image: Any, progress: Progress) -> None:
+    """Download the packages of new hosts while they boot, if their image is on this machine."""
+    if image is not None and "root" in image.extra:
+        new = [step.node.groups for step in steps if step.action == "create"]
+        artifacts.ensure_debs(new, image.id, Path(image.extra["root"]), progress)
+
+
+def down(topology: Topology, progress: Progress) -> None:
+    """Remove every host of a topology and its network, and cancel a scheduled removal."""
+    expiry.end(topology.name)
+    driver = driver_for(topology)
+    nodes = driver.list_nodes()
+
+    def remove(node: Any) -> None:
+        progress(f"remove {node.name}")
+        driver.destroy_node(node)
+
+    if isinstance(driver, MakesMany):
+        driver.ex_destroy_nodes(nodes, progress)
+    else:
+        with ThreadPoolExecutor(max_workers=8) as pool:
+            list(pool.map(remove, nodes))
+    driver.ex_destroy_network()
+
+
+def remaining(topology: Topology) -> list[str]:
+    """Leftovers of a topology on this machine, a sentence each; empty after a complete removal."""
+    return [*leftovers.find(topology.name), *containers.remaining(topology.name)]

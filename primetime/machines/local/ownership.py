@@ -1,0 +1,59 @@
+"""Records which topology file created the local hosts, and with which version of primetime.
+
+Two files with the same `name:` would refer to the same hosts.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from pathlib import Path
+
+from primetime.core import files
+from primetime.core.errors import PrimetimeError
+from primetime.core.version import VERSION, is_newer
+from primetime.drivers.nspawn.state import Network
+from primetime.machines.local import extra_collector
+from primetime.topology import Topology
+
+
+def require(topology: Topology, verb: str, take_over: bool) -> None:
+    """PrimetimeError if a newer primetime created the hosts, or another topology file that still exists."""
+    noted = files.read_json(_note(topology.name)) or {}
+    if is_newer(str(noted.get("version", ""))):
+        raise PrimetimeError(
+            f"the hosts of {topology.name} were created by primetime {noted['version']}, and this is {VERSION}: update "
+            "primetime"
+        )
+    made_from = str(noted.get("file", ""))
+    if take_over or not topology.file or not Path(made_from).is_file() or _is_same(topology, made_from):
+        return
+    raise PrimetimeError(
+        f"{topology.file}: the hosts of {topology.name} were created from {made_from}, which has the same name: "
+        f"give one of the files another name, or let {verb} use the existing hosts with --take-over"
+    )
+
+
+@contextlib.contextmanager
+def claimed(topology: Topology, verb: str, take_over: bool) -> Iterator[None]:
+    """Record, after the block, that the hosts belong to this topology file. Raises the errors of `require` first."""
+    require(topology, verb, take_over)
+    try:
+        yield
+    finally:  # also after a partial run
+        if Network(topology.name).folder.is_dir() and not _is_ours(topology):
+            files.write_json(_note(topology.name), {"file": topology.file, "version": VERSION})
+
+
+def _note(name: str) -> Path:
+    return Network(name).folder / "made-from.json"
+
+
+def _is_same(topology: Topology, noted: str) -> bool:
+    return _is_ours(topology) or Path(topology.file).samefile(noted)
+
+
+def _is_ours(topology: Topology) -> bool:
+    """Whether primetime generated this file from the user's: for an additional collector, or for Vagrant."""
+    file = Path(topology.file)
+    return file == extra_collector.path(topology.name) or Network(topology.name).folder in file.parents

@@ -1,0 +1,1 @@
+"""Changes to running hosts: health checks, draining, rolling restarts and removal."""

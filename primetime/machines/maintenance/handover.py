@@ -1,0 +1,99 @@
+"""Hands over what a host leads before it restarts: its HBase regions and the role of active NameNode.
+
+ZooKeeper leaders and HBase masters need no hand-over: another host takes their place as soon as they stop.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from primetime.core import ssh
+from primetime.core.errors import PrimetimeError
+from primetime.inventory.model import Inventory
+from primetime.machines.maintenance import health
+from primetime.topology import NodeSpec
+
+TOOL = "/opt/primetime/bin/java-tool"
+MOVER = f"{TOOL} hbase-regionserver org.apache.hadoop.hbase.util.RegionMover"
+HA = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin"
+BEFORE = "/var/lib/primetime-before.tar"  # the host's files from before the roll
+MOVED = "/var/lib/hbase/moved-regions"
+MOVE_S = 300.0
+
+
+def leads(inventory: Inventory, node: NodeSpec) -> list[str]:
+    """Daemons of a host that are the leader of their group now."""
+    found = []
+    if "hdfs_namenode" in node.groups and is_active_namenode(inventory, node):
+        found.append("hdfs_namenode")
+    if "hbase_master" in node.groups and _is_active_master(inventory, node):
+        found.append("hbase_master")
+    if "zookeeper" in node.groups and "Mode: leader" in _asked(inventory, node, "srvr"):
+        found.append("zookeeper")
+    return found
+
+
+def hand_over(inventory: Inventory, node: NodeSpec) -> None:
+    """Move the host's regions and its role of active NameNode to other hosts, if there are any."""
+    run = _shell(inventory, node)
+    others = [each.name for each in inventory.topology.in_group("hdfs_namenode") if each.name != node.name]
+    if "hdfs_namenode" in node.groups and others and is_active_namenode(inventory, node):
+        run(f"{HA} -failover {node.name} {others[0]}")
+    if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
+        try:
+            run(f"{MOVER} -r {node.name} -o unload -m 8 -f {MOVED}")
+        except PrimetimeError as error:
+            raise PrimetimeError(
+                f"{node.name}: HBase could not move all regions to other hosts ({error}): the log of the active HBase "
+                "master has the reason"
+            ) from error
+
+
+def take_back(inventory: Inventory, node: NodeSpec) -> None:
+    """Move the host's regions back to it: on a single RegionServer, the loss of that host would stop everything."""
+    if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
+        _shell(inventory, node)(f"test ! -e {MOVED} || {MOVER} -r {node.name} -o load -m 8 -f {MOVED}")
+
+
+def keep_files(inventory: Inventory, node: NodeSpec) -> None:
+    """Save the host's configuration and programs on the host. Jars need no copy: all versions stay installed."""
+    _shell(inventory, node)(
+        f"cd /; tar -cf {BEFORE}.new --exclude=opt/primetime/jars-* etc/primetime opt/primetime "
+        f"$(ls -d etc/systemd/system/primetime-*) || test $? = 1; mv {BEFORE}.new {BEFORE}"
+    )
+
+
+def bring_back_files(inventory: Inventory, node: NodeSpec) -> None:
+    """Restore the saved files, then restart the services whose files changed, in start order."""
+    _shell(inventory, node)(
+        f"""
+        cd /; changed=$(tar -df {BEFORE} 2>/dev/null | sed 's/: .*//' | sort -u || true)
+        tar -xf {BEFORE}; systemctl daemon-reload
+        for unit in $(ls /etc/systemd/system | grep '^primetime-.*\\.service$'); do
+            systemctl -q is-active $unit || continue
+            folder=etc/primetime/$(echo ${{unit#primetime-}} | sed 's/.service$//; s/-/\\//')
+            echo "$changed" | grep -q -e "^$folder" -e "/$unit$" && echo $unit
+        done | xargs -r systemctl restart"""
+    )
+
+
+def _shell(inventory: Inventory, node: NodeSpec) -> Callable[[str], str]:
+    config = inventory.located[node.name].ssh_config
+    return lambda script: ssh.run(config, node.name, script, MOVE_S)
+
+
+def is_active_namenode(inventory: Inventory, node: NodeSpec) -> bool:
+    status = health.bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=NameNodeStatus")
+    return status.get("State") == "active"
+
+
+def _is_active_master(inventory: Inventory, node: NodeSpec) -> bool:
+    found = health.master(inventory, node)
+    return found is not None and found.is_active
+
+
+def _asked(inventory: Inventory, node: NodeSpec, word: str) -> str:
+    """ZooKeeper's answer to a four-letter command, sent from the host itself: the port is closed to this machine."""
+    (port,) = {port for _, port in inventory.every_endpoint("zookeeper", "client")}
+    ask = f"exec 3<>/dev/tcp/{node.name}/{port}; printf {word} >&3; cat <&3"
+    return _shell(inventory, node)(f"bash -c '{ask}' || true")

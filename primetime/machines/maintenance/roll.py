@@ -1,0 +1,135 @@
+"""`roll` for fixed hosts: applies the current declaration to one host after the other, while the others serve.
+
+Before a host converges, its regions move to other hosts and its NameNode becomes the standby. The next host's turn
+comes when the whole cluster is healthy again. Hosts that lead nothing go first.
+
+Each host keeps its previous files, so that `--back` can restore them. The list of rolled hosts, and where a roll
+stopped, is kept with the cluster's records.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, field
+from typing import Any
+
+from primetime.converge import converge
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.progress import Progress
+from primetime.inventory import cluster_record
+from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
+from primetime.machines.maintenance import handover, health
+from primetime.topology import NodeSpec, Topology
+
+RECORD = "roll"
+WHOLE_S = 300.0  # for the cluster to recover from a host's restart: replay logs, copy blocks, spread regions
+
+
+@dataclass
+class Record:
+    """`done`: the hosts that were rolled, in order. `stopped`: the host after which the cluster was not healthy."""
+
+    nodes: list[str]
+    done: list[str] = field(default_factory=list)
+    stopped: str = ""
+
+
+def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = False, back: bool = False) -> list[str]:
+    """Roll the hosts of a group, or all hosts; returns the names of the rolled hosts, in order.
+
+    PrimetimeError at the first host after which the cluster does not recover. NotAsDeclared if an earlier roll stopped
+    and neither `resume` nor `back` is set.
+    """
+    inventory, record = live(topology), _read(topology)
+    if record and record.stopped and not (resume or back):
+        resume_command, back_command = topology.command("roll", "--resume"), topology.command("roll", "--back")
+        raise NotAsDeclared(
+            f"the last roll stopped at {record.stopped}: find and repair the cause, then {resume_command}; or restore "
+            f"the previous state with {back_command}"
+        )
+    if (resume or back) and not (record and (record.done or record.stopped)):
+        raise UsageError("there is no earlier roll to resume or to undo")
+    if back:
+        assert record
+        return _back(inventory, record, progress)
+    if not (resume and record):
+        record = Record([node.name for node in _fixed_hosts(inventory, group)])
+    _require_serving(inventory, progress, "before the first host")
+    record.stopped = ""
+    began = len(record.done)
+    while left := [
+        node for node in inventory.topology.nodes if node.name in record.nodes and node.name not in record.done
+    ]:
+        node = min(left, key=lambda each: len(handover.leads(inventory, each)))
+        _roll_one(inventory, node, record, progress)
+    _write(topology, record)
+    return record.done[began:]
+
+
+def _fixed_hosts(inventory: Inventory, group: str) -> Sequence[NodeSpec]:
+    """The fixed hosts of a group, or all of them."""
+    found = [node for node in inventory.fixed if group in ("", node.name.rpartition("-")[0])]
+    if not found:
+        names = ", ".join(dict.fromkeys(node.name.rpartition("-")[0] for node in inventory.fixed))
+        raise UsageError(f"no group {group} in {inventory.topology.given}: it has {names}")
+    return found
+
+
+def _roll_one(inventory: Inventory, node: NodeSpec, record: Record, progress: Progress) -> None:
+    topology = inventory.topology
+    record.stopped = node.name  # until the host is healthy again, so that a killed roll can be resumed
+    _write(topology, record)
+    progress(f"{node.name}: moving its regions and leader roles to other hosts")
+    handover.keep_files(inventory, node)
+    handover.hand_over(inventory, node)
+    report = converge(topology.given, limit=[node.name], progress=lambda text: progress(f"{node.name}: {text}"))
+    if report.failures:
+        raise _stopped(topology, f"at {node.name}", report.complaint())
+    handover.take_back(inventory, node)
+    _require_serving(inventory, progress, f"after {node.name}")
+    record.done.append(node.name)
+    record.stopped = ""
+    _write(topology, record)
+
+
+def _back(inventory: Inventory, record: Record, progress: Progress) -> list[str]:
+    """Restore the hosts, the last rolled one first, including a host at which the roll stopped."""
+    restored = []
+    nodes = {node.name: node for node in inventory.topology.nodes}
+    for name in [*([record.stopped] if record.stopped else []), *reversed(record.done)]:
+        progress(f"{name}: restoring its previous files")
+        handover.hand_over(inventory, nodes[name])
+        handover.bring_back_files(inventory, nodes[name])
+        handover.take_back(inventory, nodes[name])
+        _require_serving(inventory, progress, f"after {name}")
+        restored.append(name)
+        record.done, record.stopped = [each for each in record.done if each != name], ""
+        _write(inventory.topology, record)
+    return restored
+
+
+def _require_serving(inventory: Inventory, progress: Progress, when: str) -> None:
+    """Wait until the cluster is healthy. PrimetimeError with the remaining problem after WHOLE_S."""
+    progress(f"{when}: waiting until the cluster is healthy")
+    if trouble := health.await_health(inventory, WHOLE_S):
+        raise _stopped(inventory.topology, when, trouble)
+
+
+def _stopped(topology: Topology, where: str, why: str) -> PrimetimeError:
+    return PrimetimeError(
+        f"roll stopped {where}: {why}; the other hosts still serve. Repair this, then continue with "
+        f"{topology.command('roll', '--yes', '--resume')}, or undo it with "
+        f"{topology.command('roll', '--yes', '--back')}"
+    )
+
+
+def _read(topology: Topology) -> Record | None:
+    text = cluster_record.read(topology, RECORD)
+    found: dict[str, Any] = json.loads(text) if text else {}
+    return Record(**found) if found else None
+
+
+def _write(topology: Topology, record: Record) -> None:
+    cluster_record.write(topology, RECORD, json.dumps(asdict(record)))

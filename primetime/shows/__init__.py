@@ -1,0 +1,1 @@
+"""Stored shows: reports, audiences, results of votes, deletion and retention."""

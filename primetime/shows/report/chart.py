@@ -1,0 +1,93 @@
+"""Draws lines over time as SVG.
+
+Not a plotting library, because those add fonts, scripts or bitmaps, while a report is a single file in the same style
+as a rehearsal certificate.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+
+from primetime.shows.report.prometheus import Series
+from primetime.shows.report.time_range import Window
+
+WIDTH, HEIGHT, LEFT, TOP = 860, 180, 64, 14
+ROWS, COLUMNS = 4, 8
+GAP = 3.0  # a line is interrupted after this many steps without a value
+SPANS_S = (10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 28800)  # possible distances between time labels
+
+
+@dataclass(frozen=True)
+class Line:
+    """One series: its name, SVG path, largest value, and the number of its style (dashes in addition to colours)."""
+
+    name: str
+    path: str
+    most: str
+    look: int
+
+
+@dataclass(frozen=True)
+class Chart:
+    """`rows` and `columns`: (position, label); `marks`: positions of rehearsals. Without data, there are no lines."""
+
+    title: str
+    unit: str
+    lines: list[Line]
+    rows: list[tuple[float, str]]
+    columns: list[tuple[float, str]]
+    marks: list[float]
+
+
+def chart(
+    title: str, unit: str, series: Sequence[tuple[str, Series]], window: Window, step_s: float, marks_s: Sequence[float]
+) -> Chart:
+    """A drawing of named series. `marks_s`: starts of rehearsals in seconds since the beginning of the window."""
+    most = max((value for _, each in series for _, value in each.points), default=0.0)
+    top = rounded_up(most)
+    lines = [
+        Line(name, _path(each, window.seconds, top, step_s), _text(max(value for _, value in each.points)), look)
+        for look, (name, each) in enumerate(series)
+        if each.points
+    ]
+    rows = [(TOP + HEIGHT * (1 - row / ROWS), _text(top * row / ROWS)) for row in range(ROWS + 1)]
+    places = [round(LEFT + at / window.seconds * WIDTH, 1) for at in marks_s]
+    return Chart(title, unit, lines, rows, _columns(window), places)
+
+
+def rounded_up(most: float) -> float:
+    """The next value of 1, 2, 4 or 8 times a power of ten, which is divisible by four rows; 4 for 0."""
+    if most <= 0:
+        return 4.0
+    scale = 10.0 ** math.floor(math.log10(most))
+    return next((step * scale for step in (1, 2, 4, 8) if step * scale >= most), 10 * scale)
+
+
+def _path(series: Series, span_s: float, top: float, step_s: float) -> str:
+    words, last = [], -math.inf
+    for at, value in series.points:
+        command = "L" if at - last <= GAP * step_s else "M"
+        words.append(f"{command}{LEFT + at / span_s * WIDTH:.1f} {TOP + HEIGHT * (1 - value / top):.1f}")
+        last = at
+    return " ".join(words)
+
+
+def _columns(window: Window) -> list[tuple[float, str]]:
+    every = next((span for span in SPANS_S if window.seconds / span <= COLUMNS), 86400)
+    first = math.ceil(window.since.timestamp() / every) * every - window.since.timestamp()
+    shown = "%H:%M:%S" if every < 60 else "%H:%M"
+    found, at = [], first
+    while at <= window.seconds:
+        found.append((round(LEFT + at / window.seconds * WIDTH, 1), f"{window.since + timedelta(seconds=at):{shown}}"))
+        at += every
+    return found
+
+
+def _text(value: float) -> str:
+    for unit, scale in (("M", 1e6), ("k", 1e3)):
+        if value >= 10 * scale or (scale == 1e6 and value >= scale):
+            return f"{value / scale:,.1f}".removesuffix(".0") + f" {unit}"
+    return f"{value:,.0f}" if value >= 100 or value == int(value) else f"{value:.3g}"

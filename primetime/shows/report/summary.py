@@ -1,0 +1,234 @@
+"""Data for a show's report, from records of rehearsals, the monitoring host, and the topology.
+
+Unavailable data is described in `unknown`, never replaced by a number.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from pathlib import Path
+from string import Template
+
+from primetime.core.errors import PrimetimeError
+from primetime.logs.query import command_line
+from primetime.rehearsal.certificate import Certificate
+from primetime.rehearsal.certificate_page import Curve, of_burst
+from primetime.rehearsal.record import Record
+from primetime.rolespec import alerts
+from primetime.rolespec.dependencies import label
+from primetime.shows.report.chart import Chart, chart
+from primetime.shows.report.prometheus import Prometheus, Series, step_s
+from primetime.shows.report.time_range import Window, began
+from primetime.shows.vote_results import Result
+from primetime.topology import Topology
+from primetime.topology.capacity import Capacity, Crowd, capacity
+from primetime.topology.capacity_data import FIGURES
+
+BEFORE = timedelta(minutes=5)  # an alert fires with a delay, so its cause was logged earlier
+ROUNDS = 4  # scrapes per rate window, because some may be missing
+
+
+@dataclass(frozen=True)
+class Panel:
+    """One drawing. In its PromQL, `$span` is the window of a rate, `$step` the distance between two points of the
+    drawing, and `$scrape` the distance between two samples. A line is named by a label, or by `name`."""
+
+    title: str
+    unit: str
+    expressions: tuple[tuple[str, str], ...]  # (name, or {label}; expression)
+
+
+# A burst lasts only one or two scrapes, so each point shows the fastest scrape in its step.
+FASTEST = "max_over_time(sum(irate({}[$span]))[$step:$scrape])"
+PANELS = (
+    Panel(
+        "Updates per second (fastest scrape)",
+        "per second",
+        (
+            ("accepted", FASTEST.format("primetime_collector_events_total")),
+            ("stored in HBase", FASTEST.format("primetime_shipper_events_total{sink='hbase'}")),
+            ("counted in Redis", FASTEST.format("primetime_shipper_events_total{sink='redis'}")),
+        ),
+    ),
+    Panel(
+        "Lag: age of the oldest waiting update",
+        "seconds",
+        (("{sink}", "max by (sink) (primetime_shipper_lag_seconds)"),),
+    ),
+    Panel(
+        "Spools on the collectors' disks, including reserved space",
+        "MB",
+        (("{node}", "sum by (node) (primetime_collector_spool_bytes) / 1e6"),),
+    ),
+    Panel(
+        "Requests with other answers than 204",
+        "requests/s",
+        (("{code}", "sum by (code) (rate(primetime_collector_requests_total{route='events',code!='204'}[$span]))"),),
+    ),
+    Panel(
+        "Time until a group of updates was on disk",
+        "ms",
+        (
+            (
+                "median",
+                "1000 * histogram_quantile(0.5, sum by (le) (rate(primetime_collector_commit_seconds_bucket[$span])))",
+            ),
+            (
+                "99th percentile",
+                "1000 * histogram_quantile(0.99, sum by (le) (rate(primetime_collector_commit_seconds_bucket[$span])))",
+            ),
+        ),
+    ),
+    Panel(
+        "Busy processors",
+        "cores",
+        (("{node}", "sum by (node) (rate(node_cpu_seconds_total{mode!='idle'}[$span]))"),),
+    ),
+)
+FIRING = "count_over_time(ALERTS{alertstate='firing',severity!='none'}[$step])"
+
+
+@dataclass(frozen=True)
+class Fired:
+    """One alert that fired in one place, with its start and end (the end of the window if it was still firing)."""
+
+    name: str
+    severity: str
+    where: str
+    since: datetime
+    until: datetime
+    went_on: bool
+    runbook: str
+    logs: str = ""  # the command that shows the logs of that place and time
+
+
+@dataclass(frozen=True)
+class Rehearsed:
+    certificate: Certificate
+    curve: Curve
+
+
+@dataclass
+class Evening:
+    """All data of a report. `fired`: None without monitoring. `has`: the number of hosts, to compare with the need."""
+
+    show: str
+    topology: str
+    window: Window
+    rehearsals: list[Rehearsed] = field(default_factory=list)
+    charts: list[Chart] = field(default_factory=list)
+    fired: list[Fired] | None = None
+    polls: list[Result] = field(default_factory=list)
+    crowd: Crowd | None = None
+    needs: Capacity | None = None
+    has: dict[str, int] = field(default_factory=dict)
+    unknown: list[str] = field(default_factory=list)
+
+
+def certificates(folder: Path, show: str) -> Iterator[tuple[Path, Certificate]]:
+    """Certificates of a show's rehearsals with the folders of their records, oldest first."""
+    for path in sorted(folder.glob("*/certificate.json")):
+        found = json.loads(path.read_text())
+        if found["show"] == show:
+            yield path.parent, Certificate(**found)
+
+
+def rehearsed(folder: Path, certificate: Certificate) -> Rehearsed:
+    """A certificate with the curve of its burst."""
+    record = Record.load(folder)
+    return Rehearsed(certificate, of_burst(certificate, record.per_tenth, record.shipped))
+
+
+def watch(evening: Evening, prometheus: Prometheus, scrape_s: float) -> None:
+    """Add data from the monitoring host: drawings and alerts."""
+    window = evening.window
+    step = step_s(window, scrape_s)
+    marks = [(began(each.certificate) - window.since).total_seconds() for each in evening.rehearsals]
+    times = {"span": f"{max(ROUNDS * scrape_s, step):g}s", "step": f"{step:g}s", "scrape": f"{scrape_s:g}s"}
+    try:
+        for panel in PANELS:
+            found = [
+                (_name(name, series), series)
+                for name, expression in panel.expressions
+                for series in prometheus.over(Template(expression).substitute(times), window, step)
+            ]
+            evening.charts.append(chart(panel.title, panel.unit, found, window, step, marks))
+        evening.fired = fired(prometheus.over(Template(FIRING).substitute(times), window, step), window, step)
+    except PrimetimeError as error:
+        evening.unknown.append(str(error))
+
+
+def _name(name: str, series: Series) -> str:
+    return series.labels.get(name[1:-1], "?") if name.startswith("{") else name
+
+
+def fired(found: Sequence[Series], window: Window, step: float) -> list[Fired]:
+    """Periods during which alerts fired without interruption, in order."""
+    runbooks = {alert.name: alert.runbook for every in alerts.declared().values() for alert in every}
+    stretches = []
+    for series in found:
+        name = series.labels.get("alertname", "?")
+        where = " ".join(series.labels[label] for label in ("node", "job", "mountpoint") if label in series.labels)
+        for first, last in _stretches([at for at, _ in series.points], step):
+            went_on = last > window.seconds - 2 * step
+            since, until = (window.since + timedelta(seconds=at) for at in (first, last))
+            node = series.labels.get("node", "")
+            stretches.append(
+                Fired(
+                    name=name,
+                    severity=series.labels.get("severity", ""),
+                    where=where,
+                    since=since,
+                    until=until,
+                    went_on=went_on,
+                    runbook=runbooks.get(name, ""),
+                    logs=command_line(since - BEFORE, until + timedelta(seconds=step), node),
+                )
+            )
+    return sorted(stretches, key=lambda each: (each.since, each.name))
+
+
+def _stretches(moments: Sequence[float], step: float) -> Iterator[tuple[float, float]]:
+    first = last = None
+    for at in moments:
+        if first is None or last is None:
+            first = at
+        elif at - last > 2 * step:
+            yield first, last
+            first = at
+        last = at
+    if first is not None and last is not None:
+        yield first, last
+
+
+def size(evening: Evening, topology: Topology, crowd: Crowd | None) -> None:
+    """Add what a crowd needs and what the topology has. Without a crowd, that of the largest rehearsal is used."""
+    crowd = crowd or _largest(evening.rehearsals)
+    if crowd is None:
+        evening.unknown.append("No crowd was declared or rehearsed, so capacity cannot be assessed.")
+        return
+    evening.crowd = crowd
+    evening.needs = capacity(crowd, FIGURES)
+    evening.has = {
+        "collectors": _members(topology, "collector"),
+        "stores": _members(topology, "hbase_regionserver"),
+    }
+
+
+def _members(topology: Topology, group: str) -> int:
+    """Number of hosts in an inventory group; for scaling groups the maximum."""
+    if topology.cloud is None:
+        return len(topology.in_group(group))
+    return sum(each.most or each.count or 0 for each in topology.cloud.groups if label(group) in each.roles)
+
+
+def _largest(rehearsals: Sequence[Rehearsed]) -> Crowd | None:
+    every = [each.certificate for each in rehearsals if each.certificate.acked and each.certificate.accept_seconds]
+    if not every:
+        return None
+    most = max(every, key=lambda each: each.acked)
+    assert most.accept_seconds is not None
+    return Crowd(updates=most.sent, seconds=max(round(most.accept_seconds, 1), 0.1), batch=most.batch)
