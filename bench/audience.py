@@ -35,8 +35,8 @@ from primetime.core.event import ulid
 from primetime.core.quantities import count, seconds
 from primetime.machines.doctor import prerequisites
 from primetime.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
-from tests.postgres_server import PostgresServer, programs
-from tests.waiting import wait_for
+from tests.support.servers.postgres_server import PostgresServer, programs
+from tests.support.waiting import wait_for
 
 SHOWS = [f"quiz-2026{day}" for day in ("1017", "1024", "1031", "1107", "1114", "1121")]
 TASTES, ITEMS, FRIENDS = 25, 500, 20

@@ -21,7 +21,7 @@ from bench.shipper import region_server, write_spool
 from primetime.core.console import table
 from primetime.core.paths import REPO
 from primetime.core.quantities import count
-from tests.postgres_server import PostgresServer
+from tests.support.servers.postgres_server import PostgresServer
 
 BURST_PER_S = 200_000  # a million events in five seconds
 _HBASE = """

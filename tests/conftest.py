@@ -20,7 +20,7 @@ from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
 from primetime.topology import load
-from tests import rotation
+from tests.support import rotation
 
 LONG_S = 5400  # the time limit of a test marked as long
 

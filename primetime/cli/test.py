@@ -37,6 +37,7 @@ GROUPS = {
     "crash": "demo, interrupted by Ctrl-C or kill -9 at random times",
     "promises": "each check of verify, made to fail on purpose",
 }
+FOLDERS = {"promises": "checks"}  # groups whose released name is not that of their folder
 NOTHING_CHOSEN = 5  # pytest's exit code
 # These start servers on this machine; the others only create hosts.
 LOCAL = ("unit", "wire")
@@ -132,7 +133,8 @@ def _groups(arguments: argparse.Namespace, console: Console) -> int:
     with ThreadPoolExecutor(max(1, len(lanes))) as beside:
         running = {}
         for place, lane in enumerate(lanes):
-            words = [*options, *_report(arguments, "-".join(lane)), *(f"tests/{name}" for name in lane)]
+            folders = [f"tests/{FOLDERS.get(name, name)}" for name in lane]
+            words = [*options, *_report(arguments, "-".join(lane)), *folders]
             if lane == ("wire",):
                 # the tests of a file share servers; they mostly wait, so more processes than cores are fine
                 words += ["-n", "4", "--dist", "loadfile"]

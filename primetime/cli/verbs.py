@@ -57,7 +57,7 @@ EXAMPLES = {
     ),
     "completion": ("completion bash",),
     "validate": ("validate redis --on bookworm",),
-    "test": ("test", "test --group unit", "test -- -q tests/unit/test_event.py"),
+    "test": ("test", "test --group unit", "test -- -q tests/unit/core/test_event.py"),
     "bench": ("bench burst --help",),
 }
 

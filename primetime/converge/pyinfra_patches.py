@@ -1,7 +1,7 @@
 """Replaces private functions of pyinfra.
 
-requirements/run.in therefore pins pyinfra's exact version. After an upgrade, tests/unit/test_pyinfra_patches.py lists
-the functions that have changed.
+requirements/run.in therefore pins pyinfra's exact version. After an upgrade,
+tests/unit/converge/test_pyinfra_patches.py lists the functions that have changed.
 """
 
 from __future__ import annotations

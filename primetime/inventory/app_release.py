@@ -1,6 +1,6 @@
 """The app release of a cluster. `app deploy` records it; a converge installs it on hosts that lack it.
 
-Stored with the state of local hosts; on EC2 in the topology's bucket (app_release_ec2.py).
+Stored with the state of local hosts; on EC2 in the topology's bucket (ec2/app_release.py).
 """
 
 from __future__ import annotations
@@ -61,6 +61,8 @@ def record(topology: Topology, found: History) -> None:
     """Store the history. On this machine, also delete the tars of releases that are not in it."""
     text = json.dumps(asdict(found))
     if topology.cloud:
+        from primetime.inventory.ec2 import app_release
+
         app_release.write(topology, text)
         return
     cluster_record.write(topology, RECORD, text)
@@ -73,6 +75,8 @@ def record(topology: Topology, found: History) -> None:
 def keep(topology: Topology, release: Release) -> None:
     """Store a release's tar with the cluster's state."""
     if topology.cloud:
+        from primetime.inventory.ec2 import app_release
+
         app_release.keep(topology, release)
         return
     place = _folder(topology) / f"{release.version}.tar"
@@ -85,6 +89,8 @@ def keep(topology: Topology, release: Release) -> None:
 def tar(topology: Topology, release: Deployed) -> Path:
     """Path of a recorded release's tar."""
     if topology.cloud:
+        from primetime.inventory.ec2 import app_release
+
         return app_release.tar(topology, release.version, release.sha256)
     return _folder(topology) / f"{release.version}.tar"
 

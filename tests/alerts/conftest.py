@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests import hudson
 from tests.alerts.fired import NAMES
 from tests.conftest import Bench
+from tests.support.servers import hudson
 
 WATCH = "watch-1"
 PORT = 8099

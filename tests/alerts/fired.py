@@ -15,11 +15,11 @@ from primetime.core.paths import home
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.alerts import disk, spool
+from tests.checks.breaking import do
+from tests.checks.collector import PEM, RELOAD
+from tests.checks.jenkins import another_certificate
 from tests.conftest import Bench
-from tests.promises.breaking import do
-from tests.promises.collector import PEM, RELOAD
-from tests.promises.jenkins import another_certificate
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 Step = Callable[[Bench], None]
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.shipping import Writer, event
-from tests.waiting import wait_for
+from tests.support.shipping import Writer, event
+from tests.support.waiting import wait_for
 
 NODE = "collector-1"
 PLACE = "/var/spool/primetime"

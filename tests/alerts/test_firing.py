@@ -17,8 +17,8 @@ from primetime.topology import load
 from tests.alerts.conftest import TOLD, WATCH
 from tests.alerts.fired import FIRED, Fault
 from tests.conftest import Bench
-from tests.operations_page import commands
-from tests.waiting import wait_for
+from tests.support.docs.operations_page import commands
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

@@ -13,9 +13,9 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.alerts import spool
 from tests.conftest import Bench
-from tests.grafana import FOLDER
-from tests.pages import pages
-from tests.waiting import wait_for
+from tests.support.monitoring.grafana import FOLDER
+from tests.support.monitoring.pages import pages
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from primetime.core.waiting import wait_for
 from tests.conftest import Demo
-from tests.waiting import CLUSTER_S
+from tests.support.waiting import CLUSTER_S
 
 SHOW, PLACE = "quiz-20261121", "hdfs:///archives/test"  # the one that `demo` has rehearsed
 

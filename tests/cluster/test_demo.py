@@ -13,9 +13,9 @@ from pathlib import Path
 from primetime.core.event import row_key, ulid
 from primetime.core.paths import REPO
 from primetime.storage.hbase import Hbase
+from tests.checks.breaking import commanded, do
 from tests.conftest import Demo
-from tests.promises.breaking import commanded, do
-from tests.waiting import CLUSTER_S, PATIENCE_S, wait_for
+from tests.support.waiting import CLUSTER_S, PATIENCE_S, wait_for
 
 SHOW = "quiz-20261121"
 

@@ -17,7 +17,7 @@ from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
 from tests.cluster.test_demo import post
 from tests.conftest import Demo
-from tests.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
 

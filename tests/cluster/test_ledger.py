@@ -19,8 +19,8 @@ from primetime.inventory.redis_client import client_of
 from primetime.storage.hbase import Hbase
 from primetime.topology import load
 from tests.conftest import Demo
-from tests.shipping import SPOOL, Writer
-from tests.waiting import CLUSTER_S, wait_for
+from tests.support.shipping import SPOOL, Writer
+from tests.support.waiting import CLUSTER_S, wait_for
 
 SHOW = "quiz-20261121"
 FOLDER = "/var/spool/primetime"

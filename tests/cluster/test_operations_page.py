@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.conftest import Demo
-from tests.operations_page import commands
+from tests.support.docs.operations_page import commands
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ import pytest
 
 from primetime.core.paths import REPO
 from primetime.rehearsal.seeding import seed_events
-from tests.documented import Block, Shell, texts, typed
+from tests.support.docs.documented import Block, Shell, texts, typed
 
 pytestmark = pytest.mark.long
 

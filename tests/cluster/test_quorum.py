@@ -9,7 +9,7 @@ import pytest
 
 from roles.zookeeper.settings import Zookeeper
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

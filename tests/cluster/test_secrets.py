@@ -9,7 +9,7 @@ import pytest
 from primetime.topology import load
 from primetime.topology.secrets import topology as store
 from tests.conftest import Demo
-from tests.hidden import Processes, Search
+from tests.support.hosts.hidden import Processes, Search
 
 NODES = ("collector-1", "redis-1")  # that have them
 

@@ -24,7 +24,7 @@ from primetime.stage.director import Director
 from primetime.stage.session_state import StateFile
 from primetime.topology import load
 from tests.conftest import Demo
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 SCALE = 50
 GOAL = 1_000_000 // SCALE

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.bursts import Bursts
-from tests.checkouts import checkout, git
 from tests.conftest import Bench
+from tests.support.checkouts import checkout, git
+from tests.support.hosts.bursts import Bursts
 
 pytestmark = pytest.mark.long
 

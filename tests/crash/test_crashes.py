@@ -20,7 +20,7 @@ import yaml
 from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn import leftovers
 from tests.conftest import Bench
-from tests.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S
 
 MOMENTS = 20
 QUICK = (2,)  # in `test`, on the small topology; the others in `test --all`

@@ -15,7 +15,7 @@ from primetime.artifacts import debs
 from primetime.artifacts.debs import DebSet
 from tests.fault.cluster import COLLECTOR, Cluster
 from tests.fault.faults import Fault
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 HOUR_S = 3600
 OFF_BY_S = 60  # what a clock may be off that of this machine, and still be an hour off

@@ -27,7 +27,7 @@ from primetime.topology import load
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase as HbaseSettings
 from tests.conftest import Demo
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 COLLECTOR, STORE, REDIS = "collector-1", "store-1", "redis-1"
 PROBES_MS = 20 * 3600 * 1000  # where in the show the updates posted here lie: far from any burst

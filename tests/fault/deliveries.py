@@ -11,7 +11,7 @@ from functools import partial
 from primetime.rehearsal.certificate import Certificate
 from tests.fault.cluster import Cluster
 from tests.fault.faults import Fault
-from tests.relay import Relay
+from tests.support.servers.relay import Relay
 
 MORE = 2000  # updates delivered a second time: no accident comes near it
 ENOUGH = 100  # requests, while the burst still runs

@@ -15,14 +15,14 @@ FAULTS: list[Fault] = [
     *deliveries.FAULTS,
 ]
 
-COLLECTOR_DISK = "tests/wire/test_collector_disk.py"
+COLLECTOR_DISK = "tests/wire/roles/test_collector_disk.py"
 ELSEWHERE = [
     Elsewhere(
         "shipper killed -9 at every step of its work",
         (
-            "tests/wire/test_shipper_steps.py::test_killed_at_every_step_it_stores_and_counts_each_event_once",
-            "tests/unit/test_shipper_hbase.py::test_killed_at_any_call_each_event_is_stored_once_and_the_ledger_is_right",
-            "tests/wire/test_redis_sink.py::test_killed_at_any_call_each_event_counts_once",
+            "tests/wire/agents/test_shipper_steps.py::test_killed_at_every_step_it_stores_and_counts_each_event_once",
+            "tests/unit/agents/test_shipper_hbase.py::test_killed_at_any_call_each_event_is_stored_once_and_the_ledger_is_right",
+            "tests/wire/agents/test_redis_sink.py::test_killed_at_any_call_each_event_counts_once",
         ),
     ),
     Elsewhere(
@@ -42,9 +42,9 @@ ELSEWHERE = [
     Elsewhere(
         "segments damaged or lost, and a damaged position: named",
         (
-            "tests/wire/test_planted_defects.py::test_a_damaged_segment_and_its_missing_events_are_named",
-            "tests/wire/test_planted_defects.py::test_a_corrupt_position_names_its_segment",
-            "tests/wire/test_planted_defects.py::test_a_lost_segment_is_named",
+            "tests/wire/ledger/test_planted_defects.py::test_a_damaged_segment_and_its_missing_events_are_named",
+            "tests/wire/ledger/test_planted_defects.py::test_a_corrupt_position_names_its_segment",
+            "tests/wire/ledger/test_planted_defects.py::test_a_lost_segment_is_named",
         ),
     ),
 ]

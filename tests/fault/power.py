@@ -11,7 +11,7 @@ from tests.fault.disk import MB, spool
 from tests.fault.faults import Fault
 from tests.fault.killed import booted
 from tests.fault.volume import held, volume
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 HDFS = "/var/lib/hdfs"
 STORE_UNITS = (

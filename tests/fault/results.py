@@ -16,7 +16,7 @@ from typing import Any
 from primetime.core.paths import REPO, home
 from primetime.rehearsal.certificate import Certificate
 from tests.fault.matrix import ELSEWHERE, FAULTS
-from tests.rotation import commit
+from tests.support.rotation import commit
 
 COMMAND = "bin/primetime test --all --group fault"
 HA = "inventories/ha.yml: "  # what faults on that topology are called by begins so

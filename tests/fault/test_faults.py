@@ -19,8 +19,8 @@ from tests.fault import results
 from tests.fault.cluster import Cluster, Rehearsal
 from tests.fault.faults import Fault
 from tests.fault.matrix import ELSEWHERE, FAULTS
-from tests.rotation import rotating
-from tests.waiting import wait_for
+from tests.support.rotation import rotating
+from tests.support.waiting import wait_for
 
 QUICK = 3  # in `test`
 BURST_S = 8

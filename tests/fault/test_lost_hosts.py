@@ -22,7 +22,7 @@ from roles.java.deploy import TOOL
 from tests.fault import results
 from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store, running, store
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 HOST_LOST_S = 60  # until every region answers again
 PROCESS_KILLED_S = 20

@@ -15,12 +15,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.bursts import Bursts
-from tests.checkouts import checkout
 from tests.conftest import Bench
 from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store, running, store
-from tests.waiting import wait_for
+from tests.support.checkouts import checkout
+from tests.support.hosts.bursts import Bursts
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # ten hosts' worth of daemons, and minutes to start them
 

@@ -11,7 +11,7 @@ from primetime.core.paths import REPO
 from tests.conftest import Bench, Demo
 from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # a store is made, and two hosts' worth of daemons more
 

@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.fault.cluster import Cluster
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 HANGAR = "/mnt/volume"
 # EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH (linux/fs/ext4/ext4.h): from here on nothing reaches the disk, and

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import REPO
-from tests import installed
 from tests.conftest import Bench
-from tests.documented import typed
+from tests.support import installed
+from tests.support.docs.documented import typed
 
 PAGE = REPO / "docs" / "add-a-role.md"
 BLOCK = re.compile(r"^## `(?P<file>[^`]+)`$(?P<words>.*?)^```\w+\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)

@@ -18,7 +18,7 @@ from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.crowd import Crowd
+from tests.support.crowd import Crowd
 
 pytestmark = pytest.mark.long
 

@@ -12,9 +12,9 @@ from primetime.inventory.ec2 import live
 from primetime.machines.ec2 import up_down
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.moto_server import REGION
-from tests.pocket import pocket
-from tests.pocket_cluster import Cluster
+from tests.support.aws.moto_server import REGION
+from tests.support.simulated_ec2.cluster import Cluster
+from tests.support.simulated_ec2.instances import pocket
 
 pytestmark = pytest.mark.long
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from tests.documented import Block, Shell, texts, typed
+from tests.support.docs.documented import Block, Shell, texts, typed
 
 pytestmark = pytest.mark.long
 

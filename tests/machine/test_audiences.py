@@ -13,8 +13,8 @@ from primetime.inventory.warehouse_client import warehouse_of
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from roles.warehouse.settings import WarehouseAudience
-from tests.broadcasts import opened, put, votes
 from tests.conftest import Bench
+from tests.support.broadcasts import opened, put, votes
 
 TOPOLOGY = """
 name: test-audiences

@@ -19,7 +19,7 @@ from primetime.machines.local.hosts import driver_for
 from primetime.rehearsal.ids import event_id, new_run
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

@@ -15,8 +15,8 @@ from primetime.converge.facts import unchanged
 from primetime.core.paths import home
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.predictions import mispredicted
-from tests.waiting import wait_for
+from tests.support.hosts.predictions import mispredicted
+from tests.support.waiting import wait_for
 
 TOPOLOGY = """\
 name: test-dry

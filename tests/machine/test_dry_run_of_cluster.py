@@ -13,9 +13,9 @@ import yaml
 
 from primetime.cli.role_matrix.hosts import topology as of_role
 from primetime.core.paths import REPO
-from tests import rotation
 from tests.conftest import Bench
-from tests.predictions import mispredicted
+from tests.support import rotation
+from tests.support.hosts.predictions import mispredicted
 
 pytestmark = pytest.mark.long
 

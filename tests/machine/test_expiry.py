@@ -15,7 +15,7 @@ from primetime.drivers.nspawn import leftovers
 from primetime.machines.local import expiry
 from primetime.topology import Topology, load
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 NAME = "test-expiry"
 FAR_S = 3600.0

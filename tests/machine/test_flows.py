@@ -15,9 +15,9 @@ import pytest
 from primetime.core.event import ulid
 from primetime.core.waiting import wait_for
 from tests.conftest import Bench
-from tests.moto_server import REGION, running
-from tests.streams import consumed, make_stream
-from tests.waiting import PATIENCE_S
+from tests.support.aws.moto_server import REGION, running
+from tests.support.aws.streams import consumed, make_stream
+from tests.support.waiting import PATIENCE_S
 
 NODE, AWS, PORT = "intake-1", "198.51.100.7", 80  # an address outside the cluster's network, as AWS has
 TOPOLOGY = f"""\

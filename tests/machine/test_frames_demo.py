@@ -15,7 +15,7 @@ from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
 

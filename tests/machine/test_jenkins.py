@@ -25,9 +25,9 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from roles.jenkins.settings import Jenkins
-from tests import hudson
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.servers import hudson
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

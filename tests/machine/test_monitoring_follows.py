@@ -20,9 +20,9 @@ from primetime.topology import load
 from roles.collector.alerts import PROVED
 from roles.monitoring.settings import Monitoring
 from tests.conftest import Bench
-from tests.moto_server import REGION
-from tests.pocket import pocket
-from tests.pocket_cluster import Cluster
+from tests.support.aws.moto_server import REGION
+from tests.support.simulated_ec2.cluster import Cluster
+from tests.support.simulated_ec2.instances import pocket
 
 pytestmark = pytest.mark.long
 

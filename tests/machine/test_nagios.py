@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

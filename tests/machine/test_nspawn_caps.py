@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from libcloud.compute.base import Node
 
-from tests.nspawn_hosts import create, driver_of, ssh
+from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="hosts by systemd-nspawn need root")
 

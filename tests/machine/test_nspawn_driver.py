@@ -26,8 +26,8 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
-from tests.nspawn_hosts import create, driver_of, ssh, state_of
-from tests.waiting import wait_for
+from tests.support.hosts.nspawn_hosts import create, driver_of, ssh, state_of
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="hosts by systemd-nspawn need root")
 

@@ -20,8 +20,8 @@ from libcloud.compute.base import Node
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.nspawn import leftovers
-from tests.nspawn_hosts import create, driver_of, ssh
-from tests.waiting import wait_for
+from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="hosts by systemd-nspawn need root")
 

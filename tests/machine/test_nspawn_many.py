@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from primetime.drivers.nspawn import leftovers
-from tests.nspawn_hosts import create, driver_of, ssh
+from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
 
 pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="hosts by systemd-nspawn need root"),

@@ -14,7 +14,7 @@ from libcloud.compute.base import Node
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
-from tests.nspawn_hosts import create, driver_of, ssh, state_of
+from tests.support.hosts.nspawn_hosts import create, driver_of, ssh, state_of
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="hosts by systemd-nspawn need root")
 

@@ -13,7 +13,7 @@ from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.wire.collector_server import event
+from tests.support.servers.collector_server import event
 
 TOPOLOGY = """
 name: test-outlived

@@ -26,11 +26,11 @@ from primetime.rehearsal.record import Record, runs
 from primetime.rehearsal.worker_messages import ACKED
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.moto_server import REGION
-from tests.pocket import PIN, pocket
-from tests.pocket_balancer import Balancer, balancer
-from tests.pocket_cluster import Cluster
-from tests.pocket_hooks import ENDING, SERVING
+from tests.support.aws.moto_server import REGION
+from tests.support.simulated_ec2.balancer import Balancer, balancer
+from tests.support.simulated_ec2.cluster import Cluster
+from tests.support.simulated_ec2.hooks import ENDING, SERVING
+from tests.support.simulated_ec2.instances import PIN, pocket
 
 pytestmark = pytest.mark.long
 

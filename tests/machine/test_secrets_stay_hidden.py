@@ -25,7 +25,7 @@ from primetime.inventory.redis_client import client_of
 from primetime.topology import load
 from primetime.topology.secrets import topology as store
 from tests.conftest import Bench
-from tests.hidden import Processes, Search, forms
+from tests.support.hosts.hidden import Processes, Search, forms
 
 pytestmark = pytest.mark.long  # tests/cluster/test_secrets.py is the quick look
 

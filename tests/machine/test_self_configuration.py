@@ -25,12 +25,12 @@ from primetime.machines.ec2 import config_bundle, up_down
 from primetime.topology import ec2_names, load
 from roles.hbase.settings import HbaseThrift
 from tests.conftest import Bench
-from tests.hbase_gateway import GatewayServer
-from tests.moto_server import REGION
-from tests.nspawn_hosts import ssh
-from tests.pocket import PIN, pocket
-from tests.pocket_cluster import Cluster
-from tests.pocket_hooks import ENDING, SERVING
+from tests.support.aws.moto_server import REGION
+from tests.support.hbase.gateway import GatewayServer
+from tests.support.hosts.nspawn_hosts import ssh
+from tests.support.simulated_ec2.cluster import Cluster
+from tests.support.simulated_ec2.hooks import ENDING, SERVING
+from tests.support.simulated_ec2.instances import PIN, pocket
 
 NAME = "test-pocket"
 GROUP = f"{NAME}-collector"

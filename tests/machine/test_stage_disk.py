@@ -13,7 +13,7 @@ from primetime.inventory.live import live
 from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 

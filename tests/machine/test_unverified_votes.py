@@ -17,7 +17,7 @@ from primetime.inventory.redis_client import client_of
 from primetime.shows.vote_results import Result, results
 from primetime.topology import load
 from tests.conftest import Bench
-from tests.waiting import PATIENCE_S
+from tests.support.waiting import PATIENCE_S
 
 TOPOLOGY = """\
 name: test-votes

@@ -26,7 +26,7 @@ from primetime.machines.doctor import prerequisites
 from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
 from tests.conftest import Bench, Demo
-from tests.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = [pytest.mark.skipif(os.geteuid() != 0, reason="containers need root"), pytest.mark.long]
 

@@ -16,7 +16,7 @@ import pytest
 from primetime.cli.role_matrix import Case
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn import leftovers
-from tests.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # tests/machine/test_roles.py is the quick look
 

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Hudson, which stands in for Jenkins (tests/hudson.py). A version is changed here; SHA256SUMS locks every byte. -->
+<!-- Hudson, which stands in for Jenkins (tests/support/servers/hudson.py). A version is changed here; SHA256SUMS locks every byte. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>primetime</groupId>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache JMeter, for tests/wire/test_load_tools.py. -->
+<!-- Apache JMeter, for tests/wire/rehearsal/test_load_tools.py. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>primetime</groupId>

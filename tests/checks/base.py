@@ -1,0 +1,86 @@
+"""How to make the checks of base fail."""
+
+from roles.base.settings import Base
+from tests.checks.breaking import (
+    CONVERGED,
+    NO_FILTER,
+    OPENED,
+    Break,
+    changed,
+    commanded,
+    fewer_files,
+    logged,
+    moved,
+    opened,
+)
+
+RULE = "nft add table inet stranger && nft add chain inet stranger in '{ type filter hook input priority -10; }' &&"
+CONTROLLER = "$(ip -4 route show default | cut -d' ' -f3)"
+PROCESS = ("Type=exec", "ExecStart=", "ExecStart=/bin/sleep infinity")  # for a unit that has done its work
+FIRST = "tcp flags syn / syn,ack"  # packets of a connection: what a host has begun, and this session, go on
+MEND = "nft delete table inet stranger"
+LISTENER = "import socket, time; s = socket.create_server((str(), 5)); time.sleep(900)"
+DISK = "/etc/systemd/system/primetime-disk.service"  # as on EC2
+
+DATE = "/usr/local/bin/date"
+HOUR_LATE = r'#!/bin/sh\ntest "$1" = -u && set -- -d "-1 hour" "$@"\nexec /usr/bin/date "$@"\n'
+
+BREAKS = {
+    "answers ssh": Break(
+        # it mends itself: nobody gets in to do it
+        "systemd-run -q --on-active=60 --unit=mend-stranger nft delete table inet stranger; "
+        f"{RULE} nft add rule inet stranger in tcp dport {Base().ssh_port} drop",
+        "",
+    ),
+    "all host names resolve": changed(
+        "/etc/hosts", "$ d", f"base: {CONVERGED}Write /etc/hosts with the nodes that this host uses"
+    ),
+    "disks have free space": Break(  # a small disk of its own, and full
+        "mkdir -p /srv/full && mount -t tmpfs -o size=4m full /srv/full && ! cat /dev/zero > /srv/full/zeros",
+        "umount /srv/full && rmdir /srv/full",
+    ),
+    "data is on the persistent disk": Break(
+        f"printf '[Service]\nExecStart=/bin/true vol-1 /srv/none\n' > {DISK}", f"rm {DISK}"
+    ),
+    "the journal has a size limit": changed(
+        "/etc/systemd/journald.conf.d/primetime.conf", "/SystemMaxUse/ d", f"base: {CONVERGED}*the journal*"
+    ),
+    "the journal is within its size limit": Break(
+        f"fallocate -l {Base().journal_max_mb + 8}M /var/log/journal/broken", "rm /var/log/journal/broken"
+    ),
+    "the clock is synchronised": Break(f"printf '{HOUR_LATE}' > {DATE}; chmod 755 {DATE}", f"rm {DATE}"),
+    "ports open to other hosts match the declaration": Break(
+        f"{RULE} nft add rule inet stranger in iif != lo ip saddr != {CONTROLLER} {FIRST} drop", MEND
+    ),
+    "ports open to the control machine match the declaration": Break(
+        f"{RULE} nft add rule inet stranger in ip saddr {CONTROLLER} tcp dport != {Base().ssh_port} {FIRST} drop",
+        MEND,
+        ("collector: *", "shipper: metrics match the status file"),  # these send requests from the control machine
+    ),
+    "nothing listens on undeclared ports": Break(
+        f"systemd-run -q --unit=stranger python3 -c '{LISTENER}'", "systemctl stop stranger"
+    ),
+    "the active firewall rules match the file": Break(
+        "nft insert rule inet primetime input tcp dport 5 accept", "systemctl reload primetime-firewall"
+    ),
+    "primetime-firewall has a system call filter": opened("base", "primetime-firewall", (*NO_FILTER, *PROCESS)),
+    "primetime-firewall cannot reach undeclared networks": opened(
+        "base",
+        "primetime-firewall",
+        ("RestrictAddressFamilies=AF_INET", *OPENED["test_cannot_reach_undeclared_networks"]),
+    ),
+    "primetime-firewall has its declared open file limit": fewer_files("primetime-firewall", *PROCESS),
+    "primetime-firewall writes no log files": logged("primetime-firewall", *PROCESS),
+    "matches the declaration": changed(
+        "/etc/hosts", "$ a # by hand", f"base: {CONVERGED}Write /etc/hosts with the nodes that this host uses"
+    ),
+}
+
+UNIT = "primetime-base-exporter"
+EXPORTER = {
+    "http listens on port 9100": moved("primetime-base-exporter", 9100),
+    "exports host metrics": commanded(UNIT, "s/--collector.loadavg//"),
+    "matches the declaration": changed(
+        f"/etc/systemd/system/{UNIT}.service", "$ a # by hand", f"base/exporter: {CONVERGED}*the host's exporter*"
+    ),
+}

@@ -1,0 +1,90 @@
+"""How to make the checks of HBase fail."""
+
+from primetime.storage.hbase import admin
+from roles.hbase.settings import HbaseThrift
+from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, stopped
+from tests.conftest import Demo
+
+PORT = HbaseThrift().port
+SITE = "hbase-site.xml"
+STRANGER = 'sed -i "s/ $(hostname)$/ $(hostname) stranger/" /etc/hosts'
+HOSTS = f"base: {CONVERGED}Write /etc/hosts with the nodes that this host uses"
+
+
+def said(key: str, value: str) -> str:
+    """The edit that gives a key of hbase-site.xml, which is there, another value."""
+    return f"s#<name>{key}</name><value>[^<]*#<name>{key}</name><value>{value}#"
+
+
+def renamed(group: str, key: str, *also: str) -> Break:
+    """Restart a daemon under a name that its host has not been given."""
+    wrong = configured(group, SITE, said(key, "stranger"), HOSTS, *also)
+    return Break(f"{STRANGER}; {wrong.how}", f"sed -i 's/ stranger$//' /etc/hosts; {wrong.mend}", wrong.also)
+
+
+def edited(group: str) -> Break:
+    role = group.replace("_", "/", 1)
+    return changed(
+        f"/etc/primetime/{role}/{SITE}",
+        "$ a <!-- by hand -->",
+        f"{role}: {CONVERGED}Write {SITE}",
+        f"{role}: {CONVERGED}Restart it on its new configuration",
+    )
+
+
+def drop_a_table(demo: Demo) -> None:
+    admin.drop_table(*demo.endpoint("thrift"), "deadletters")
+
+
+def converge(demo: Demo) -> None:
+    demo.run("converge")
+
+
+DROPPED = f"hbase: {CONVERGED}Create the missing tables"
+DIVIDED = "tables have the declared regions"
+LISTED = "lists all tables"
+
+LIVE = "hbase/master: every regionserver is live"
+STOPPED_GATEWAY = (DROPPED, f"hbase/master: {DIVIDED}")  # through which the tables are looked at
+
+MASTER = {
+    "primetime-hbase-master is running": stopped(
+        "hbase/master", "primetime-hbase-master", DROPPED, f"hbase/thrift: {LISTED}"
+    ),
+    DIVIDED: Break(drop_a_table, converge, (DROPPED, f"hbase/thrift: {LISTED}")),
+    "one master is active": renamed("hbase_master", "hbase.master.hostname"),
+    "every regionserver is live": renamed(
+        "hbase_regionserver",
+        "hbase.unsafe.regionserver.hostname",
+        "hbase/regionserver: is registered under its host name",
+    ),
+    "heap has the declared size": heap("hbase_master"),
+    "runs as its own user": as_root("hbase_master", "/var/lib/hbase", "hbase"),
+    "matches the declaration": edited("hbase_master"),
+}
+
+REGIONSERVER = {
+    "primetime-hbase-regionserver is running": stopped(
+        "hbase/regionserver", "primetime-hbase-regionserver", LIVE, f"hbase/master: {DIVIDED}"
+    ),
+    "the write ahead log is synced to disk": configured("hbase_regionserver", SITE, said("hbase.wal.hsync", "false")),
+    "files have the declared replication": configured("hbase_regionserver", SITE, said("dfs.replication", "01")),
+    "is registered under its host name": renamed("hbase_regionserver", "hbase.unsafe.regionserver.hostname", LIVE),
+    "heap has the declared size": heap("hbase_regionserver"),
+    "runs as its own user": as_root("hbase_regionserver", "/var/lib/hbase", "hbase"),
+    "matches the declaration": edited("hbase_regionserver"),
+}
+
+THRIFT = {
+    "primetime-hbase-thrift is running": stopped("hbase/thrift", "primetime-hbase-thrift", *STOPPED_GATEWAY),
+    # halted first: its loop would go on accepting from what is closed, and log each failure
+    f"thrift listens on port {PORT}": Break(
+        f"systemctl kill -s STOP primetime-hbase-thrift; {closed(PORT)}",
+        "systemctl restart primetime-hbase-thrift",
+        STOPPED_GATEWAY,
+    ),
+    LISTED: Break(drop_a_table, converge, (DROPPED, f"hbase/master: {DIVIDED}")),
+    "heap has the declared size": heap("hbase_thrift"),
+    "runs as its own user": as_root("hbase_thrift", "/var/lib/hbase", "hbase"),
+    "matches the declaration": edited("hbase_thrift"),
+}

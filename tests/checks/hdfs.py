@@ -1,0 +1,108 @@
+"""How to make the checks of HDFS fail."""
+
+from primetime.topology import load
+from roles.hdfs.settings import HdfsNamenode
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, configured, heap, mode
+from tests.conftest import Bench
+
+SITE = "hdfs-site.xml"
+JAVA = f'runuser -u hdfs -- java -Xmx64m -cp "{KEPT}:$(ls -d /opt/primetime/jars-*)/*" '
+AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
+ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
+SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"
+LIVE = "hdfs/namenode: every datanode is live"
+
+
+def said(key: str, value: str) -> str:
+    """The edit that gives a key of hdfs-site.xml this value, whether it was there or not."""
+    prop = f"<property><name>{key}</name><value>{value}</value></property>"
+    return f"/<name>{key}</d; s#</configuration>#{prop}</configuration>#"
+
+
+def edited(group: str) -> Break:
+    role = group.replace("_", "/", 1)
+    return changed(
+        f"/etc/primetime/{role}/{SITE}",
+        "$ a <!-- by hand -->",
+        f"{role}: {CONVERGED}Write {SITE}",
+        f"{role}: {CONVERGED}Restart it on its new configuration",
+    )
+
+
+NAMENODE = {
+    "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave"),
+    "every datanode is live": configured("hdfs_datanode", SITE, said("dfs.datanode.hostname", "stranger")),
+    "no blocks are missing": Break(
+        # a file of its own, whose only block is then taken from the disk; without a core-site.xml FsShell does nothing
+        f"set -e; umask 022; mkdir -p {KEPT}; echo promise-to-break > {KEPT}/file; "
+        f"echo '<configuration/>' > {KEPT}/core-site.xml; "
+        f"{SHELL} -put {KEPT}/file /promise-to-break; "
+        "grep -rl promise-to-break /var/lib/hdfs/data --include='blk_*' | while read block; do rm $block*; done; "
+        "systemctl restart primetime-hdfs-datanode",
+        f"{SHELL} -rm -skipTrash /promise-to-break; rm -rf {KEPT}",
+    ),
+    # the same number in other digits: a larger one would stop the only DataNode's writes
+    "has the declared minimum replication": configured(
+        "hdfs_namenode", SITE, said("dfs.namenode.replication.min", "01")
+    ),
+    "refuses webhdfs": configured("hdfs_namenode", "webapps/hdfs/WEB-INF/web.xml", "s#<auth-constraint/>##"),
+    "heap has the declared size": heap("hdfs_namenode"),
+    "runs as its own user": as_root("hdfs_namenode", "/var/lib/hdfs/name", "hdfs"),
+    "data is private": mode("/var/lib/hdfs/name", "755", "700", f"hdfs/namenode: {CONVERGED}Create its data folder"),
+    "matches the declaration": edited("hdfs_namenode"),
+}
+
+
+def unled(bench: Bench) -> None:
+    """Without failover controllers a NameNode that starts stays standby."""
+    nodes = [node.name for node in load(str(bench.topology)).in_group("hdfs_namenode")]
+    for node in nodes:
+        bench.ssh(node, "systemctl", "stop", "primetime-hdfs-zkfc")
+    for node in nodes:
+        bench.ssh(node, "systemctl", "restart", "primetime-hdfs-namenode")
+
+
+def led(bench: Bench) -> None:
+    for node in load(str(bench.topology)).in_group("hdfs_zkfc"):
+        bench.ssh(node.name, "systemctl", "start", "primetime-hdfs-zkfc")
+
+
+JOURNALNODE = {
+    "has all edits": Break(
+        "systemctl kill -s STOP primetime-hdfs-journalnode", "systemctl kill -s CONT primetime-hdfs-journalnode"
+    ),
+    "heap has the declared size": heap("hdfs_journalnode"),
+    "data is private": mode(
+        "/var/lib/hdfs/journal", "755", "700", f"hdfs/journalnode: {CONVERGED}Create its data folder"
+    ),
+    "matches the declaration": edited("hdfs_journalnode"),
+}
+
+ZKFC = {
+    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *")),
+    "heap has the declared size": heap("hdfs_zkfc"),
+    "matches the declaration": edited("hdfs_zkfc"),
+}
+
+DATANODE = {
+    "is registered with every namenode": configured(
+        "hdfs_datanode",
+        SITE,
+        said("dfs.namenode.rpc-address", f"localhost:{HdfsNamenode().rpc_port}"),
+        "hdfs/datanode: no disk has failed",  # it looks at its disks when it has been told whose they are
+        LIVE,
+    ),
+    "no disk has failed": configured(
+        "hdfs_datanode",
+        SITE,
+        said("dfs.datanode.data.dir", "file:///var/lib/hdfs/data,file:///dev/null/disk")
+        + "; "
+        + said("dfs.datanode.failed.volumes.tolerated", "1"),
+    ),
+    "refuses webhdfs": configured("hdfs_datanode", SITE, "/dfs.client.local.interfaces/d"),
+    "closed blocks are synced to disk": configured("hdfs_datanode", SITE, said("dfs.datanode.synconclose", "false")),
+    "heap has the declared size": heap("hdfs_datanode"),
+    "runs as its own user": as_root("hdfs_datanode", "/var/lib/hdfs/data", "hdfs"),
+    "data is private": mode("/var/lib/hdfs/data", "755", "700", f"hdfs/datanode: {CONVERGED}Create its data folder"),
+    "matches the declaration": edited("hdfs_datanode"),
+}

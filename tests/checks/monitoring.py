@@ -1,0 +1,70 @@
+"""How to make the checks of monitoring fail."""
+
+from tests.checks.breaking import CONVERGED, UNDECLARED, Break, changed, commanded, moved
+
+TARGETS = "/etc/primetime/monitoring/targets"
+WRITTEN = f"monitoring: {CONVERGED}Write Prometheus' "
+
+# its configuration with another port of Alertmanager's
+DEAF = (
+    "mkdir -p /run/broken && sed -E '/alertmanagers/,+1 s/:[0-9]+\"/:1\"/' "
+    "/etc/primetime/monitoring/prometheus/prometheus.yml > /run/broken/prometheus.yml"
+)
+
+BREAKS = {
+    "prometheus listens on port 9091": moved("primetime-prometheus", 9091, "monitoring: *"),
+    "alertmanager listens on port 9093": moved("primetime-alertmanager", 9093, "monitoring: alerts reach alertmanager"),
+    "prober listens on port 9115": moved("primetime-prober", 9115, "monitoring: probes every endpoint open to it"),
+    "scrape targets match the declaration": changed(
+        f"{TARGETS}/scrapes.json", 's/"node": "/&stranger-/', f"{WRITTEN}scrapes"
+    ),
+    "scrapes every reachable target": changed(f"{TARGETS}/scrapes.json", "s#/metrics#/nowhere#", f"{WRITTEN}scrapes"),
+    "probes every endpoint open to it": changed(
+        f"{TARGETS}/probes.json",
+        's/:[0-9]*"$/:1"/',
+        f"{WRITTEN}probes",
+        "monitoring: scrape targets match the declaration",
+    ),
+    "alerting rules match the declaration": changed(
+        "/etc/primetime/monitoring/prometheus/rules.yml",
+        "s/for: /&9/",
+        f"monitoring: {CONVERGED}Write the rules of all roles' alerts",
+        f"monitoring: {CONVERGED}Restart Prometheus on its new configuration",
+        reload="systemctl reload primetime-prometheus",
+    ),
+    "alerts reach alertmanager": commanded(
+        "primetime-prometheus", "s#--config.file=[^ ]*#--config.file=/run/broken/prometheus.yml#", files=DEAF
+    ),
+    "all console pages load": changed(
+        "/etc/primetime/monitoring/pages/libraries/page.lib",
+        "s#</html>#stranger#",
+        f"monitoring: {CONVERGED}Install the libraries of its pages",
+    ),
+    "has the declared retention": commanded("primetime-prometheus", "s/retention.time=[0-9]*d/retention.time=1d/"),
+    "the distribution's services are disabled": Break(
+        "systemctl start prometheus",
+        "systemctl stop prometheus",
+        (
+            f"monitoring: {CONVERGED}Stop the distribution's prometheus",
+            UNDECLARED,
+        ),
+    ),
+    "matches the declaration": changed(
+        "/etc/primetime/monitoring/prober/prober.yml",
+        "$ a # by hand",
+        f"monitoring: {CONVERGED}Write the prober's configuration",
+        f"monitoring: {CONVERGED}Restart the prober on its new configuration",
+    ),
+}
+
+SHOWS = "/etc/primetime/monitoring/calendar/shows.json"
+WRITTEN_SHOWS = (
+    f"monitoring/calendar: {CONVERGED}Write the shows with a start time",
+    f"monitoring/calendar: {CONVERGED}Restart the calendar on its new program or shows",
+)
+CALENDAR = {
+    "exports every upcoming show": changed(
+        SHOWS, "s/quiz/stranger/", *WRITTEN_SHOWS, reload="systemctl restart primetime-monitoring-calendar"
+    ),
+    "matches the declaration": changed(SHOWS, "$ a # by hand", *WRITTEN_SHOWS),
+}

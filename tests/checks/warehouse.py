@@ -1,0 +1,133 @@
+"""How to make the checks of the warehouse fail."""
+
+from roles.warehouse.settings import WarehouseAudience, WarehouseExporter
+from tests.checks.breaking import CONVERGED, KEPT, UNDECLARED, Break, changed, commanded, mode, moved, overridden
+
+FOLDER = "/etc/primetime/warehouse"
+LOGINS, DATA = f"{FOLDER}/server/pg_ident.conf", "/var/lib/primetime-warehouse"
+AS_SERVER = "runuser -u postgres -- psql -q -h /run/primetime-warehouse -v ON_ERROR_STOP=1 warehouse -c"
+CONFIGURED = (
+    f"warehouse: {CONVERGED}Write postgresql.conf",
+    f"warehouse: {CONVERGED}Restart PostgreSQL on its new configuration",
+)
+
+
+def asked(statement: str, mended: str, *also: str) -> Break:
+    """Change something in the database itself."""
+    return Break(f'{AS_SERVER} "{statement}"', f'{AS_SERVER} "{mended}"', also)
+
+
+def configured(line: str) -> Break:
+    """Restart it with another last line of its configuration."""
+    restart = "systemctl restart primetime-warehouse"
+    return changed(f"{FOLDER}/server/postgresql.conf", f"$ a {line}", *CONFIGURED, reload=restart)
+
+
+BREAKS = {
+    "each login can run its queries": asked(
+        "REVOKE EXECUTE ON FUNCTION lane.position FROM shipper", "GRANT EXECUTE ON FUNCTION lane.position TO shipper"
+    ),
+    "no login can run forbidden queries": asked(
+        "GRANT DELETE ON events TO reader", "REVOKE DELETE ON events FROM reader"
+    ),
+    "refuses a wrong password": changed(
+        f"{FOLDER}/server/pg_hba.conf",
+        "s/ scram-sha-256$/ trust/",
+        f"warehouse: {CONVERGED}Write who may log in from where",
+        f"warehouse: {CONVERGED}Restart PostgreSQL on its new configuration",
+        reload="systemctl restart primetime-warehouse",
+    ),
+    "the database schema is up to date": asked(
+        "UPDATE schema_versions SET name = 'x' WHERE name = '01-events'",
+        "UPDATE schema_versions SET name = '01-events' WHERE name = 'x'",
+    ),
+    "commits are synced to disk": configured("synchronous_commit = off"),
+    "the reader has the declared query timeout": asked(
+        "ALTER ROLE reader SET statement_timeout = 0", "ALTER ROLE reader SET statement_timeout = '300s'"
+    ),
+    "stores passwords as hashes only": mode(
+        f"{FOLDER}/database/logins.sql",
+        "644",
+        "640",
+        f"warehouse: {CONVERGED}Write the warehouse's logins",
+        f"warehouse: {CONVERGED}Bring the database to this version",
+    ),
+    "runs as its own user": overridden(  # PostgreSQL refuses to run as root
+        "primetime-warehouse",
+        "printf '%s\\n' User=games Group=postgres",
+        f"warehouse: {CONVERGED}*",
+        files=f"install -D /dev/null {KEPT}{LOGINS} && cp -a {LOGINS} {KEPT}{LOGINS} && "
+        f"echo host games postgres >> {LOGINS}; systemctl stop primetime-warehouse; chown -R games {DATA}",
+        after=f"cp -a {KEPT}{LOGINS} {LOGINS}; chown -R postgres {DATA}",
+    ),
+    "the distribution's postgresql service is disabled": Break(
+        "systemctl start postgresql && systemctl start 'postgresql@15-main'",
+        "systemctl stop postgresql 'postgresql@15-main'",
+        (f"warehouse: {CONVERGED}Stop the distribution's PostgreSQL",),
+    ),
+    "old shows are dropped every night": Break(
+        "systemctl stop primetime-warehouse-tidy.timer",
+        "systemctl start primetime-warehouse-tidy.timer",
+        (f"warehouse: {CONVERGED}Keep old shows dropped",),
+    ),
+    "matches the declaration": changed(f"{FOLDER}/server/postgresql.conf", "$ a # by hand", *CONFIGURED),
+}
+
+QUESTIONS = f"{FOLDER}/exporter/queries.yaml"
+BY_EXPORTER = (
+    f"warehouse/exporter: {CONVERGED}Write what the exporter asks",
+    f"warehouse/exporter: {CONVERGED}Restart PostgreSQL's exporter on its new questions or unit",
+)
+
+EXPORTER = {
+    f"http listens on port {WarehouseExporter.port}": moved("primetime-warehouse-exporter", WarehouseExporter.port),
+    "exports postgresql metrics": changed(
+        QUESTIONS,
+        "s/primetime_warehouse/stranger/",
+        *BY_EXPORTER,
+        reload="systemctl restart primetime-warehouse-exporter",
+    ),
+    "matches the declaration": changed(QUESTIONS, "$ a # by hand", *BY_EXPORTER),
+}
+
+TOKEN = f"{FOLDER}/audience.token"
+BY_TOKEN = (
+    f"warehouse/audience: {CONVERGED}Write the token of the app's servers",
+    f"warehouse/audience: {CONVERGED}Restart the program that answers the app on its new token or unit",
+)
+
+AUDIENCE = {
+    f"viewers listens on port {WarehouseAudience.port}": commanded(
+        "primetime-audience",  # whose unit waits for the right port
+        f"s/--port {WarehouseAudience.port} /--port {WarehouseAudience.port + 10_000} /; a ExecStartPost=",
+        UNDECLARED,
+    ),
+    "answers requests with the token": changed(
+        TOKEN, "s/^/x/", *BY_TOKEN, reload="systemctl restart primetime-audience"
+    ),
+    "refuses requests without the token": changed(
+        TOKEN,
+        "s/.*/wrong/",
+        *BY_TOKEN,
+        "warehouse/audience: answers requests with the token",
+        reload="systemctl restart primetime-audience",
+    ),
+    "finished shows are settled": Break(
+        "systemctl stop primetime-settle.timer",
+        "systemctl start primetime-settle.timer",
+        (f"warehouse/audience: {CONVERGED}Keep shows settled",),
+    ),
+    "show files are private": mode(
+        "/var/lib/primetime-shows",
+        "755",
+        "750",
+        f"warehouse/audience: {CONVERGED}Make the folder of the shows' files",
+    ),
+    "matches the declaration": changed(
+        f"{FOLDER}/audience.json",
+        '$ a {"by": "hand"}',
+        f"warehouse/audience: {CONVERGED}Write what to compute when a show is over",
+        "warehouse/audience: finished shows are settled",
+        reload="{ systemctl start primetime-settle || true; }",  # its timer may do so at any moment
+    ),
+}

@@ -1,0 +1,20 @@
+"""A background process for tests: `python -m tests.support.attendant TOPOLOGY KIND [deaf]`."""
+
+from __future__ import annotations
+
+import sys
+import time
+
+from primetime.core.background import Attendant, is_dismissed
+
+LOOK_S = 0.05
+
+
+def main(topology: str, kind: str, *deaf: str) -> None:
+    with Attendant(topology, kind).attending("a test", said=f"{kind} of {topology}") as held:
+        while deaf or not is_dismissed(held):
+            time.sleep(LOOK_S)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

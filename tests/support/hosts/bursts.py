@@ -1,0 +1,46 @@
+"""Bursts that follow one another while a test changes their cluster."""
+
+from __future__ import annotations
+
+import threading
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from primetime.inventory.live import live
+from primetime.rehearsal.certificate import Certificate
+from primetime.rehearsal.record import runs
+from primetime.rehearsal.run import Plan, rehearse
+from primetime.topology import load
+from tests.support.waiting import wait_for
+
+PLAN = Plan("quiz-20261121", updates=30_000, seconds=60.0, batch=10, stored_deadline_s=600.0)
+MEANWHILE_S = 1800.0
+
+
+@dataclass
+class Bursts:
+    """Bursts in a thread of their own, one after the other, until `end_whole`."""
+
+    topology: Path
+    certificates: list[Certificate] = field(default_factory=list)
+    said: list[str] = field(default_factory=list)
+    may_end: threading.Event = field(default_factory=threading.Event)
+
+    def __post_init__(self) -> None:
+        self.thread = threading.Thread(target=self._send, daemon=True)
+        self.thread.start()
+        wait_for(lambda: bool(self.said), "the first burst is sent", 60)
+
+    def _send(self) -> None:
+        inventory = live(load(str(self.topology)))
+        thrift = inventory.endpoint("hbase_thrift", "thrift")
+        records = runs(inventory.topology)
+        while not self.may_end.is_set():
+            self.certificates.append(rehearse(PLAN, inventory.entrance(), thrift, records, self.said.append))
+
+    def end_whole(self) -> None:
+        """Wait for the last burst; AssertionError unless each event of every burst is stored."""
+        self.may_end.set()
+        self.thread.join(MEANWHILE_S)
+        assert self.certificates, self.said[-5:]
+        assert [each.sentences() for each in self.certificates if not each.passed] == []

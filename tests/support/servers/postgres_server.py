@@ -1,0 +1,108 @@
+"""Runs a PostgreSQL server for a test, on a socket in its folder, with the warehouse's tables, functions and logins."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+from typing import Any, LiteralString
+
+import psycopg
+
+from primetime.converge.operations import rendered
+from primetime.converge.passwords import scram
+from primetime.core.paths import REPO
+from roles.warehouse.settings import Warehouse
+from tests.support.waiting import PATIENCE_S, wait_for
+
+SETTINGS = {"listen_addresses": "", "shared_buffers": "64MB", "max_connections": "40", "jit": "off"}
+PORT = Warehouse.port  # a part of the socket's name: nothing listens on it
+LOGINS = ("shipper", "reader", "app", "controller")  # by password; the others are let in
+ACCESS = f"local all {','.join(LOGINS)} scram-sha-256\nlocal all all trust\n"
+
+
+def programs() -> Path:
+    """The folder of the newest PostgreSQL's own programs, which Debian keeps out of the PATH."""
+    return max(Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(path.parent.name))
+
+
+class PostgresServer:
+    """PostgreSQL as the role sets it up. `kill` keeps the data for `start`; `remove` ends it and leaves nothing."""
+
+    def __init__(self) -> None:
+        # not in tmp_path: PostgreSQL refuses to run as root, and no other user may enter that
+        self.folder = Path(tempfile.mkdtemp(prefix="test-postgres-"))
+        shutil.chown(self.folder, "postgres", "postgres")
+        self.password = "of a test"
+        self._as_postgres("initdb", "-D", "data", "-E", "UTF8", "--locale=C.UTF-8", "-A", "trust", "--no-sync")
+        (self.folder / "data" / "pg_hba.conf").write_text(ACCESS)
+        self.start()
+        self.prepare()
+        self._in_postgres("CREATE DATABASE untouched TEMPLATE warehouse")
+
+    def start(self) -> None:
+        settings = {**SETTINGS, "unix_socket_directories": str(self.folder)}
+        words = [word for name, value in settings.items() for word in ("-c", f"{name}={value}")]
+        with (self.folder / "log").open("ab") as log:
+            command = [str(programs() / "postgres"), "-D", "data", *words]
+            self._process = subprocess.Popen(command, stdout=log, stderr=log, **self._user)
+        wait_for(self._answers, f"PostgreSQL answers: {(self.folder / 'log').read_text()[-2000:]}")
+
+    def prepare(self) -> None:
+        """Make the database and bring it to this version, by the role's own script."""
+        hashes = {login: scram(self.password, login, "salt") for login in LOGINS}
+        logins = self.folder / "logins.sql"
+        logins.write_text(rendered("templates/warehouse/logins.sql.j2", passwords=hashes, warehouse=Warehouse()).text)
+        self.run("prepare.sh.j2", folder=REPO / "templates" / "warehouse", logins=logins)
+
+    def run(self, script: str, **values: Any) -> None:
+        """One of the role's own scripts."""
+        text = rendered(f"templates/warehouse/{script}", socket=self.folder, port=PORT, **values).text
+        done = subprocess.run(["sh", "-c", text], capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+
+    def connect(self, user: str = "warehouse", **options: Any) -> psycopg.Connection[Any]:
+        """A connection that commits each statement, unless told otherwise."""
+        return psycopg.connect(self.conninfo(user), **{"autocommit": True, "password": self.password, **options})
+
+    def conninfo(self, user: str = "warehouse") -> str:
+        return f"host={self.folder} port={PORT} user={user} dbname=warehouse"
+
+    def empty(self) -> None:
+        """As it was when it was made."""
+        self._in_postgres("DROP DATABASE IF EXISTS warehouse WITH (FORCE)")
+        self._in_postgres("CREATE DATABASE warehouse TEMPLATE untouched OWNER warehouse")
+
+    def kill(self) -> None:
+        """As when its power is gone; its children notice, and end."""
+        self._process.kill()
+        self._process.wait()
+
+    def remove(self) -> None:
+        if self._process.poll() is None:
+            self._process.send_signal(signal.SIGINT)  # a fast shutdown: nobody is waited for
+            self._process.wait(PATIENCE_S)
+        shutil.rmtree(self.folder)
+
+    def _in_postgres(self, statement: LiteralString) -> None:
+        with self.connect("postgres", dbname="postgres") as connection:
+            connection.execute(statement)
+
+    def _answers(self) -> bool:
+        assert self._process.poll() is None, (self.folder / "log").read_text()
+        try:
+            psycopg.connect(self.conninfo("postgres"), dbname="postgres").close()
+        except psycopg.OperationalError:
+            return False
+        return True
+
+    def _as_postgres(self, program: str, *words: str) -> None:
+        done = subprocess.run([str(programs() / program), *words], capture_output=True, text=True, **self._user)
+        assert done.returncode == 0, done.stderr
+
+    @property
+    def _user(self) -> dict[str, Any]:
+        return {"cwd": self.folder, "user": "postgres", "group": "postgres", "extra_groups": [], "env": {**os.environ}}

@@ -1,0 +1,141 @@
+"""Runs a primary, a replica and Sentinels on loopback, with the role's own templates and start scripts."""
+
+from __future__ import annotations
+
+import contextlib
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import redis
+
+from bench.ports import free_port
+from primetime.converge.operations import rendered
+from primetime.storage import REDIS_PRIMARY
+from primetime.storage.counts.client import Login, connect, through_sentinels
+from primetime.topology.secrets.value import Value
+from roles.redis.settings import Redis, RedisSentinel
+from tests.support.waiting import wait_for
+
+PASSWORDS = {user: f'of "{user}' for user in ("shipper", "monitoring", "controller", "replica", "sentinel")}
+HASHES = {user: Value(user, text).sha256 for user, text in PASSWORDS.items()}
+
+
+class Host:
+    """One address of 127.0.0.0/8, with a Redis, a Sentinel, or both."""
+
+    def __init__(self, cluster: Replicated, number: int, *, redis: bool) -> None:
+        self.address, self._cluster, self._redis = f"127.0.77.{number}", cluster, redis
+        self.folder = cluster.folder / str(number)
+        self.folder.mkdir()
+        self.processes: list[subprocess.Popen[bytes]] = []
+        for user in ("replica", "sentinel"):
+            (self.folder / f"{user}.password").write_text(PASSWORDS[user])
+        (self.folder / "users.acl").write_text(_users("users.acl.j2"))
+        (self.folder / "sentinel").mkdir()
+        (self.folder / "sentinel.acl").write_text(rendered("templates/redis/sentinel.acl.j2", **HASHES).text)
+
+    def start(self) -> None:
+        places = {"data": self.folder, "config": self.folder / "written.conf", "watched": REDIS_PRIMARY}
+        everybody = {"first": self._cluster.hosts[0].address, "port": self._cluster.redis.port}
+        sentinels = [host.address for host in self._cluster.hosts]
+        if self._redis:
+            template = rendered(
+                "templates/redis/redis.conf.j2",
+                **{"redis": self._cluster.redis, "address": self.address, "maxmemory_mb": 64, "replicas": 1},
+            ).text
+            written = template.replace("/run/primetime-redis", str(self.folder))
+            written = written.replace("/var/lib/primetime-redis", str(self.folder)).replace("supervised systemd", "")
+            places["config"].write_text(written)
+            self._run(
+                "follow.sh.j2",
+                **{**places, **everybody, "password": self.folder / "replica.password", "address": self.address},
+                **{"sentinels": sentinels, "sentinel_port": self._cluster.sentinel.port},
+            )
+            self._start("redis.conf")
+        places |= {"config": self.folder / "written-sentinel.conf", "data": self.folder / "sentinel"}
+        template = rendered(
+            "templates/redis/sentinel.conf.j2",
+            **{
+                "sentinel": self._cluster.sentinel,
+                "address": self.address,
+                "watched": REDIS_PRIMARY,
+                "data": places["data"],
+            },
+        ).text
+        places["config"].write_text(template.replace("supervised systemd", ""))
+        self._run(
+            "sentinel.sh.j2",
+            **{**places, **everybody, "password": self.folder / "sentinel.password"},
+            **{"hosts": sentinels, "quorum": 2, "users": self.folder / "sentinel.acl"},
+        )
+        self._start("sentinel/sentinel.conf", "--sentinel")
+
+    def _run(self, template: str, **values: Any) -> None:
+        subprocess.run(["sh", "-c", rendered(f"templates/redis/{template}", **values).text], check=True)
+
+    def _start(self, *words: str) -> None:
+        with (self.folder / "log").open("ab") as log:
+            command = ["redis-server", *words]
+            self.processes.append(subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log))
+
+    def kill(self) -> None:
+        """As when its power is gone."""
+        for process in self.processes:
+            process.kill()
+            process.wait()
+        self.processes.clear()
+
+    def client(self, user: str = "controller") -> redis.Redis:
+        return connect(Login(user, lambda: PASSWORDS[user]), host=self.address, port=self._cluster.redis.port)
+
+
+class Replicated:
+    """Three hosts: two with a Redis, each with a Sentinel."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.redis, self.sentinel = Redis(port=free_port()), RedisSentinel(port=free_port())
+        self.hosts: list[Host] = []
+        for number in (1, 2, 3):
+            self.hosts.append(Host(self, number, redis=number < 3))
+        for host in self.hosts:
+            host.start()
+        wait_for(self.is_whole, "a replica that follows, known to every Sentinel")
+
+    def client(self, user: str = "controller") -> redis.Redis:
+        sentinels = [(host.address, self.sentinel.port) for host in self.hosts]
+        return through_sentinels(Login(user, lambda: PASSWORDS[user]), sentinels, answers_s=2)
+
+    def primary(self) -> Host:
+        """Who is it, by what the two say themselves."""
+        for host in self.hosts[:2]:
+            with contextlib.suppress(redis.RedisError):
+                if host.client().info("replication")["role"] == "master":
+                    return host
+        raise redis.ConnectionError("none")
+
+    def is_whole(self) -> bool:
+        with contextlib.suppress(redis.RedisError):
+            told = self.primary().client().info("replication")
+            return (
+                told["connected_slaves"] == 1
+                and told["slave0"]["state"] == "online"
+                and all(map(self._knows_all, self.hosts))
+            )
+        return False
+
+    def _knows_all(self, host: Host) -> bool:
+        login = Login("controller", lambda: PASSWORDS["controller"])
+        with contextlib.closing(connect(login, host=host.address, port=self.sentinel.port)) as client:
+            (told,) = client.sentinel_masters().values()
+            return (told["num-slaves"], told["num-other-sentinels"]) == (1, 2)
+
+    def close(self) -> None:
+        for host in self.hosts:
+            host.kill()
+
+
+def _users(template: str) -> str:
+    lines = rendered(f"templates/redis/{template}", **HASHES).text.splitlines()
+    return "".join(f"{line}\n" for line in lines if line.startswith("user "))

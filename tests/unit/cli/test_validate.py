@@ -1,0 +1,209 @@
+"""`validate`: the selected cases, the roles that a change affects, reports for CI, and parallel runs."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import threading
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+import yaml
+
+from primetime import artifacts
+from primetime.cli import main
+from primetime.cli.role_matrix import (
+    ERROR,
+    FAILED,
+    HOSTS,
+    OK,
+    SKIPPED,
+    Case,
+    Outcome,
+    Step,
+    changed_roles,
+    junit,
+    matrix,
+    secret_leaks,
+)
+from primetime.cli.role_matrix.changed_roles import depends_on, reached
+from primetime.cli.role_matrix.hosts import topology
+from primetime.core.paths import REPO
+from primetime.drivers.nspawn import state
+from primetime.rolespec.settings import known
+from primetime.topology import parse
+from primetime.topology.secrets.keys import Key
+from primetime.topology.secrets.store import Store
+
+
+def test_every_role_has_a_host_to_be_validated_on() -> None:
+    roles = {path.parent.name for path in (REPO / "roles").glob("*/settings.py")}
+    assert roles == set(HOSTS), "write the role into HOSTS of primetime/cli/role_matrix/hosts.py"
+
+
+@pytest.mark.parametrize("role", HOSTS)
+def test_a_role_s_host_is_a_topology_that_passes_its_check(role: str) -> None:
+    checked = parse(yaml.safe_dump(topology(role, "trixie", Case(role, "trixie").network)), "validated.yml")
+    assert {group for group in checked.all_groups() if group in known()} & {
+        group for group, cls in known().items() if cls.__module__ == f"roles.{role}.settings"
+    }
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (["reddis"], "no role reddis: did you mean redis? Choose from base, redis, "),
+        (["nobody"], "no role nobody: choose from base, redis, "),
+        (["--on", "trixi"], "no distribution trixi: did you mean trixie? Choose from bookworm, trixie"),
+        (
+            ["--on", "jammy"],
+            "hosts of jammy (Ubuntu 22.04) cannot be created on this machine, though roles support it",
+        ),
+        (["--on", ","], "--on is empty: choose from bookworm, trixie"),
+        (
+            ["--junit", "/dev/null/all.xml"],
+            "--junit /dev/null/all.xml: cannot create folder /dev/null (File exists)",
+        ),
+        (
+            ["--changed-since", "nobody"],
+            "--changed-since nobody: unknown git revision",
+        ),
+        (["--name", "Too long to be"], "--name Too long to be: use at most 10 lower-case letters, digits and dashes"),
+    ],
+)
+def test_an_unknown_role_or_distribution_is_refused_in_a_sentence(
+    words: list[str], said: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys, "argv", ["primetime", "validate", *words])
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)  # whatever it takes for right, it makes no host
+    with pytest.raises(SystemExit) as ended:
+        main()
+    assert (ended.value.code, capsys.readouterr().err.startswith(f"primetime: {said}")) == (2, True)
+
+
+@pytest.mark.parametrize(
+    ("files", "roles"),
+    [
+        (
+            ["roles/redis/deploy.py"],
+            ["redis", "monitoring", "nagios", "shipper", "guard"],
+        ),  # one stands beside it, the other reads where it listens
+        (["templates/collector/nginx.conf.j2"], ["collector", "shipper", "app", "balancer", "guard", "stream"]),
+        (["roles/java/deploy.py"], ["warehouse", "shipper", "guard", "zookeeper", "hdfs", "jenkins", "hbase"]),
+        (["roles/hbase/tables.py"], ["shipper", "guard", "hbase"]),
+        (["roles/zookeeper/settings.py"], ["shipper", "guard", "zookeeper", "hdfs", "hbase"]),
+        (["jars/pom.xml"], ["shipper", "guard", "zookeeper", "hdfs", "hbase"]),
+        (["docs/changes.md", "tests/unit/cli/test_validate.py", "README.md", ".ci/run", "Jenkinsfile"], []),
+        (["templates/base/hardened.j2"], list(HOSTS)),
+        (["primetime/converge/this_host.py"], list(HOSTS)),
+        (["deploy.py"], list(HOSTS)),
+        (["group_data/all.py"], list(HOSTS)),
+        (["requirements/shipper.lock"], list(HOSTS)),
+        (["roles/__init__.py"], list(HOSTS)),
+        ([], []),
+    ],
+)
+def test_a_change_selects_the_roles_that_depend_on_it(files: list[str], roles: list[str]) -> None:
+    assert reached(files) == roles
+
+
+def test_a_role_depends_on_other_roles_of_its_host() -> None:
+    assert {"zookeeper", "hdfs", "java", "base"} <= depends_on("hbase")
+
+
+def test_changes_include_committed_uncommitted_and_new_files(tmp_path: Path) -> None:
+    def git(*words: str) -> None:
+        command = ["git", "-C", str(tmp_path), "-c", "user.name=a", "-c", "user.email=a@b.invalid", *words]
+        subprocess.run(command, check=True, capture_output=True)
+
+    git("init", "-q")
+    for name in ("committed", "edited", "same"):
+        (tmp_path / name).write_text("before")
+    git("add", "-A")
+    git("commit", "-qm", "first")
+    (tmp_path / "committed").write_text("after")
+    git("commit", "-qam", "second")
+    (tmp_path / "edited").write_text("after")
+    (tmp_path / "new").touch()
+    assert changed_roles.files_since("HEAD~1", tmp_path) == ["committed", "edited", "new"]
+
+
+def test_an_artifact_s_name_is_the_one_that_builds_it() -> None:
+    assert set(changed_roles.OF_A_KIND.values()) <= set(artifacts.KINDS)
+
+
+CASE = Case("redis", "trixie")
+BROKEN = Outcome(
+    CASE,
+    (
+        Step("create", OK, 1.0),
+        Step("converge", OK, 2.0),
+        Step("idempotence", FAILED, 3.0, ("redis-1: changed again: Redis | Restart \x1b<it>", "and more")),
+        Step("verify", ERROR, 4.0, ("no luck",)),
+        Step("destroy", SKIPPED),
+    ),
+)
+
+
+def test_a_failed_check_has_priority_over_an_error() -> None:
+    assert BROKEN.verdict == FAILED
+    assert Outcome(CASE, BROKEN.steps[3:]).verdict == ERROR
+    assert Outcome(CASE, BROKEN.steps[:2]).verdict == OK
+
+
+def test_junit_reports_distinguish_failures_errors_and_skipped_steps() -> None:
+    root = ElementTree.fromstring(junit.report([BROKEN]).encode())
+    [suite] = root
+    counts = {key: suite.attrib[key] for key in ("tests", "failures", "errors", "skipped", "time")}
+    assert counts == {"tests": "5", "failures": "1", "errors": "1", "skipped": "1", "time": "10.0"}
+    told = {test.attrib["name"]: [(what.tag, what.text) for what in test] for test in suite}
+    assert told == {
+        "create": [],
+        "converge": [],
+        "idempotence": [("failure", "redis-1: changed again: Redis | Restart ?<it>\nand more")],
+        "verify": [("error", "no luck")],
+        "destroy": [("skipped", None)],
+    }
+
+
+def test_hosts_that_do_not_fit_into_memory_together_wait_for_each_other() -> None:
+    budget, entered = matrix.Budget(1000), threading.Event()
+
+    def another() -> None:
+        with budget.reserve(600):
+            entered.set()
+
+    waiting = threading.Thread(target=another)
+    with budget.reserve(600):
+        waiting.start()
+        assert not entered.wait(0.1)
+    assert entered.wait(60)
+    waiting.join()
+
+
+def test_a_host_larger_than_the_memory_is_tested_alone() -> None:
+    with matrix.Budget(1000).reserve(5000):
+        pass
+
+
+def test_a_secret_is_a_leak_only_where_others_can_read_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(state, "STATE", tmp_path / "state")
+    network = state.Network("leaking")
+    network.nodes.mkdir(parents=True)
+    record = state.NodeRecord("redis-1", "10.0.0.10", 256, None, "bookworm", "/nowhere")
+    network.add(record, {"etc/own": ("x canary y", 0o600), "etc/open": ("x canary y", 0o640), "etc/other": ("", 0o644)})
+    said = tmp_path / "said.log"
+    said.write_text("set to canary\n")
+    assert secret_leaks.find("leaking", {b"canary": "redis_shipper"}, said) == [
+        "redis_shipper is in the output of a command",
+        "redis_shipper is in redis-1: /etc/open, which other users can read",
+    ]
+    assert secret_leaks.find("leaking", {b"another": "redis_shipper"}, said) == []
+
+
+def test_all_secret_values_of_a_home_folder_are_found(tmp_path: Path) -> None:
+    Store(tmp_path / "secrets" / "a.secrets", Key(tmp_path / "keys" / "a.key")).set({"redis_shipper": "canary"})
+    assert secret_leaks.values(tmp_path, "a") == {b"canary": "redis_shipper"}
+    assert secret_leaks.values(tmp_path, "nobody") == {}

@@ -1,0 +1,40 @@
+"""Worker processes end together with the process that started them."""
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from primetime.core.paths import REPO
+from primetime.core.subprocesses import bound
+from tests.support.waiting import wait_for
+
+PARENT = """
+import subprocess, time
+from primetime.core.subprocesses import bound
+print(subprocess.Popen(bound(["sleep", "300"])).pid, flush=True)
+time.sleep(300)
+"""
+
+
+def command_of(pid: str) -> bytes:
+    """Its words; none when it has ended."""
+    try:
+        return Path("/proc", pid, "cmdline").read_bytes()
+    except OSError:
+        return b""
+
+
+def test_a_worker_dies_with_its_killed_parent() -> None:
+    environment = {**os.environ, "PYTHONPATH": str(REPO)}
+    with subprocess.Popen([sys.executable, "-c", PARENT], stdout=subprocess.PIPE, env=environment) as parent:
+        assert parent.stdout is not None
+        worker = parent.stdout.readline().decode().strip()
+        wait_for(lambda: command_of(worker) == b"sleep\x00300\x00", "the worker runs")
+        parent.send_signal(signal.SIGKILL)
+    wait_for(lambda: not command_of(worker), "the worker ends with its parent")
+
+
+def test_a_worker_returns_the_exit_code_of_its_command() -> None:
+    assert subprocess.run(bound(["sh", "-c", "exit 7"])).returncode == 7

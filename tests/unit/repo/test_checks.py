@@ -1,0 +1,47 @@
+"""Every check can be made to fail, because a check that never fails proves nothing."""
+
+from __future__ import annotations
+
+import pytest
+
+from primetime.rolespec.settings import known
+from primetime.verify.collect import Check, all_checks
+from primetime.verify.runner import ANSWERS
+from tests.checks.breaking import CONVERGED, table, way
+
+ALL = all_checks()
+DAEMONS = [group for group, cls in known().items() if getattr(cls, "services", ())]
+
+
+def where(group: str) -> str:
+    """The table that a group's ways to be broken stand in."""
+    role, _, daemon = group.partition("_")
+    return f"{daemon.upper() or 'BREAKS'} in tests/checks/{role}.py"
+
+
+@pytest.mark.parametrize("promise", ALL, ids=lambda promise: f"{promise.role}: {promise.text}")
+def test_a_check_can_be_made_to_fail(promise: Check) -> None:
+    assert way(promise), (
+        f"nobody has said how to break what {promise.function.__module__}.{promise.function.__name__} promises: write\n"
+        f'    "{promise.text}": Break("COMMAND THAT BREAKS IT", "COMMAND THAT MENDS IT"),\n'
+        f"into {where(promise.group)} (shell commands on a host; a third argument, a tuple, names consequences:\n"
+        f'"{promise.role}: another promise"; tests/checks/breaking.py has changed(), mode(), overridden(), ...), '
+        "and see it work:\n"
+        f"    bin/primetime test --all -- tests/checks -k '{promise.text}'"
+    )
+
+
+@pytest.mark.parametrize("group", DAEMONS)
+def test_an_operation_of_each_daemon_can_be_undone(group: str) -> None:
+    sentence = CONVERGED.rstrip(": ")
+    assert sentence in table(group), (
+        f"nobody has said how something of {group} is no longer as converged: write\n"
+        f'    "{sentence}": changed("/ITS/CONFIGURATION", "$ a # by hand", "{group}: {CONVERGED}THE OPERATION"),\n'
+        f"into {where(group)}"
+    )
+
+
+@pytest.mark.parametrize("group", known())
+def test_a_table_only_has_existing_checks(group: str) -> None:
+    promised = {promise.text for promise in ALL if promise.group == group} | {ANSWERS, CONVERGED.rstrip(": ")}
+    assert set(table(group)) - promised == set(), f"{where(group)} names promises that nobody makes (any more)"

@@ -1,0 +1,112 @@
+"""The documentation: valid links, existing commands, and the measured headline figures."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+from primetime.cli import VERBS, _parser
+from primetime.core.paths import REPO
+from tests.cluster.test_pages import PAGES as PAGES_ON_A_DEMO
+from tests.support.docs.documented import PAGES, blocks, name, typed
+from tests.support.docs.operations_page import RUNBOOKS
+
+EXAMPLE = re.compile(r"\b[A-Z][A-Z]+\b|\.\.\.|<|\{|\w\|\w")  # placeholders in capitals, choices
+
+
+def commands(page: Path) -> list[str]:
+    """What stands after `primetime` in blocks and in `bin/primetime ...`; examples with placeholders are left out."""
+    found = re.findall(r"`bin/primetime ([^`]+)`", page.read_text())
+    for command in (command for block in blocks(page) for command in block.commands):
+        found += re.findall(r"(?=(?:^|[|&] )(?:bin/)?primetime (.+))", command)
+    return [command for command in found if not EXAMPLE.search(command)]
+
+
+def words_of(command: str) -> list[str]:
+    """Up to a comment, a pipe or another command."""
+    reader = shlex.shlex(command, posix=True, punctuation_chars=True)
+    reader.whitespace_split = True
+    words = list(reader)
+    ends = [place for place, word in enumerate(words) if set(word) <= set("();<>|&")]
+    return words[: min(ends, default=None)]
+
+
+MENTIONED = sorted({(name(page), command) for page in PAGES for command in commands(page)})
+# Pages whose commands a test types, from their text. (Those that run the suite itself are typed by every CI server.)
+TYPED = {
+    **dict.fromkeys([f"{page}.md" for page in PAGES_ON_A_DEMO], "tests/cluster/test_pages.py"),
+    **dict.fromkeys(RUNBOOKS, "tests/alerts/test_firing.py"),
+    "docs/add-a-role.md": "tests/machine/test_add_a_role.py",
+    "docs/apps.md": "tests/machine/test_apps_page.py",
+    "docs/ec2.md": "tests/wire/repo/test_ec2_page.py",
+    "docs/install.md": "tests/machine/test_add_a_role.py",
+}
+SUITE = re.compile(r"(\w+=\S+ )?(time )?bin/primetime (test|bench|validate)\b")
+
+
+def headings(page: Path) -> set[str]:
+    """As links name them: small letters, no punctuation, dashes for spaces."""
+    found = re.findall(r"^#+ (.+)$", page.read_text(), re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", each.lower()).replace(" ", "-") for each in found}
+
+
+@pytest.mark.parametrize("page", PAGES, ids=name)
+def test_a_link_is_valid(page: Path) -> None:
+    links = re.findall(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)", page.read_text())
+    there = [(page.parent / path if path else page, heading) for path, heading in links]
+    assert [str(path) for path, _ in there if not path.exists()] == []
+    assert [(path.name, heading) for path, heading in there if heading and heading not in headings(path)] == []
+
+
+@pytest.mark.parametrize("page", PAGES, ids=name)
+def test_a_row_of_a_table_has_as_many_cells_as_its_head(page: Path) -> None:
+    text = re.sub(r"^ *```.*?^ *```$", "", page.read_text(), flags=re.MULTILINE | re.DOTALL)
+    for table in re.findall(r"(?:^ *\|.*\n)+", text, re.MULTILINE):
+        cells = [len(re.findall(r"(?<!\\)\|", row)) for row in table.splitlines()]
+        assert set(cells) == {cells[0]}, table
+
+
+def test_every_page_is_in_the_index() -> None:
+    index = (REPO / "docs" / "README.md").read_text()
+    pages = {path.name for path in (REPO / "docs").glob("*.md")} - {"README.md"}
+    assert {name for name in pages if f"({name})" not in index} == set()
+
+
+@pytest.mark.parametrize(("page", "command"), MENTIONED)
+def test_a_command_on_a_page_exists_with_its_options(page: str, command: str) -> None:
+    words = words_of(command)
+    if words[0].startswith("-") or words[0] == "help":
+        return
+    assert _parser(words).parse_args(words).verb == words[0]
+
+
+@pytest.mark.parametrize("page", PAGES, ids=name)
+def test_a_command_is_run_by_a_test_or_marked_as_an_example(page: Path) -> None:
+    """Marked so: ```sh example"""
+    left = [command for block in typed(name(page)) for command in block.commands if not SUITE.match(command)]
+    assert not left or name(page) in TYPED, left
+    assert all((REPO / test).is_file() for test in TYPED.values())
+
+
+def test_every_verb_is_in_the_reference() -> None:
+    rows = re.findall(r"^\| (`.+?`) \|", (REPO / "docs" / "commands.md").read_text(), re.MULTILINE)
+    assert {verb for row in rows for verb in re.findall(r"`(\w+)`", row)} >= set(VERBS)
+
+
+def test_the_headline_figures_are_those_of_the_measurement() -> None:
+    readme = " ".join((REPO / "README.md").read_text().split())
+    accepted, first, last = re.findall(r"accepted in ([\d.]+) s and readable (\d+) to (\d+) s", readme)[0]
+    rows = re.findall(r"^10 +\d+ +([\d.]+) .* ([\d.]+) +0$", (REPO / "docs/measurements/burst.md").read_text(), re.M)
+    assert len(rows) >= 5
+    assert {round(float(row[0]), 1) for row in rows} == {float(accepted)}
+    assert int(first) <= min(float(row[1]) for row in rows) and max(float(row[1]) for row in rows) <= int(last)
+
+
+def test_no_change_is_listed_twice() -> None:
+    text = (REPO / "docs" / "changes.md").read_text()
+    told = [" ".join(each.split()) for each in re.findall(r"^- .*?(?=^\S|\Z)", text, re.MULTILINE | re.DOTALL)]
+    assert len(told) > 20
+    assert [each for each in dict.fromkeys(told) if told.count(each) > 1] == []

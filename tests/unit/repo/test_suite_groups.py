@@ -1,0 +1,77 @@
+"""The test suite: its groups are the folders, and only one runs on a machine at a time."""
+
+import argparse
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from primetime.cli import test as suite
+from primetime.cli.test import GROUPS
+from primetime.core import file_lock
+from primetime.core.console import Console
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import REPO
+
+
+def test_every_folder_of_tests_is_a_group() -> None:
+    folders = {path.relative_to(REPO).parts[1] for path in (REPO / "tests").glob("*/**/test_*.py")}
+    assert folders == {suite.FOLDERS.get(group, group) for group in GROUPS}, (
+        "name the folder, and what it is for, in GROUPS of primetime/cli/test.py"
+    )
+
+
+def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(suite, "AT_WORK", tmp_path / "at-work")
+    monkeypatch.setattr(suite.prerequisites, "require_root", lambda verb: None)
+    monkeypatch.setattr(suite, "_suite", lambda *_: pytest.fail("it ran"))
+    nothing_asked = argparse.Namespace(list_groups=False, checks=False)
+    with file_lock.held(tmp_path / "at-work", "test"), pytest.raises(PrimetimeError, match=r"`test` \(pid \d+, since "):
+        suite.run(nothing_asked, Console())
+
+
+def test_groups_with_a_shared_cluster_single_hosts_and_servers_run_in_parallel() -> None:
+    shared, alone, servers = suite._lanes(list(GROUPS), together=True)
+    assert (alone, servers) == (("machine",), ("wire",))
+    assert {*shared, *alone, *servers, "unit"} == set(GROUPS)
+
+
+def test_groups_with_hosts_run_one_after_the_other_with_all() -> None:
+    hosts, servers = suite._lanes(list(GROUPS), together=False)
+    assert ({*hosts, "unit"}, servers) == (set(GROUPS) - {"wire"}, ("wire",))
+
+
+def test_plain_pytest_collects_files_with_the_same_name() -> None:
+    files = sorted(map(str, (REPO / "tests").rglob("test_secrets.py")))
+    done = subprocess.run([sys.executable, "-m", "pytest", "--collect-only", *files], cwd=REPO, capture_output=True)
+    assert len(files) > 1 and done.returncode == 0, done.stdout
+
+
+def test_one_group_is_one_lane_and_units_are_none() -> None:
+    assert suite._lanes(["cluster"], together=True) == [("cluster",)]
+    assert suite._lanes(["unit"], together=True) == []
+
+
+def test_only_keys_secrets_and_records_of_tests_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    kept = [tmp_path / "keys" / "demo.key", tmp_path / "runs" / "demo" / "01M8" / "run.json", tmp_path / "faults.jsonl"]
+    gone = [
+        tmp_path / "keys" / "test-a.key",
+        tmp_path / "secrets" / "test-a.secrets",
+        tmp_path / "runs" / "test-a" / "r",
+    ]
+    for path in kept + gone:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("")
+    suite.forget("test-")
+    assert [path.exists() for path in kept + gone] == [True] * 3 + [False] * 3
+    assert not (tmp_path / "runs" / "test-a").exists()
+
+
+def test_tests_with_a_browser_run_if_it_is_installed() -> None:
+    """Chromium comes with `test --all` alone."""
+    files = [
+        path for path in (REPO / "tests").rglob("test_*.py") if "from tests.support.browser import" in path.read_text()
+    ]
+    assert files and [path.name for path in files if "mark.long" not in path.read_text()] == []

@@ -1,0 +1,118 @@
+"""The log sender: complete entries, repeated after any failure, and lost lines are counted."""
+
+from __future__ import annotations
+
+import http.server
+import importlib.util
+import os
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+
+from primetime.core.paths import REPO
+from tests.support.waiting import wait_for
+
+PROGRAM = REPO / "templates" / "logs" / "sender.py"
+
+
+def load():
+    spec = importlib.util.spec_from_file_location("logs_sender_program", PROGRAM)
+    assert spec and spec.loader
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+sender = load()
+
+
+def entry(number: int, message: bytes = b"hello", journal: str = "a") -> bytes:
+    cursor = f"__CURSOR=s={journal};i={number:x};b=0;m=0;t=0;x=0\n".encode()
+    if b"\n" in message:
+        return cursor + b"MESSAGE\n" + len(message).to_bytes(8, "little") + message + b"\n\n"
+    return cursor + b"MESSAGE=" + message + b"\n\n"
+
+
+def read(content: bytes) -> list[tuple[bytes, bytes]]:
+    inner, outer = os.pipe()
+    os.write(outer, content)
+    os.close(outer)
+    with os.fdopen(inner, "rb", buffering=0) as pipe:
+        return [found for found in sender.entries(sender.Stream(pipe, 0)) if found]
+
+
+def test_a_message_that_looks_like_the_next_entry_is_one_message() -> None:
+    trap = b"first\n\n__CURSOR=s=a;i=ff;b=0\nMESSAGE=second\n\n"
+    whole = [entry(1, trap), entry(2)]
+    assert [content for _, content in read(b"".join(whole))] == whole
+
+
+def test_half_an_entry_is_not_sent() -> None:
+    assert [content for _, content in read(entry(1) + entry(2)[:-1])] == [entry(1)]
+
+
+@pytest.mark.parametrize(("before", "after", "lost"), [(1, 2, 0), (1, 5, 3), (7, 8, 0)])
+def test_lines_deleted_before_they_were_sent_are_counted(before: int, after: int, lost: int) -> None:
+    [old], [new] = read(entry(before)), read(entry(after))
+    assert sender.missed(old[0], new[0]) == lost
+    [other] = read(entry(after, journal="b"))
+    assert sender.missed(old[0], other[0]) == 0
+
+
+class Store(http.server.BaseHTTPRequestHandler):
+    """Refuses the first request after it has read it, as a store whose disk is full."""
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.came.append(body)  # type: ignore[attr-defined]
+        self.send_response(507 if len(self.server.came) == 1 else 200)  # type: ignore[attr-defined]
+        self.end_headers()
+
+    def log_message(self, *words: object) -> None: ...
+
+
+def test_a_refused_batch_is_sent_again_and_a_restart_continues_after_it(tmp_path: Path) -> None:
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Store)
+    server.came = []  # type: ignore[attr-defined]
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    journal = tmp_path / "journalctl"
+    journal.write_text(f'#!/bin/sh\necho "$@" >>{tmp_path}/asked\ncat {tmp_path}/entries; exec sleep 60\n')
+    journal.chmod(0o755)
+    (tmp_path / "entries").write_bytes(entry(1) + entry(2))
+    cursor, came = tmp_path / "cursor", server.came  # type: ignore[attr-defined]
+    words = [sys.executable, str(PROGRAM), f"http://127.0.0.1:{server.server_port}/upload", str(cursor), "64", "10"]
+    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    asked = tmp_path / "asked"
+    for times in (1, 2):
+        process = subprocess.Popen(words, env=environment, stdout=subprocess.PIPE)
+        wait_for(lambda times=times: asked.exists() and asked.read_text().count("\n") == times, "it reads the journal")
+        wait_for(cursor.exists, "what was stored is remembered")
+        wait_for(lambda: len(came) > 1, "it is sent")
+        process.kill()
+        process.communicate()
+    server.shutdown()
+    assert came[0] == came[1] == entry(1) + entry(2)
+    assert "--after-cursor=s=a;i=2;" in asked.read_text().splitlines()[1]
+
+
+def test_before_it_stops_it_sends_everything_and_reports_that_nothing_waits(tmp_path: Path) -> None:
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Store)
+    server.came = [b"refused before"]  # type: ignore[attr-defined]
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    journal = tmp_path / "journalctl"
+    journal.write_text(f"#!/bin/sh\nexec tail -c +1 -f {tmp_path}/entries\n")
+    journal.chmod(0o755)
+    (tmp_path / "entries").write_bytes(entry(1))
+    words = [sys.executable, str(PROGRAM), f"http://127.0.0.1:{server.server_port}/upload", str(tmp_path / "cursor")]
+    environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "RUNTIME_DIRECTORY": str(tmp_path)}
+    process = subprocess.Popen([*words, "64", "1500"], env=environment)
+    wait_for((tmp_path / "caught-up").exists, "it says that nothing waits")
+    with (tmp_path / "entries").open("ab") as more:
+        more.write(entry(2))
+    process.terminate()
+    assert process.wait(60) == 0
+    server.shutdown()
+    assert server.came[1:] == [entry(1), entry(2)]  # type: ignore[attr-defined]

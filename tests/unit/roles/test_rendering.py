@@ -1,0 +1,79 @@
+"""What hosts with untested distributions would get: pyinfra runs for real, on hosts that only record it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pyinfra
+import pytest
+import yaml
+from pyinfra.api.operations import run_ops
+from pyinfra.api.state import StateStage
+from pyinfra.context import ctx_config, ctx_inventory, ctx_state
+
+from primetime import artifacts
+from primetime.core.distributions import DISTRIBUTIONS
+from primetime.inventory.model import Inventory, Located
+from primetime.topology import load
+from primetime.topology.secrets import topology as secrets
+from tests.support.hosts.noted_hosts import Noting, Told, prepare
+
+pytestmark = pytest.mark.long  # pyinfra looks at every operation of every role: three seconds of CPU a release
+
+UNPROVED = [release for release, each in DISTRIBUTIONS.items() if not each.proved]
+ROLES = ["redis", "zookeeper", "collector", "shipper", "jenkins", "nagios", "collectd/receiver"]
+
+
+@pytest.fixture
+def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Told]:
+    """All roles that differ between distributions, converged onto one host of a release."""
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    monkeypatch.setattr(pyinfra, "is_cli", True)
+    jars, bundle = tmp_path / "jars", tmp_path / "shipper-1.tar"
+    jars.mkdir()
+    (tmp_path / "jenkins.war").write_bytes(b"war")
+    digest = hashlib.sha256(b"war").hexdigest()
+    settings = {"jenkins_war": f"{tmp_path}/jenkins.war", "jenkins_war_sha256": digest, "jenkins_plugins": ""}
+    (jars / "jars.tar").touch()
+    bundle.touch()
+    monkeypatch.setattr(artifacts, "ensure", lambda groups, image: {"jars": str(jars), "shipper": str(bundle)})
+    groups = {"all": {"roles": ROLES, "count": 1, "memory_mb": 1280}}
+    content = {"name": "noted", "provider": "nspawn", "image": "bookworm", "shows": ["a"], "partial": True}
+    (tmp_path / "noted.yml").write_text(yaml.safe_dump({**content, "groups": groups, "settings": settings}))
+    topology = load(str(tmp_path / "noted.yml"))
+    secrets.make_missing(topology)
+    inventory = Inventory(
+        replace(topology, image=request.param),
+        {"all-1": Located("10.0.0.10", "", "", "")},
+        "10.0.0.0/24",
+        ("10.0.0.1",),
+    )
+    Noting.told = Told()
+    state = prepare(inventory)
+    state.set_stage(StateStage.Execute)
+    run_ops(state)
+    yield Noting.told
+    for context in (ctx_state, ctx_config, ctx_inventory):
+        context.reset()
+
+
+def installed(told: Told) -> set[str]:
+    return {
+        word for command in told.commands if "apt-get" in command and "install" in command for word in command.split()
+    }
+
+
+@pytest.mark.parametrize("told", UNPROVED, indirect=True, ids=UNPROVED)
+def test_every_package_and_unit_is_installed(told: Told, request: pytest.FixtureRequest) -> None:
+    release = request.node.callspec.params["told"]
+    java = {"jammy": "openjdk-17-jre-headless", "noble": "default-jre-headless"}[release]
+    assert installed(told) >= {"redis-server", "nginx", "libnginx-mod-http-lua", java}
+    assert installed(told) >= {"fontconfig", "openssl"}
+    assert installed(told) >= {"nagios4-core", "lighttpd", "collectd-core"}
+    proxy = next(text for text in told.files.values() if "Description=What speaks TLS before Jenkins" in text)
+    assert "ExecStart=/usr/sbin/nginx -c /etc/primetime/jenkins-proxy/nginx.conf" in proxy
+    unit = next(text for text in told.files.values() if "Description=Shipper" in text)
+    assert f"ExecStart=/usr/bin/python{DISTRIBUTIONS[release].python} -m primetime.agents.shipper" in unit

@@ -1,0 +1,112 @@
+"""A converge that writes a file restarts the service that reads it.
+
+Roles name the files of a service twice: as operations, and as paths whose times reveal an interrupted converge. If the
+operation is missing, only the second converge restarts the service.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pyinfra
+import pytest
+import yaml
+from pyinfra.api.host import Host
+from pyinfra.api.state import State
+from pyinfra.connectors.util import CommandOutput, OutputLine
+from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+
+from primetime import artifacts
+from primetime.cli.role_matrix.hosts import HOSTS
+from primetime.cli.role_matrix.hosts import topology as of_role
+from primetime.converge.dry_run.prediction import gates_of, operation_name, text_of
+from primetime.converge.pyinfra_patches import install, pretend_done
+from primetime.core.paths import REPO
+from primetime.inventory.model import Inventory, Located
+from primetime.topology import load
+from primetime.topology.secrets import topology as secrets
+from roles.hbase import tables
+from tests.support.hosts.noted_hosts import Noting, prepare
+
+COMPARED = re.compile(r"^find (.+?) (?:-type f -newermt|-newer) ")
+WRITTEN = re.compile(r"^(/\S+)$| && mv \S+\.new (\S+)$")  # an upload, or a secret
+
+
+class Running(Noting):
+    """A host without files on which every unit runs. `compared` are the paths whose times were asked for."""
+
+    def connect(self) -> None:
+        self.compared: list[Path] = []
+
+    def run_shell_command(self, command: Any, *args: Any, **arguments: Any) -> tuple[bool, CommandOutput]:
+        text = command if isinstance(command, str) else command.get_raw_value()
+        if found := COMPARED.match(text):
+            self.compared += map(Path, found[1].split())
+        lines = ["ActiveState=active", "ExecMainStartTimestamp=now"] if "ExecMainStartTimestamp" in text else [""]
+        return True, CommandOutput([OutputLine("stdout", line) for line in lines])
+
+
+@pytest.fixture
+def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[State]:
+    """One host of each group of the highly available store, and one with all other roles."""
+    install()
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    monkeypatch.setattr(pyinfra, "is_cli", True)
+    monkeypatch.setattr(artifacts, "ensure", lambda groups, image: dict.fromkeys(artifacts.KINDS, "/made/a-1.tar"))
+    monkeypatch.setattr(tables, "existing", lambda *_: [])
+    (tmp_path / "jenkins.war").write_bytes(b"")
+    declared = yaml.safe_load((REPO / "inventories/ha.yml").read_text())
+    others = {role for name, (roles, _) in HOSTS.items() if name not in ("hbase", "hdfs") for role in roles}
+    others -= {"base", "zookeeper", "redis"}
+    declared["groups"]["others"] = {"roles": sorted(others), "count": 1, "memory_mb": 8192}
+    declared["settings"] = {
+        "collector_certificate": "own",
+        "jenkins_port": 8444,
+        "nagios_port": 8445,
+        "jenkins_war": f"{tmp_path}/jenkins.war",
+        "jenkins_war_sha256": hashlib.sha256().hexdigest(),
+        "jenkins_plugins": "",
+    }
+    declared |= {"name": "test-restarts", "partial": True, "app": of_role("app", "bookworm", "")["app"]}
+    (tmp_path / "t.yml").write_text(yaml.safe_dump(declared))
+    topology = load(str(tmp_path / "t.yml"))
+    secrets.make_missing(topology)
+    located = {node.name: Located(f"127.0.0.{number}", "", "", "") for number, node in enumerate(topology.nodes, 10)}
+    yield prepare(Inventory(topology, located, "127.0.0.0/24", ("127.0.0.1",)), Running)
+    for context in (ctx_state, ctx_config, ctx_inventory):
+        context.reset()
+
+
+def restarts_after(state: State, host: Host) -> Iterator[tuple[str, bool]]:
+    """(operation, whether its change alone restarts or reloads a service) for each that writes a compared file."""
+    operations = state.ops[host]
+    commands = {key: list(map(text_of, data.command_generator())) for key, data in operations.items()}
+    restarts = [
+        gates_of(data)
+        for key, data in operations.items()
+        if gates_of(data) and commands[key] != ["systemctl daemon-reload"]
+    ]
+
+    def due(changed: str | None) -> int:
+        for key, data in operations.items():
+            pretend_done(data.operation_meta, lambda key=key: key == changed)
+        return sum(all(gate() for gate in gates) for gates in restarts)
+
+    for key, texts in commands.items():
+        written = [Path(found[1] or found[2]) for found in map(WRITTEN.search, texts) if found]
+        if any(path.is_relative_to(compared) for path in written for compared in host.connector.compared):
+            yield operation_name(state, key), due(key) > due(None)
+
+
+def test_each_file_whose_time_is_compared_causes_a_restart_when_it_is_written(state: State) -> None:
+    found = []
+    for host in state.inventory:
+        if host.name.endswith("-1"):
+            with ctx_host.use(host):
+                found += restarts_after(state, host)
+    assert ("Redis | Write redis.conf", True) in found
+    assert sorted({operation for operation, restarts in found if not restarts}) == []

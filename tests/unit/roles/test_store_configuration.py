@@ -1,0 +1,51 @@
+"""The configuration of HDFS and HBase with one NameNode, and with two."""
+
+from __future__ import annotations
+
+from xml.etree import ElementTree
+
+import pytest
+
+from tests.support.hbase.namenodes import rendered
+
+THREE = ["store-1", "store-2", "store-3"]
+
+
+def told(namenodes: list[str], stores_blocks: bool = False) -> dict[str, str]:
+    """The keys of hdfs-site.xml."""
+    text = rendered(namenodes, THREE, "10.0.0.11", stores_blocks=stores_blocks)
+    entries = [(entry.findtext("name"), entry.findtext("value")) for entry in ElementTree.fromstring(text)]
+    assert len(entries) == len(dict(entries)), "a key is there twice"
+    return {str(name): str(value) for name, value in entries}
+
+
+def test_one_namenode_has_its_own_address_and_no_journalnodes() -> None:
+    keys = told(THREE[:1])
+    assert keys["dfs.namenode.rpc-address"] == "store-1:8020"
+    assert [key for key in keys if "journalnode" in key or ".ha." in key] == []
+
+
+def test_two_namenodes_share_a_journal_and_a_name() -> None:
+    keys = told(THREE[:2])
+    assert keys["fs.defaultFS"] == "hdfs://primetime"
+    assert keys["dfs.ha.namenodes.primetime"] == "store-1,store-2"
+    assert keys["dfs.namenode.shared.edits.dir"] == "qjournal://store-1:8485;store-2:8485;store-3:8485/primetime"
+    assert keys["ha.zookeeper.quorum"] == "store-1:2181,store-2:2181,store-3:2181"
+    assert "dfs.namenode.rpc-address" not in keys
+
+
+@pytest.mark.parametrize("stores_blocks", [True, False])
+def test_a_datanode_alone_is_no_client(stores_blocks: bool) -> None:
+    assert ("dfs.client.local.interfaces" in told(THREE[:1], stores_blocks=stores_blocks)) == stores_blocks
+
+
+def test_a_block_with_one_copy_counts_when_a_namenode_starts() -> None:
+    """Though a write needs two: files from when there was one DataNode would keep it from starting."""
+    keys = told(THREE[:2])
+    assert (keys["dfs.namenode.replication.min"], keys["dfs.namenode.safemode.replication.min"]) == ("2", "1")
+
+
+def test_only_a_lone_namenode_waits_for_a_share_of_the_blocks() -> None:
+    """A standby counts wrongly what it learns from the journal, and would wait for ever."""
+    key = "dfs.namenode.safemode.threshold-pct"
+    assert (told(THREE[:1]).get(key), told(THREE[:2])[key]) == (None, "0")

@@ -1,0 +1,56 @@
+"""Old shows are those before the latest ones, and no show that phones may still send to."""
+
+from __future__ import annotations
+
+import json
+
+from primetime.shows.retention import old, received
+from primetime.storage.tables.ledger import TABLE
+from tests.support.hbase.memory_hbase import ReadHbase
+
+DAY_MS = 86_400_000
+
+
+def stored(**events: int) -> ReadHbase:
+    """One show a day, in this order; each has one event in HBase and the rest only in the ledger."""
+    hbase = ReadHbase()
+    for day, (show, count) in enumerate(events.items(), start=1):
+        event = {"id": f"01ARZ3NDEKTSV4RRFFQ69G5F{day:02}", "show": show, "pos_ms": 5000, "user": "anna"}
+        hbase.store(json.dumps(event).encode())
+        for part, at in ((count // 2, day - 1), (count - count // 2, day)):
+            row = f"collector-1-w00-{day * 10 + at:010}".encode()
+            hbase.put(TABLE, {row: [(f"read:{show}".encode(), str(part).encode(), at * DAY_MS)]})
+    return hbase
+
+
+def names(hbase: ReadHbase, keep: int, *declared: str) -> list[str]:
+    return [each.show for each in old(hbase, keep, declared.__contains__)]
+
+
+def test_the_latest_shows_are_kept() -> None:
+    hbase = stored(a=5000, b=5001, c=5000, d=5000)
+    assert [(each.show, each.events, each.last_ms // DAY_MS) for each in received(hbase)] == [
+        ("d", 5000, 4),
+        ("c", 5000, 3),
+        ("b", 5001, 2),
+        ("a", 5000, 1),
+    ]
+    assert names(hbase, 1) == ["c", "b", "a"]
+    assert names(hbase, 3) == ["a"]
+    assert names(hbase, 4) == []
+
+
+def test_a_declared_show_is_never_old() -> None:
+    assert names(stored(a=5000, b=5000, c=5000), 1, "a") == ["b"]
+
+
+def test_names_that_someone_made_up_do_not_displace_a_show() -> None:
+    hbase = stored(a=50_000, typo=1, b=50_000, test=49, small=50)
+    assert names(hbase, 2) == ["typo", "a"]  # "small" and b are kept; "test" is later than b
+
+
+def test_deleted_shows_do_not_count() -> None:
+    hbase = stored(a=5000, b=5000, c=5000)
+    for row in [row for row in hbase.tables["events"] if b"c\0" in row]:
+        hbase.delete_rows("events", [row])
+    assert names(hbase, 1) == ["a"]

@@ -1,0 +1,396 @@
+"""The moments of the live page: their effects and messages, repairs after them, and when each can be started."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from primetime.core.errors import PrimetimeError
+from primetime.stage import act, actions, scale_actions
+from primetime.stage.director import Director
+from primetime.stage.poller import Billing, Watch
+from primetime.stage.session_state import StateFile, alone
+from primetime.stage.snapshot import MomentState, Proof, Snapshot
+from tests.support.servers.stage import FakeCluster, Told
+from tests.support.waiting import wait_for
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    monkeypatch.setattr(actions, "UNPLUGGED_S", 0.6)
+    monkeypatch.setattr(actions, "DEAD_S", 0.1)
+    return tmp_path
+
+
+@pytest.fixture
+def told() -> Told:
+    return Told()
+
+
+@pytest.fixture
+def director(told: Told) -> Iterator[Director]:
+    made = Director(FakeCluster(), StateFile("a-test"), goal=100_000)
+    watch = Watch(Billing("a-test", "quiz", 10), told.readers())
+    made.snapshot, made.looking = watch.snapshot, watch.looking
+    yield made
+    made.end()
+    watch.close()
+
+
+def did(director: Director) -> list[str]:
+    assert isinstance(director.cluster, FakeCluster)
+    return director.cluster.did
+
+
+def state(director: Director, moment: str) -> MomentState:
+    return next(each for each in director.states() if each.id == moment)
+
+
+def ended(director: Director, moment: str) -> MomentState:
+    wait_for(lambda: state(director, moment).state in ("done", "failed"), f"{moment} ends")
+    return state(director, moment)
+
+
+def test_a_burst_is_as_large_as_the_scale_and_ends_with_its_certificate(director: Director) -> None:
+    director.begin("burst")
+    line = ended(director, "burst").line
+    assert did(director) == ["burst 100000"]
+    assert "100,000 accepted in 4.8 s, all stored after 6.2 s. 0 missing." in line
+
+
+def test_a_vote_is_in_a_poll_of_its_own_and_ends_when_each_phone_is_counted(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.certificate |= {"acked": 2_000, "accept_seconds": 9.6}
+    director.cluster.counted = {"a": 500, "b": 1_499}
+    director.begin("vote")
+    wait_for(lambda: "burst 2000" in did(director), "it is sent")
+    assert director.cluster.poll.startswith("vote-")
+    assert state(director, "vote").state == "running"
+    director.cluster.counted = {"a": 501, "b": 1_499}
+    line = ended(director, "vote").line
+    assert line == "2,000 phones voted within 9.6 s, each counted once: B leads with 1,499. 0 missing."
+
+
+def test_a_vote_that_redis_counts_incompletely_is_a_failure(
+    director: Director, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(actions, "COUNTED_S", 0.3)
+    director.begin("vote")
+    failed = ended(director, "vote")
+    assert (failed.state, failed.line) == ("failed", "timeout after 0 s: waiting for Redis to count all votes")
+
+
+def test_a_burst_waits_for_a_collector_that_was_just_stopped(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.accepting = False
+    director.begin("burst")
+    wait_for(lambda: state(director, "burst").line == "waiting for a collector", "it waits")
+    assert did(director) == []
+    director.cluster.accepting = True
+    assert ended(director, "burst").state == "done"
+
+
+@pytest.mark.parametrize("wrong", [{"missing": 3}, {"unanswered": 1}, {"acked": 0}])
+def test_a_burst_that_does_not_pass_is_a_failure(director: Director, wrong: dict[str, int]) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.certificate |= wrong
+    director.begin("burst")
+    failed = ended(director, "burst")
+    assert failed.state == "failed"
+    assert f"{wrong.get('missing', 0)} missing." in failed.line
+
+
+def test_a_killed_collector_is_started_and_waited_for(director: Director) -> None:
+    director.begin("kill")
+    assert ended(director, "kill").state == "done"
+    assert did(director) == ["kill collector-1", "start collector-1"]
+    assert "was down for 0.1 s" in state(director, "kill").line
+
+
+def test_a_killed_collector_stays_down_until_the_page_has_shown_it(
+    director: Director, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(actions, "DEAD_S", 600)
+    director.begin("kill")
+    wait_for(lambda: "is down for 600 s" in state(director, "kill").line, "it is dead")
+    assert did(director) == ["kill collector-1"]
+    director.end()
+    assert did(director) == ["kill collector-1", "start collector-1"]
+
+
+def test_an_unplugged_store_is_plugged_in_and_waited_for(director: Director, told: Told) -> None:
+    told.waiting, told.failing = 4_000, "no route to the RegionServer"
+    director.begin("unplug")
+    wait_for(lambda: "plug store-1" in did(director), "it is plugged in")
+    wait_for(lambda: "4,000 updates are waiting" in state(director, "unplug").line, "it has seen what waits")
+    assert state(director, "unplug").state == "running"
+    told.waiting, told.failing = 0, ""
+    told.proof = Proof(at_ms=2**53)  # a ledger that was read after that
+    assert "4,000 updates waited" in ended(director, "unplug").line
+    assert did(director) == ["unplug store-1", "plug store-1"]
+
+
+def test_the_end_of_the_live_page_repairs_what_a_moment_broke(
+    director: Director, home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(actions, "UNPLUGGED_S", 600)
+    director.begin("unplug")
+    wait_for(lambda: "unplug store-1" in did(director), "it is unplugged")
+    assert json.loads((home / "stage" / "a-test.json").read_text())["broken"] == [["plug", "store-1"]]
+    director.end()
+    assert did(director) == ["unplug store-1", "plug store-1"]
+    assert director.kept.broken == []
+
+
+def test_a_live_page_repairs_what_a_killed_one_had_broken() -> None:
+    StateFile("a-test").add(("start", "collector-1"))
+    director = Director(FakeCluster(), StateFile("a-test"), goal=1)
+    assert director.repair_all() == [("start", "collector-1")]
+    assert did(director) == ["start collector-1"]
+    assert StateFile("a-test").broken == []
+
+
+def test_a_failed_moment_shows_its_reason_and_is_repaired(director: Director, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.accepting = False
+    monkeypatch.setattr(act, "RECOVERY_S", 0.1)
+    monkeypatch.setattr(actions.Act.wait, "__defaults__", (0.1,))
+    director.begin("kill")
+    failed = ended(director, "kill")
+    assert failed.state == "failed"
+    assert "waiting for collector-1" in failed.line
+    assert director.kept.broken == []
+
+
+def test_a_moment_that_fails_before_its_repair_is_repaired(director: Director) -> None:
+    def lost() -> Snapshot:
+        raise PrimetimeError("the numbers are gone")
+
+    director.snapshot = lost
+    director.begin("unplug")
+    failed = ended(director, "unplug")
+    assert (failed.state, failed.line) == ("failed", "the numbers are gone")
+    assert did(director) == ["unplug store-1", "plug store-1"]
+
+
+def test_a_collector_is_added_takes_its_part_and_goes_when_the_stage_ends(director: Director, home: Path) -> None:
+    director.begin("add")
+    added = ended(director, "add")
+    assert (added.state, did(director)) == ("done", ["add collector-2", "burst 2000"])
+    assert "converged in 31.5 s" in added.line
+    assert "It accepted 700 of 2,000 updates." in added.line
+    assert director.kept.proved[0]["collector-2"] == ()
+    assert json.loads((home / "stage" / "a-test.json").read_text())["broken"] == [["remove", "collector-2"]]
+    with pytest.raises(PrimetimeError, match="collector-2 was already added; press R to remove it"):
+        director.begin("add")
+    director.end()
+    assert did(director)[-1] == "remove collector-2"
+    assert director.kept.broken == []
+
+
+def test_a_new_collector_that_fails_its_checks_is_removed_immediately(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.report["failed"] = [{}]
+    director.begin("add")
+    failed = ended(director, "add")
+    assert (failed.state, "is ready for traffic" in failed.line) == ("failed", True)
+    assert did(director) == ["add collector-2", "remove collector-2"]
+    assert director.kept.broken == []
+
+
+def test_a_collector_that_is_removed_is_counted_after(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    with pytest.raises(PrimetimeError, match="no collector was added; press A to add one"):
+        director.begin("remove")
+    director.cluster.extra = "collector-2"
+    director.kept.add(("remove", "collector-2"))
+    director.begin("remove")
+    removed = ended(director, "remove")
+    assert (removed.state, did(director)) == ("done", ["remove collector-2", "ledger"])
+    assert removed.line == "collector-2 was drained in 1.5 s and removed. 0 missing."
+    assert director.kept.broken == []
+
+
+def test_a_removal_after_which_something_is_missing_is_a_failure(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.extra, director.cluster.problems = "collector-2", [{"what": "missing", "name": "01J"}]
+    director.begin("remove")
+    assert ended(director, "remove").state == "failed"
+
+
+def test_machines_are_only_added_and_removed_while_nothing_else_runs(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.hold.set()
+    director.begin("burst")
+    assert state(director, "add").refused == "wait for the running action"
+    director.cluster.hold.clear()
+    ended(director, "burst")
+    assert state(director, "add").refused == ""
+    director.cluster.hold.set()
+    director.begin("add")
+    assert {state(director, each).refused for each in ("burst", "kill", "fill")} == {"wait for the running action"}
+    director.cluster.hold.clear()
+    assert ended(director, "add").state == "done"
+
+
+def test_a_disk_is_filled_and_the_spool_is_back_where_it_was(
+    director: Director, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    monkeypatch.setattr(scale_actions, "FULL_S", 0.6)
+    filled = director.cluster.fill
+
+    def fill(node: str) -> Callable[[], None]:
+        fills = filled(node)
+
+        def full() -> None:
+            fills()
+            director.cluster.accepting = False
+
+        return full
+
+    def empty(node: str) -> None:
+        director.cluster.did.append(f"empty {node}")
+        director.cluster.accepting = True
+
+    monkeypatch.setattr(director.cluster, "fill", fill)
+    monkeypatch.setattr(director.cluster, "empty", empty)
+    director.begin("fill")
+    done = ended(director, "fill")
+    assert did(director) == ["disk collector-1", "fill collector-1", "empty collector-1"]
+    assert (done.state, "phones got 503 for 1 s, and retried" in done.line) == ("done", True)
+    assert director.kept.broken == []
+
+
+def test_one_fault_can_run_at_a_time_together_with_a_burst(director: Director, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(actions, "UNPLUGGED_S", 600)
+    director.begin("unplug")
+    with pytest.raises(PrimetimeError, match="only one fault at a time"):
+        director.begin("kill")
+    with pytest.raises(PrimetimeError, match="already running"):
+        director.begin("unplug")
+    director.begin("burst")
+    assert ended(director, "burst").state == "done"
+
+
+def test_nothing_begins_while_another_command_is_at_work(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.busy = "`converge` (pid 7, since 20:15:00)"
+    with pytest.raises(PrimetimeError, match=r"`converge`.* is running"):
+        director.begin("burst")
+    assert did(director) == []
+
+
+def test_nothing_is_broken_on_machines_that_are_not_local(director: Director, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(director.cluster, "local", False)
+    with pytest.raises(PrimetimeError, match="only on local hosts"):
+        director.begin("kill")
+    director.begin("burst")
+    assert ended(director, "burst").state == "done"
+
+
+def test_a_moment_that_these_machines_cannot_have_is_refused_with_the_reason_and_breaks_nothing(
+    director: Director, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(director.cluster, "cannot_break", "these are by vagrant:libvirt")
+    with pytest.raises(PrimetimeError, match="not possible now: these are by vagrant:libvirt"):
+        director.begin("unplug")
+    monkeypatch.setattr(director.cluster, "cannot_break", "")
+    monkeypatch.setattr(director.cluster, "no_small_disk", "these are by vagrant:lxc")
+    with pytest.raises(PrimetimeError, match="not possible now: these are by vagrant:lxc"):
+        director.begin("fill")
+    assert (did(director), director.kept.broken) == ([], [])
+
+
+def test_failed_checks_are_shown_by_node(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.report["failed"] = [{"node": "redis-1", "role": "redis", "promise": "is running"}]
+    director.begin("verify")
+    failed = ended(director, "verify")
+    assert (failed.state, failed.line) == ("failed", "5 checks run, 1 failed.")
+    assert director.kept.proved[0] == {"collector-1": (), "store-1": (), "redis-1": ("redis: is running",)}
+
+
+def test_a_reset_takes_the_further_collector_with_it_and_what_was_proved(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.extra = "collector-2"
+    director.kept.add(("remove", "collector-2"))
+    director.kept.prove({"collector-1": ()}, 1)
+    director.begin("reset")
+    done = ended(director, "reset")
+    assert (done.state, did(director)) == ("done", ["reset"])
+    assert done.line.startswith("Restored the seeded state in 0.")
+    assert done.line.endswith(" s: 20,013 updates, sha256 b53e54629afc…")
+    assert director.kept.broken == []
+    assert director.kept.proved == ({}, 0)
+
+
+def test_after_a_reset_every_button_is_as_in_the_beginning(director: Director) -> None:
+    director.begin("verify")
+    assert ended(director, "verify").state == "done"
+    director.begin("reset")
+    assert ended(director, "reset").state == "done"
+    assert {each.state for each in director.states() if each.id != "reset"} == {"ready"}
+
+
+def test_a_fault_that_is_pressed_right_after_a_burst_waits_until_phones_send(director: Director, told: Told) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.hold.set()
+    director.begin("burst")
+    with director.looking():
+        director.begin("kill")
+        wait_for(lambda: state(director, "kill").line == "waiting for the burst", "it waits")
+        assert did(director) == ["burst 100000"]
+
+        def kills_while_they_send() -> bool:
+            told.total += 1_000
+            return "kill collector-1" in did(director)
+
+        wait_for(kills_while_they_send, "it breaks what it is to break", act.BEGINS_S / 2)
+    director.cluster.hold.clear()
+    assert ended(director, "burst").state == "done"
+
+
+def test_a_reset_beside_which_somebody_sent_is_a_failure(director: Director) -> None:
+    assert isinstance(director.cluster, FakeCluster)
+    director.cluster.beside = {"events of other shows": 1_200}
+    director.begin("reset")
+    failed = ended(director, "reset")
+    assert (failed.state, "1,200 events of other shows" in failed.line) == ("failed", True)
+
+
+def test_what_was_proved_is_known_to_the_next_stage_of_one_that_was_killed(director: Director) -> None:
+    director.begin("verify")
+    ended(director, "verify")
+    assert StateFile("a-test").proved == director.kept.proved
+    assert StateFile.proved_of("a-test")[0] == {"collector-1": (), "store-1": (), "redis-1": ()}
+    assert StateFile.proved_of("another") == ({}, 0)
+
+
+def test_each_moment_has_its_own_key() -> None:
+    keys = [moment.key for moment in actions.MOMENTS if moment.key]
+    assert len({*keys, *"dfqstw"}) == len(keys) + 6
+
+
+def test_the_saved_state_is_private_and_removed_with_the_live_page(home: Path) -> None:
+    kept = StateFile("a-test")
+    file = home / "stage" / "a-test.json"
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert StateFile("a-test").token == kept.token
+    kept.forget()
+    assert not file.parent.exists()
+    assert StateFile("a-test").token != kept.token
+
+
+def test_a_topology_has_one_stage_at_a_time(home: Path) -> None:
+    with alone("a-test"), alone("another"):
+        with pytest.raises(PrimetimeError, match="`stage -t a-test`"), alone("a-test"):
+            pass
+        assert (home / "stage" / "a-test.lock").exists()
+    assert not (home / "stage").exists()
+    with alone("a-test"):
+        pass

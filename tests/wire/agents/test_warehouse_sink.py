@@ -1,0 +1,261 @@
+"""The warehouse sink with a real PostgreSQL: its rows and odd events are HBase's events, whatever is repeated."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.agents.shipper.positioned_sink import Applied
+from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
+from primetime.core.event import ULID
+from primetime.storage.spool.directory import Spool
+from primetime.storage.warehouse.client import Login
+from tests.support.servers.postgres_server import PORT, PostgresServer
+from tests.support.shipping import SHOW, SPOOL, Killed, MemoryHbase, Writer, event, record
+from tests.support.waiting import PATIENCE_S
+from tests.unit.storage.test_classify import UNFIT
+
+SOURCE = f"{SPOOL}-w00"
+ODD = {  # what a collector accepts and PostgreSQL refuses → its reason
+    r',"data":"\u0000"': "unsupported Unicode escape sequence",
+    r',"data":{"a\u0000":1}': "unsupported Unicode escape sequence",
+    r',"data":"\ud800"': "invalid input syntax for type json",
+    r',"data":"\ude00\ud83d"': "invalid input syntax for type json",
+    ',"data":1e200000': "a number beyond 1e99",
+    ',"data":-1E+200000': "a number beyond 1e99",
+    ',"data":1e-200000': "value overflows numeric format",
+    f',"data":{"9" * 140_000}': "value overflows numeric format",
+}
+SOUND = [
+    r',"data":"\ud83d\ude00 \\u0000 \u00fc"',
+    ',"data":"ü\x7f"',
+    ',"data":0.1e-7',
+    f',"data":{"9" * 4400}',
+    f',"data":{"[" * 30}{"]" * 30}',
+    ',"data":{"a":1,"a":2}',
+    ',"user":"another"',
+    ',"more":null,"at":1e30',
+]
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[PostgresServer]:
+    server = PostgresServer()
+    yield server
+    server.remove()
+
+
+@pytest.fixture(autouse=True)
+def _empty(server: PostgresServer) -> None:
+    server.empty()
+
+
+def login(server: PostgresServer) -> Login:
+    return Login(str(server.folder), PORT, "shipper", lambda: f"{server.password}\n")
+
+
+def take(spool: Path, server: PostgresServer, until: str = "2:0", **options: Any) -> WarehouseSink:
+    """Run a sink until worker 0's position is `until`."""
+    sink = WarehouseSink(Spool(spool), login(server), **{"batch_events": 3, "settle_s": 0, **options})
+    go_on(sink, until)
+    return sink
+
+
+def go_on(sink: WarehouseSink, until: str = "2:0") -> None:
+    """What failed is repeated."""
+    deadline = time.monotonic() + PATIENCE_S
+    while sink.report()["positions"].get(SOURCE) != until:
+        with contextlib.suppress(psycopg.Error):
+            sink.step()
+        assert time.monotonic() < deadline, sink.report()
+
+
+def ids(server: PostgresServer) -> dict[str, list[str]]:
+    """Table → the ids that it has, in order."""
+    with server.connect() as connection:
+        return {
+            table: [row[0] for row in connection.execute(f"SELECT id FROM {table} ORDER BY id")]
+            for table in ("events", "odd")
+        }
+
+
+def in_hbase(spool: Path) -> list[str]:
+    """The id of each identity that HBase stores of the same spool."""
+    hbase = MemoryHbase()
+    sink = HbaseSink(Spool(spool), hbase, settle_s=0)
+    while sink.step():
+        pass
+    return sorted(qualifier[:26].decode() for cells in hbase.tables["events"].values() for qualifier in cells)
+
+
+def everything(spool: Path) -> None:
+    """Sound, odd and unfit events, with resends within a batch and across batches, and events that share an id."""
+    odd = [event(100 + number, more=more) for number, more in enumerate(ODD)]
+    sound = [event(200 + number, more=more) for number, more in enumerate(SOUND)]
+    unfit = [bytes_ for bytes_, _, _ in UNFIT if b"\n" not in bytes_]
+    twins = [event(1, more=f',"data":{number}') for number in (3, 1, 2)] + [event(1, more=r',"data":"\u0000"')]
+    writer = Writer(spool).write(*odd[:3], sound[0], odd[0], *twins)
+    writer.write(*sound, *unfit, *odd).write(*twins, event(2, show="news"), sound[0]).seal()
+
+
+@pytest.mark.parametrize("batch_events", [1, 3, 1000])
+def test_rows_and_odd_events_are_those_of_hbase(tmp_path: Path, server: PostgresServer, batch_events: int) -> None:
+    everything(tmp_path)
+    take(tmp_path, server, batch_events=batch_events)
+    found = ids(server)
+    assert sorted(found["events"] + found["odd"]) == in_hbase(tmp_path)
+    assert len(found["events"]) == len(SOUND) + 2
+
+
+@pytest.mark.parametrize(("more", "reason"), ODD.items(), ids=lambda text: text[:24])
+def test_an_event_that_postgresql_refuses_is_kept_with_its_bytes_and_the_reason(
+    tmp_path: Path, server: PostgresServer, more: str, reason: str
+) -> None:
+    refused = event(2, more=more)
+    Writer(tmp_path).write(event(1), refused, event(3)).seal()
+    take(tmp_path, server)
+    with server.connect() as connection:
+        rows = connection.execute("SELECT show_id, id, event, reason FROM odd").fetchall()
+    assert rows == [(SHOW, ULID.findall(refused.decode())[0], refused, reason)]
+    assert len(ids(server)["events"]) == 2
+
+
+def test_an_odd_event_of_a_forgotten_viewer_is_not_kept(tmp_path: Path, server: PostgresServer) -> None:
+    with server.connect() as connection:
+        connection.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('u1'))")
+    nameless = event(3, more=r',"data":"\u0000"').replace(b'"u3"', rb'"\u0000"')
+    Writer(tmp_path).write(event(1, more=r',"data":"\u0000"'), event(2, more=r',"data":"\u0000"'), nameless).seal()
+    take(tmp_path, server)
+    assert len(ids(server)["odd"]) == 2
+
+
+def test_many_odd_events_do_not_delay_the_others(tmp_path: Path, server: PostgresServer) -> None:
+    crowd = [event(number, more=r',"data":"\u0000"' if number % 2 else "") for number in range(2000)]
+    Writer(tmp_path).write(*crowd).seal()
+    take(tmp_path, server, batch_events=2000)
+    assert [len(found) for found in ids(server).values()] == [1000, 1000]
+
+
+class Cut(WarehouseSink):
+    """A sink whose call number `at` is cut short: before PostgreSQL has committed it, or before the answer is there."""
+
+    at = 0
+    answer_lost = False
+    failure: type[Exception] = Killed
+
+    def apply(self, source: str, batch: Batch) -> Applied | str | None:
+        self.at -= 1
+        if self.at or self.answer_lost:
+            answer = super().apply(source, batch)
+        else:
+            with self._connected() as connection, connection.transaction():
+                values = [source, batch.start, batch.end, batch.pieces[0].decode()]
+                connection.execute("SELECT lane.take_and_move(%s, %s, %s, false, %s)", values)
+                raise self.failure("cut short")
+        if self.at == 0:
+            raise self.failure("cut short")
+        return answer
+
+
+@pytest.mark.parametrize("answer_lost", [False, True], ids=["before the commit", "before the answer"])
+@pytest.mark.parametrize("failure", [Killed, psycopg.OperationalError])
+def test_each_event_is_stored_once_after_an_interruption_at_any_batch(
+    tmp_path: Path, server: PostgresServer, answer_lost: bool, failure: type[Exception]
+) -> None:
+    writer = Writer(tmp_path)
+    for number in (0, 1, 2, 3, 3, 4, 0, 5):
+        writer.write(event(number), event(number + 10))
+    writer.seal()
+    for at in range(1, 5):
+        server.empty()
+        sink = Cut(Spool(tmp_path), login(server), batch_events=3)
+        sink.at, sink.answer_lost, sink.failure = at, answer_lost, failure
+        with pytest.raises(failure):
+            while True:
+                sink.step()
+        if failure is Killed:
+            take(tmp_path, server)
+        else:
+            go_on(sink)
+        assert len(ids(server)["events"]) == 12, at
+
+
+def test_shipping_continues_after_a_kill_of_postgresql(tmp_path: Path) -> None:
+    server = PostgresServer()
+    try:
+        writer = Writer(tmp_path)
+        for number in range(9):
+            writer.write(event(number))
+        writer.seal()
+        sink = WarehouseSink(Spool(tmp_path), login(server), batch_events=3)
+        sink.step()
+        server.kill()
+        with pytest.raises(psycopg.OperationalError):
+            sink.step()
+        server.start()
+        go_on(sink)
+        assert len(ids(server)["events"]) == 9
+    finally:
+        server.remove()
+
+
+def test_lanes_that_meet_in_a_new_show_store_each_event_once(tmp_path: Path, server: PostgresServer) -> None:
+    """Two collectors got the same phones' events, each in an order of its own."""
+    crowd = [event(number, show=f"show-{number % 5}") for number in range(600)]
+    for worker, order in enumerate((crowd, crowd[::-1])):
+        writer = Writer(tmp_path, worker=worker)
+        for first in range(0, 600, 50):
+            writer.write(*order[first : first + 50])
+        writer.seal()
+
+    def run(worker: int) -> None:
+        sink = WarehouseSink(
+            Spool(tmp_path), login(server), mine=lambda segment: segment.worker == worker, batch_events=50
+        )
+        deadline = time.monotonic() + PATIENCE_S
+        while "2:0" not in sink.report()["positions"].values() and time.monotonic() < deadline:
+            with contextlib.suppress(psycopg.Error):
+                sink.step()
+
+    with ThreadPoolExecutor() as lanes:
+        list(lanes.map(run, range(2)))
+    assert len(ids(server)["events"]) == 600
+
+
+def test_events_of_a_dropped_show_are_not_stored_again(tmp_path: Path, server: PostgresServer) -> None:
+    Writer(tmp_path).write(event(1), event(2, show="news")).seal()
+    take(tmp_path, server)
+    server.run("tidy.sh.j2", keep=1)
+    Writer(tmp_path, 2).write(event(3), event(4, show="news")).seal()
+    take(tmp_path, server, until="3:0")
+    assert len(ids(server)["events"]) == 2
+
+
+def test_what_arrives_is_counted_from_the_first_batch_on(tmp_path: Path, server: PostgresServer) -> None:
+    Writer(tmp_path).write(event(1), event(2)).write(event(2), event(3)).seal()
+    take(tmp_path, server, batch_events=1)
+    with server.connect() as connection:
+        assert connection.execute("SELECT arrived, resent FROM positions").fetchall() == [(4, 1)]
+
+
+def test_segments_removed_before_they_were_stored_are_a_gap(tmp_path: Path, server: PostgresServer) -> None:
+    Writer(tmp_path, 1).write(event(1)).seal()
+    take(tmp_path, server)
+    Writer(tmp_path, 5).write(event(5)).seal()
+    take(tmp_path, server, until="6:0")
+    with server.connect() as connection:
+        assert connection.execute("SELECT source, start, stop FROM gaps").fetchall() == [(SOURCE, "2:0", "5:0")]
+
+
+def test_a_failing_source_does_not_stop_the_other(tmp_path: Path, server: PostgresServer) -> None:
+    Writer(tmp_path, worker=0).write(event(1)).append(record(9, [event(9)])).seal()
+    Writer(tmp_path, worker=1).write(event(2)).seal()
+    assert take(tmp_path, server).report()["positions"] == {SOURCE: "2:0", f"{SPOOL}-w01": "2:0"}

@@ -1,0 +1,128 @@
+"""The output of the audience commands with a settled warehouse."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import psycopg
+import pytest
+
+from primetime.agents.audience.settle import settle
+from primetime.cli import audience, show_audience, suggest
+from primetime.core.console import Console
+from primetime.core.errors import UsageError
+from primetime.shows.audience.rundown import Part
+from tests.support.broadcasts import config, deliver, event, opened, votes
+from tests.support.servers.postgres_server import PostgresServer
+
+PARTS = [Part(0, 60_000, "Hello"), Part(60_000, 120_000, "Round")]
+
+
+@pytest.fixture(scope="module")
+def postgres(tmp_path_factory: pytest.TempPathFactory) -> Iterator[psycopg.Connection[Any]]:
+    """Anna and Ben are loyal but away in quiz-4; each opens what the other has not."""
+    server = PostgresServer()
+    late = [
+        event(500 + number, "quiz-4", user, "answer", 70_000) for number, user in enumerate(["cleo", "cleo", "dora"])
+    ]
+    deliver(server, [*votes(anna="12", ben="123", cleo="4"), *opened(cleo="xy", dora="x"), *late])
+    settle(config(server, tmp_path_factory.mktemp("shows")), [f"quiz-{week}" for week in "1234"])
+    with server.connect() as connection:
+        yield connection
+    server.remove()
+
+
+def result(capsys: pytest.CaptureFixture[str]) -> Any:
+    return json.loads(capsys.readouterr().out.splitlines()[-1])
+
+
+def test_a_show_s_viewers_are_shown_by_part(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert show_audience.print_audience(postgres, "quiz-4", PARTS, Console(as_json=True)) == 0
+    told = result(capsys)
+    assert [(part["part"], part["events"], part["viewers"], part["a_minute"]) for part in told["parts"]] == [
+        ("Hello", 4, 2, 4.0),
+        ("Round", 3, 2, 3.0),
+    ]
+    assert told["retention"][0] == {"show": "quiz-4", "viewers": 2, "also_here": 2}
+    assert told["retention"][1] == {"show": "quiz-3", "viewers": 1, "also_here": 0}
+    assert told["audiences"] == {"loyal": {"viewers": 2, "here": 0}}
+
+
+def test_a_rundown_stays_until_there_is_another(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    show_audience.print_audience(postgres, "quiz-3", PARTS, Console())
+    show_audience.print_audience(postgres, "quiz-3", PARTS[:1], Console())
+    capsys.readouterr()
+    show_audience.print_audience(postgres, "quiz-3", [], Console())
+    assert capsys.readouterr().out.splitlines()[:2] == [
+        "position   events  per minute  viewers  part",
+        "0:00-1:00  1       1           1        Hello",
+    ]
+
+
+def test_a_show_without_a_rundown_is_shown_in_parts_of_ten_minutes(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    show_audience.print_audience(postgres, "quiz-1", [], Console(as_json=True))
+    assert [(part["from_ms"], part["to_ms"], part["events"]) for part in result(capsys)["parts"]] == [(0, 600_000, 2)]
+
+
+def test_a_show_that_was_dropped_keeps_its_curve(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    with postgres.transaction(force_rollback=True):
+        postgres.execute("UPDATE shows SET dropped = now() WHERE show_id = 'quiz-4'")
+        show_audience.print_audience(postgres, "quiz-4", PARTS, Console(as_json=True))
+        assert [(part["events"], part["viewers"]) for part in result(capsys)["parts"]] == [(4, None), (3, None)]
+
+
+def test_a_show_without_viewers_is_reported(postgres: psycopg.Connection[Any]) -> None:
+    with pytest.raises(UsageError, match="the warehouse has no events of quiz-9: choose from quiz-"):
+        show_audience.print_audience(postgres, "quiz-9", [], Console())
+
+
+def test_an_exported_audience_has_one_viewer_per_line(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    audience.export(postgres, "loyal", None, Console())
+    assert capsys.readouterr().out == "anna\nben\n"
+    audience.export(postgres, "loyal", str(tmp_path / "loyal.csv"), Console())
+    assert (tmp_path / "loyal.csv").read_text() == "anna\nben\n"
+
+
+def test_the_history_of_an_audience_is_shown(
+    postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]
+) -> None:
+    audience.print_one(postgres, "loyal", {"loyal": 2}, Console(as_json=True))
+    assert result(capsys)["shows"] == {
+        "quiz-3": {"viewers": 1, "events": 1, "votes": 1},
+        "quiz-2": {"viewers": 2, "events": 2, "votes": 2},
+        "quiz-1": {"viewers": 2, "events": 2, "votes": 2},
+    }
+
+
+def test_a_suggestion_has_its_reason(postgres: psycopg.Connection[Any], capsys: pytest.CaptureFixture[str]) -> None:
+    assert suggest.print_suggestions(postgres, "dora", Console()) == 0
+    assert capsys.readouterr().out.splitlines() == ["audiences: none", "1. y: viewers who used x also used it"]
+    assert suggest.print_suggestions(postgres, "nobody", Console()) == 3
+
+
+@pytest.mark.parametrize("content", [b"viewer,friend\na,b\nb,a\na,b\n", "\ufeffa;b\r\nb;a\r\n".encode()])
+def test_files_of_friends_are_read_in_all_common_formats(
+    postgres: psycopg.Connection[Any], tmp_path: Path, content: bytes
+) -> None:
+    (tmp_path / "friends.csv").write_bytes(content)
+    audience.keep_friends(postgres, audience.read_friends(str(tmp_path / "friends.csv")), Console())
+    assert postgres.execute("SELECT viewer, friend FROM friends ORDER BY 1").fetchall() == [("a", "b"), ("b", "a")]
+
+
+def test_a_line_without_a_friend_is_reported(tmp_path: Path) -> None:
+    (tmp_path / "friends.csv").write_text("a,b\nc\n")
+    with pytest.raises(UsageError, match=r"friends\.csv:2: not a pair: write two columns"):
+        audience.read_friends(str(tmp_path / "friends.csv"))

@@ -1,0 +1,73 @@
+"""`warehouse export` puts the show's own file into S3 and into HDFS, where its readers expect it."""
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import boto3
+import msgspec
+import pytest
+
+from primetime.agents.audience import parquet
+from primetime.agents.audience.settle import settle
+from primetime.archive.hadoop import Hadoop
+from primetime.cli import warehouse_files
+from primetime.core.console import Console
+from roles.hdfs.settings import HdfsDatanode
+from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.broadcasts import config, deliver, votes
+from tests.support.hbase.namenodes import Machine
+from tests.support.servers.postgres_server import PostgresServer
+from tests.wire.archive.test_hdfs import DATANODE, RPC, SHELL, machine  # noqa: F401
+
+SHOW = "quiz-1"
+NAME = f"show_id={SHOW}/events.parquet"
+
+
+@pytest.fixture
+def settled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[bytes]:
+    """The file of a show. Its host's program runs here, without ssh."""
+    server = PostgresServer()
+    deliver(server, votes(anna="12", ben="1"))
+    declared = config(server, tmp_path / "shows")
+    settle(declared, [SHOW])
+    server.remove()
+    told = tmp_path / "audience.json"
+    told.write_bytes(msgspec.json.encode(declared, enc_hook=str))
+    program = [sys.executable, "-m", "primetime.agents.audience"]
+    monkeypatch.setattr(warehouse_files, "job", lambda _, *words: [*program, *words, "--config", str(told)])
+    yield parquet.file_of(tmp_path / "shows", SHOW).read_bytes()
+
+
+def export(to: str) -> None:
+    no_inventory: Any = None  # the program is here
+    told = argparse.Namespace(show=SHOW, to=to, csv=False, region=REGION)
+    assert warehouse_files.export(no_inventory, told, Console()) == 0
+
+
+def test_a_bucket_has_it(settled: bytes, moto: Moto) -> None:  # noqa: F811
+    client = boto3.client("s3", region_name=REGION, endpoint_url=moto.url)
+    client.create_bucket(Bucket="evenings", CreateBucketConfiguration={"LocationConstraint": REGION})
+    for _ in range(2):  # the second time in its place
+        export("s3://evenings/history")
+    assert client.get_object(Bucket="evenings", Key=f"history/{NAME}")["Body"].read() == settled
+
+
+@pytest.mark.long  # a NameNode and a DataNode start
+def test_hdfs_has_it(settled: bytes, machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+    machine.start(DATANODE, HdfsDatanode().data_port)
+
+    def shell(words: Sequence[str], content: bytes) -> subprocess.CompletedProcess[bytes]:
+        here = ("-D", "dfs.replication=1", "-D", "dfs.client.use.datanode.hostname=true")
+        command = machine.java(SHELL, *here, "-fs", f"hdfs://{machine.address}:{RPC}", *words)
+        return subprocess.run(command, input=content, capture_output=True)
+
+    monkeypatch.setattr(warehouse_files, "hadoop_of", lambda _: shell)
+    for _ in range(2):
+        export("hdfs:///history")
+    assert Hadoop("/history", shell).read(NAME) == settled

@@ -1,0 +1,65 @@
+"""The shows' files for other programs: exported, and queried in SQL."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+from pathlib import Path
+
+import duckdb
+import pytest
+
+from primetime.agents.audience.read import ask, export
+from primetime.agents.audience.settle import settle
+from primetime.core.errors import PrimetimeError
+from primetime.storage.warehouse.audiences import Config
+from tests.support.broadcasts import config, deliver, votes
+from tests.support.servers.postgres_server import PostgresServer
+
+
+@pytest.fixture(scope="module")
+def settled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Config]:
+    """Two shows with files; PostgreSQL is gone."""
+    server = PostgresServer()
+    deliver(server, votes(anna="12", ben="1"))
+    declared = config(server, tmp_path_factory.mktemp("shows"))
+    settle(declared, ["quiz-1", "quiz-2"])
+    server.remove()
+    yield declared
+
+
+def asked(declared: Config, sql: str) -> list[str]:
+    out = io.BytesIO()
+    ask(declared, sql, out)
+    return out.getvalue().decode().splitlines()
+
+
+def test_a_query_covers_every_show(settled: Config) -> None:
+    question = "SELECT viewer, count(*) AS shows, data->>'choice' AS chose FROM events GROUP BY ALL ORDER BY 1;"
+    assert asked(settled, question) == ["viewer,shows,chose", "anna,2,a", "ben,1,a"]
+
+
+@pytest.mark.parametrize(
+    "sql",
+    ["SELECT viewer FROM event", "DROP VIEW events", "SELECT * FROM read_text('/etc/hostname')", "SELECT 1; SELECT 2"],
+)
+def test_a_query_can_only_read_shows(settled: Config, sql: str) -> None:
+    with pytest.raises(PrimetimeError):
+        asked(settled, sql)
+
+
+def test_a_show_is_exported_as_it_is_or_as_csv(settled: Config, tmp_path: Path) -> None:
+    whole, lines = io.BytesIO(), io.BytesIO()
+    export(settled, "quiz-1", "parquet", whole)
+    export(settled, "quiz-1", "csv", lines)
+    (tmp_path / "quiz-1.parquet").write_bytes(whole.getvalue())
+    found = duckdb.execute("SELECT * FROM read_parquet(?)", [str(tmp_path / "quiz-1.parquet")]).fetchall()
+    head, *rows = lines.getvalue().decode().splitlines()
+    assert head == "id,pos_ms,viewer,type,data"
+    assert [row.split(",")[0] for row in rows] == [row[0] for row in found]
+    assert len(found) == 2
+
+
+def test_a_show_that_was_never_settled_is_reported(settled: Config) -> None:
+    with pytest.raises(PrimetimeError, match=r"quiz-3 has no file yet: .* there are files of quiz-1, quiz-2"):
+        export(settled, "quiz-3", "csv", io.BytesIO())

@@ -1,0 +1,285 @@
+"""The reference client for browsers, in Debian's Chromium, with real collectors on another origin."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+from typing import Any
+
+import pytest
+
+from bench.ports import free_port
+from primetime.core.event import ULID
+from primetime.core.paths import REPO
+from tests.support.browser import chromium
+from tests.support.servers.collector_server import SHOW, Server, collector, new_id, wait_for
+from tests.wire.clients.test_python import viewer_token
+
+pytestmark = pytest.mark.long  # needs Chromium
+
+PAGE = """<!doctype html><meta charset="utf-8"><title>client</title>
+<script type="module">
+  import { PrimetimeClient } from "./primetime-client.js"
+  window.open_client = (address) => { window.client = new PrimetimeClient([address], { timeoutMs: 2000 }) }
+  window.ready = true
+</script>
+"""
+SEND = "return Array.from({length: arguments[0]}, (_, n) => client.send({...arguments[1], pos_ms: n}))"
+
+
+class _Quiet(SimpleHTTPRequestHandler):
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
+
+
+@pytest.fixture(scope="module")
+def origin(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """Where the page is served from."""
+    folder = tmp_path_factory.mktemp("page")
+    (folder / "index.html").write_text(PAGE)
+    for name in ("primetime-client.js", "example.html"):
+        (folder / name).write_text((REPO / "clients" / "javascript" / name).read_text())
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=folder)) as pages:
+        Thread(target=pages.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{pages.server_port}"
+        pages.shutdown()
+
+
+@pytest.fixture
+def server(origin: str) -> Iterator[Server]:
+    with collector(origins=(origin,)) as running:
+        yield running
+
+
+@pytest.fixture
+def browser(tmp_path: Path) -> Iterator[Any]:
+    with chromium(tmp_path / "profile") as driver:
+        yield driver
+
+
+def visit(browser: Any, origin: str, server: Server) -> None:
+    """Open the page, with a client of one collector."""
+    browser.get(f"{origin}/index.html")
+    wait_for("the page's module", lambda: browser.execute_script("return window.ready"))
+    browser.execute_script(f"open_client('http://127.0.0.1:{server.settings.port}')")
+
+
+def send(browser: Any, count: int, **changes: Any) -> list[str]:
+    event = {"show": SHOW, "user": "ü1", "type": "answer", **changes}
+    return list(browser.execute_script(SEND, count, event))
+
+
+def waits(browser: Any) -> int:
+    return int(browser.execute_script("return client.waiting().length"))
+
+
+def stored_ids(server: Server) -> list[str]:
+    """The ids of the different events in the spool."""
+    return sorted(json.loads(event)["id"] for event in set(server.stored()))
+
+
+def test_events_of_a_declared_origin_are_stored_and_forgotten(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    ids = send(browser, 250)
+    wait_for("acknowledgements", lambda: waits(browser) == 0, 20)
+    assert all(ULID.fullmatch(event_id) for event_id in ids)
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_nothing_is_lost_while_collectors_are_killed(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    ids = []
+    for _ in range(3):
+        ids += send(browser, 150)
+        server.kill()
+        ids += send(browser, 50)
+        server.start()
+    wait_for("acknowledgements", lambda: waits(browser) == 0, 60)
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_the_next_page_sends_what_a_closed_one_could_not_send(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    server.kill()
+    ids = send(browser, 40)
+    browser.get("about:blank")
+    server.start()
+    visit(browser, origin, server)
+    wait_for("acknowledgements", lambda: waits(browser) == 0, 30)
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_a_closing_page_sends_its_waiting_events(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    browser.execute_async_script(
+        "const done = arguments[0]; client.close().then(done)"
+    )  # nothing is sent but by the end
+    ids = send(browser, 40)
+    browser.get("about:blank")
+    wait_for("the beacon", lambda: stored_ids(server) == sorted(ids))
+
+
+def test_an_invalid_event_is_set_aside_and_the_others_of_its_batch_are_stored(
+    browser: Any, origin: str, server: Server
+) -> None:
+    visit(browser, origin, server)
+    server.kill()
+    good = send(browser, 10)
+    (bad,) = send(browser, 1, show="never-declared")
+    good += send(browser, 10)
+    server.start()
+    wait_for("acknowledgements", lambda: waits(browser) == 0, 30)
+    (parked,) = browser.execute_script("return client.parked()")
+    assert json.loads(parked["event"])["id"] == bad
+    assert parked["reason"].startswith("400 event 0 has a show that is not declared")
+    assert stored_ids(server) == sorted(good)
+
+
+def test_a_page_of_an_undeclared_origin_keeps_its_events(browser: Any, origin: str) -> None:
+    with collector(origins=("https://elsewhere.example",)) as server:
+        visit(browser, origin, server)
+        send(browser, 1)
+        wait_for("a refusal", lambda: browser.execute_script("return client.trouble"))
+        assert waits(browser) == 1
+
+
+def test_events_are_sent_when_the_browser_is_online_again(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    ids = send(browser, 1)
+    wait_for("an acknowledgement", lambda: waits(browser) == 0)
+    browser.set_network_conditions(offline=True, latency=0, throughput=0)
+    ids += send(browser, 30)
+    wait_for("the client to notice", lambda: browser.execute_script("return client.trouble"))
+    assert waits(browser) == 30
+    browser.delete_network_conditions()
+    wait_for("acknowledgements", lambda: waits(browser) == 0)
+    assert browser.execute_script("return client.trouble") is None
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_two_tabs_send_at_once_and_one_delivers_what_the_other_left(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    first = browser.current_window_handle
+    browser.switch_to.new_window("tab")
+    second = browser.current_window_handle
+    visit(browser, origin, server)
+    ids = []
+    for tab in (first, second) * 3:
+        browser.switch_to.window(tab)
+        ids += send(browser, 40)
+    for tab in (first, second):
+        browser.switch_to.window(tab)
+        wait_for("acknowledgements", lambda: waits(browser) == 0)
+    assert stored_ids(server) == sorted(ids)
+
+    server.kill()
+    browser.switch_to.window(first)
+    ids += send(browser, 40)
+    browser.close()
+    browser.switch_to.window(second)
+    server.start()
+    wait_for("what the closed tab had not sent", lambda: stored_ids(server) == sorted(ids))
+
+
+def test_a_page_whose_storage_is_full_or_cleared_loses_nothing(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    server.kill()
+    browser.execute_script("localStorage.other = 'x'.repeat(5 * 1024 * 1024 - 2000)")
+    ids = send(browser, 100)
+    assert "in memory only" in browser.execute_script("return client.outbox.trouble()")
+    browser.execute_script("localStorage.clear()")
+    server.start()
+    wait_for("acknowledgements", lambda: waits(browser) == 0)
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_a_connection_that_was_opened_before_carries_the_events(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    browser.execute_async_script("const done = arguments[0]; client.connect(1).then(done)")
+    opened = connections(server)
+    send(browser, 1)
+    wait_for("an acknowledgement", lambda: waits(browser) == 0)
+    assert len(opened) == 1
+    assert connections(server) == opened
+
+
+def connections(server: Server) -> set[str]:
+    """The far ends of what is connected to a collector just now."""
+    listed = Path("/proc/net/tcp").read_text().splitlines()[1:]
+    here = f"0100007F:{server.settings.port:04X}"
+    return {line.split()[2] for line in listed if line.split()[1] == here and line.split()[3] == "01"}
+
+
+def test_what_a_page_with_the_released_client_left_is_delivered(browser: Any, origin: str, server: Server) -> None:
+    browser.get(f"{origin}/index.html")
+    kept = {"id": new_id(), "show": SHOW, "pos_ms": 1, "user": "u1", "type": "answer"}
+    refusal = {"event": json.dumps({**kept, "id": new_id()}), "reason": "400 event 0 has no show"}
+    store = "localStorage.setItem(arguments[0], JSON.stringify(arguments[1]))"
+    browser.execute_script(store, f"primetime:{kept['id']}", kept)
+    browser.execute_script(store, f"primetime-parked:{new_id()}", refusal)
+    visit(browser, origin, server)
+    wait_for("an acknowledgement", lambda: waits(browser) == 0)
+    assert stored_ids(server) == [kept["id"]]
+    assert "400 event 0 has no show" in browser.execute_script("return client.trouble")
+    assert browser.execute_script("return client.takeParked()") == [refusal]
+    assert browser.execute_script("return [client.parked().length, client.trouble]") == [0, None]
+
+
+def test_a_page_that_never_gets_the_lock_sends_its_own_events(browser: Any, origin: str, server: Server) -> None:
+    """As beside a page that is frozen, or one with the released client, which holds the lock while it is open."""
+    browser.get(f"{origin}/index.html")
+    browser.execute_script("navigator.locks.request('primetime-sender', () => new Promise(() => {}))")
+    wait_for("the page's module", lambda: browser.execute_script("return window.ready"))
+    browser.execute_script(f"open_client('http://127.0.0.1:{server.settings.port}')")
+    ids = send(browser, 20)
+    wait_for("acknowledgements", lambda: waits(browser) == 0)
+    assert stored_ids(server) == sorted(ids)
+
+
+def test_an_expired_token_is_replaced(browser: Any, origin: str) -> None:
+    tokens = [viewer_token("first", SHOW, "ann", seconds) for seconds in (900, -1)]
+    with collector(origins=(origin,), tokens="required") as server:
+        visit(browser, origin, server)
+        browser.execute_async_script("const done = arguments[0]; client.close().then(done)")
+        browser.execute_script("window.tokens = arguments[0]; client.token = () => tokens.pop()", tokens)
+        browser.execute_script("client.closed = false; client.run()")
+        ids = send(browser, 1, user="ann")
+        wait_for("an acknowledgement", lambda: waits(browser) == 0)
+        assert (stored_ids(server), browser.execute_script("return tokens")) == (ids, [])
+
+
+def test_events_go_over_https(origin: str, tmp_path: Path) -> None:
+    with (
+        collector(origins=(origin,), certificate="own", https_port=free_port()) as server,
+        chromium(tmp_path / "profile", any_certificate=True) as browser,
+    ):
+        browser.get(f"{origin}/index.html")
+        wait_for("the page's module", lambda: browser.execute_script("return window.ready"))
+        browser.execute_script(f"open_client('https://127.0.0.1:{server.settings.https_port}')")
+        ids = send(browser, 150)
+        wait_for("acknowledgements", lambda: waits(browser) == 0)
+        assert stored_ids(server) == sorted(ids)
+
+
+def test_a_vote_that_failed_once_is_in_the_last_moment_s_beacon(browser: Any, origin: str, server: Server) -> None:
+    visit(browser, origin, server)
+    server.kill()
+    ids = send(browser, 1)
+    wait_for("a failure", lambda: browser.execute_script("return client.trouble"))
+    browser.execute_async_script("const done = arguments[0]; client.close().then(done)")
+    server.start()
+    browser.get("about:blank")
+    wait_for("the beacon", lambda: stored_ids(server) == ids)
+
+
+def test_the_example_page_votes(browser: Any, origin: str, server: Server) -> None:
+    browser.get(f"{origin}/example.html?collector=http://127.0.0.1:{server.settings.port}&show={SHOW}")
+    browser.find_element("css selector", "button[value=b]").click()
+    state = browser.find_element("id", "state")
+    wait_for("the vote to arrive", lambda: state.text == "All votes have arrived.")
+    (event,) = server.stored()
+    assert json.loads(event)["data"] == {"poll": "q1", "choice": "b"}

@@ -1,0 +1,159 @@
+"""The commands with AWS's documented behaviours that moto lacks: each one alone, then all at random."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+
+from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws import connection
+from primetime.drivers.aws.query_protocol import tagged
+from primetime.inventory.ec2.resources import Aws, find
+from primetime.machines.ec2 import golden_images, step_context, up_down
+from primetime.machines.ec2.apply import Builder
+from primetime.machines.ec2.desired_state import Resource, owned
+from primetime.machines.ec2.losses import losses
+from primetime.machines.ec2.plan import Step
+from primetime.topology import parse
+from tests.support.aws.behaviours import behaving, names
+from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.proxy import Proxy, proxy_before
+from tests.unit.machines.test_ec2_plan import QUIET
+from tests.wire.machines.test_ec2_throttling import everything, until_done
+from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, lose, quiet, small_bundle  # noqa: F401
+
+RARE = {"past-start", "snapshot-in-use", "forgotten-machines"}  # what an `up` and a `down` alone do not meet
+
+
+@pytest.fixture
+def aws(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:  # noqa: F811
+    monkeypatch.setattr(connection, "FIRST_WAIT_S", 0.01)
+    monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
+    monkeypatch.setattr(step_context, "LONGEST_AGAIN_S", 0.05)
+    with proxy_before(moto.url) as proxy:
+        monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
+        yield proxy
+
+
+def services() -> Aws:
+    return up_down.services(EVENING)
+
+
+def up(**more: Any) -> int:
+    return up_down.up(services(), EVENING, quiet, **more)
+
+
+def test_up_and_down_tolerate_every_delay_and_leave_nothing_behind(aws: Proxy, moto: Moto) -> None:  # noqa: F811
+    """Of what was just made, of names that are not free yet, of machines that do not run yet; beside others' things."""
+    empty = everything(moto.url)
+    chosen = set(names()) - RARE
+    aws.behaviours = behaving(*chosen)
+    for _ in range(2):  # the second time names were in use before
+        up()
+        assert up_down.look(services(), EVENING).clear
+        up_down.down(services(), EVENING.name, quiet)
+        assert up_down.remaining(services(), EVENING.name)[0] == []
+    assert everything(moto.url) == empty
+    assert aws.behaviours.met == chosen - {"token-of-terminated"}
+
+
+def test_a_lost_node_is_replaced_although_ec2_still_knows_its_client_token(aws: Proxy) -> None:
+    up()
+    before = find(services(), EVENING.name)
+    lose(services(), before["node", "cache-1"].id)
+    aws.behaviours = behaving("token-of-terminated", "forgotten-machines")
+    up()
+    aws.behaviours = behaving()
+    after = find(services(), EVENING.name)
+    assert after["node", "cache-1"].id != before["node", "cache-1"].id
+    assert after["disk", "cache-1"].id == before["disk", "cache-1"].id  # with what it stored
+    assert after["attachment", "cache-1"].extra.instance == after["node", "cache-1"].id
+
+
+def test_a_node_that_terminated_after_its_launch_is_reported_with_ec2_s_reason(aws: Proxy) -> None:
+    up()
+    lose(services(), find(services(), EVENING.name)["node", "cache-2"].id)
+    with pytest.raises(PrimetimeError, match=r"node cache-2 \(i-\w+\) was terminated: .*Client.UserInitiatedShutdown"):
+        up_down.wait_until_healthy(services(), EVENING, quiet)
+
+
+def test_a_scheduled_time_that_passes_while_up_works_is_carried_out_at_once(aws: Proxy) -> None:
+    up()
+    found = find(services(), EVENING.name)
+    for late in (timedelta(seconds=-5), timedelta(minutes=5)):  # by this clock, and by AWS's alone
+        aws.behaviours = behaving("past-start")
+        size = 4 if late.total_seconds() < 0 else 5
+        values = {"min": size, "desired": size, "start": datetime.now(UTC) + late}
+        builder = Builder(services(), EVENING, found, quiet)
+        builder.take(Step("make", Resource("action", f"collector/show-{size}", values)))
+        [group] = services().scaling.list_auto_scale_groups(["evening-collector"])
+        assert (group.min_size, group.desired) == (size, size)
+
+
+def test_a_network_that_was_created_twice_exists_once_in_the_end(
+    aws: Proxy,
+    moto: Moto,  # noqa: F811
+) -> None:
+    others = everything(moto.url)["networks"]
+    marks = tagged("vpc", owned(EVENING, "evening"))
+    services().ec2.connection.ask("CreateVpc", CidrBlock="10.40.0.0/20", **marks)  # by an `up` that died then
+    aws.behaviours = behaving("new-resource-unseen")
+    for rule in aws.behaviours.rules:
+        rule.after = ""
+    up()
+    assert everything(moto.url)["networks"] == others + 2
+    assert [step.verb for step in up_down.look(services(), EVENING).plan.steps] == ["remove"]
+    up()
+    assert everything(moto.url)["networks"] == others + 1
+
+
+def test_down_waits_for_a_snapshot_that_its_image_still_uses(aws: Proxy) -> None:
+    ec2 = services().ec2.connection
+    zone = "eu-central-1a"
+    volume = ec2.ask("CreateVolume", AvailabilityZone=zone, Size=1)["volumeId"]
+    marks = [{"ResourceType": "snapshot", "Tag": [{"Key": "primetime:topology", "Value": "evening"}]}]
+    ec2.ask("CreateSnapshot", VolumeId=volume, TagSpecification=marks)
+    aws.behaviours = behaving("snapshot-in-use")
+    golden_images.remove_snapshots(services(), "evening")
+    assert golden_images.snapshots(services(), "evening") == []
+
+
+def test_down_first_names_stored_data(aws: Proxy) -> None:
+    up()
+    found = find(services(), EVENING.name)
+    told = losses(EVENING, found)
+    assert [each.rpartition(": ")[2] for each in told.stored] == ["everything that redis stored"] * 2
+    assert "2 node" in told.others and "2 members" in told.others
+    without = parse(QUIET.replace(", disk_gb: 20", ""), "t.yml")
+    bare = {key: thing for key, thing in found.items() if thing.kind not in ("disk", "attachment")}
+    assert "on its root disk" in losses(without, bare).stored[0]
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))])
+def test_with_all_behaviours_and_interruptions_at_random_the_result_matches_the_declaration(
+    seed: int,
+    aws: Proxy,
+    moto: Moto,  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    chance = random.Random(seed)
+    empty = everything(moto.url)
+    chosen = set(names()) - RARE
+    for verb in (lambda services: up_down.up(services, EVENING, quiet), lambda services: down(services)):
+        for _ in range(3):
+            aws.behaviours = behaving(*chosen, chance=chance, share=0.5)
+            with monkeypatch.context() as patched, contextlib.suppress(Crash, PrimetimeError):
+                crashing(patched, chance.randrange(20, 120), chance.random() < 0.5)
+                verb(services())
+        aws.behaviours = behaving(*chosen, chance=chance, share=0.5)
+        until_done(verb)
+    assert everything(moto.url) == empty
+
+
+def down(aws: Aws) -> None:
+    up_down.down(aws, EVENING.name, quiet)

@@ -1,0 +1,120 @@
+"""Running machines of a topology on EC2, and its secrets there, with moto."""
+
+from __future__ import annotations
+
+import base64
+import json
+import subprocess
+from pathlib import Path
+
+import boto3
+import pytest
+
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.inventory.ec2 import live as ec2_live
+from primetime.inventory.ec2.resources import Aws
+from primetime.inventory.host_data import groups_of
+from primetime.inventory.live import live
+from primetime.machines.ec2 import up_down
+from primetime.topology import ec2_names
+from primetime.topology.secrets import topology as secrets
+from tests.conftest import Bench
+from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.unit.machines.test_ec2_plan import QUIET
+from tests.wire.machines.test_ec2_up_down import EVENING, lose, quiet, small_bundle  # noqa: F401
+
+
+@pytest.fixture
+def services(
+    moto: Moto,  # noqa: F811
+    small_bundle: None,  # noqa: F811
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> Aws:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    return up_down.services(EVENING)
+
+
+def test_the_inventory_has_all_running_machines_including_scaling_members(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    up_down.scale(services, EVENING, "collector", 3, quiet)
+    inventory = live(EVENING)
+    members = [f"collector-{each.id}" for each in services.scaling.list_auto_scale_group_members("evening-collector")]
+    assert [node.name for node in inventory.topology.nodes] == ["cache-1", "cache-2", *sorted(members)]
+    assert len(inventory.cluster["shipper"]) == 3
+    assert {len(set(inventory.topology.in_group(group))) for group in ("collector", "shipper")} == {3}
+    groups = groups_of(inventory)
+    assert [len(groups[name]) for name in ("all", "redis", "collector")] == [5, 2, 3]
+
+
+def test_a_store_s_firewall_admits_future_collectors(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    inventory = live(EVENING)
+    cache = inventory.located["cache-1"].address
+    [redis] = [flow for flow in inventory.flows if flow.address == cache and flow.name == "redis redis"]
+    assert redis.open_to("10.40.1.200") and not redis.open_to("10.41.0.1")
+
+
+def test_a_machine_that_configures_itself_knows_its_peers_without_reading_secrets(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    here = ec2_live.inventory(EVENING, services, here=True)
+    before = len(services.calls)
+    groups = groups_of(here, "cache-1")
+    assert [name for name, _ in groups["all"]] == ["cache-1"]
+    assert [peer["name"] for peer in groups["all"][0][1]["cluster"]["redis"]] == ["cache-1", "cache-2"]
+    assert len(services.calls) == before
+
+
+def test_missing_machines_are_named(services: Aws) -> None:
+    with pytest.raises(UsageError, match="evening: no host is up: start them with bin/primetime up -t"):
+        live(EVENING)
+    up_down.up(services, EVENING, quiet)
+    cache = next(each for each in ec2_live.machines(services, EVENING) if each.name == "cache-2")
+    lose(services, cache.id)
+    with pytest.raises(UsageError, match="evening: cache-2 not running"):
+        live(EVENING)
+
+
+def test_ssh_uses_the_topology_s_key_and_the_host_keys_that_machines_uploaded(
+    services: Aws,
+    moto: Moto,  # noqa: F811
+) -> None:
+    up_down.up(services, EVENING, quiet)
+    cache = next(each for each in ec2_live.machines(services, EVENING) if each.name == "cache-1")
+    bucket = ec2_names.bucket("evening", REGION, services.account)
+    host_key = ec2_names.host_key("cache", cache.id)
+    client = boto3.client("s3", region_name=REGION, endpoint_url=moto.url)
+    client.put_object(Bucket=bucket, Key=host_key, Body=b"ssh-ed25519 AAAA root@x\n")
+    way = live(EVENING).located["cache-1"]
+    known = Path(way.known_hosts).read_text().splitlines()
+    assert known == [f"cache-1,{cache.public} ssh-ed25519 AAAA"]
+    public = subprocess.run(["ssh-keygen", "-y", "-f", way.ssh_key], capture_output=True, text=True, check=True).stdout
+    [template] = [each for each in services.ec2.ex_list_launch_templates() if each.name == "evening-cache"]
+    user_data = base64.b64decode(services.ec2.ex_get_launch_template_data(template)["userData"]).decode()
+    assert public.split()[1] in user_data
+    config = Path(way.ssh_config).read_text()
+    assert f"Host cache-1\n  HostName {cache.public}\n" in config and "StrictHostKeyChecking yes" in config
+
+
+def test_secrets_are_generated_by_up_stored_by_aws_and_changed_with_secret_set(
+    services: Aws,
+    moto: Moto,  # noqa: F811
+    tmp_path: Path,
+) -> None:
+    path = tmp_path / "evening.yml"
+    path.write_text(QUIET)
+    bench = Bench(path)
+    with pytest.raises(PrimetimeError, match=r"Secret redis_shipper of evening .* is missing in AWS Systems Manager"):
+        secrets.check(EVENING)
+    up_down.up(services, EVENING, quiet)
+    listed = bench.json("secret", "list")
+    assert listed["missing"] == []
+    assert {each["name"] for each in listed["secrets"]} == {"redis_shipper", "redis_monitoring", "redis_controller"}
+    before = secrets.value(EVENING, "redis_shipper").text
+    bench.run("secret", "rotate", "redis_shipper")
+    assert secrets.value(EVENING, "redis_shipper").text != before
+    refused = bench.run("secret", "rotate", "--key", check=False)
+    assert (refused.returncode, "AWS encrypts the secrets of evening" in refused.stderr) == (2, True)
+    up_down.down(services, EVENING.name, quiet)
+    parameters = boto3.client("ssm", region_name=REGION, endpoint_url=moto.url).describe_parameters()["Parameters"]
+    assert json.dumps(parameters) == "[]"

@@ -1,0 +1,161 @@
+"""The output of `plan` for reviewers: what AWS would refuse, changes and costs; and `image: bookworm`."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from primetime.core.errors import PrimetimeError
+from primetime.machines.ec2 import preview, prices, up_down
+from primetime.machines.ec2.prices import ADDRESS, BALANCER, DISK, Bill
+from primetime.topology import Topology, parse
+from tests.support.aws.moto_server import ARM, IMAGE, NEWER, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.moto_server import _image as image_of
+from tests.support.aws.proxy import Proxy, proxy_before
+from tests.unit.machines.test_ec2_plan import QUIET
+from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
+
+
+def topology(*edits: tuple[str, str]) -> Topology:
+    text = QUIET
+    for old, new in edits:
+        assert old in text
+        text = text.replace(old, new)
+    return parse(text, "evening.yml")
+
+
+@pytest.fixture
+def aws(
+    moto: Moto,  # noqa: F811
+    small_bundle: None,  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+) -> Iterator[Proxy]:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    with proxy_before(moto.url) as proxy:
+        monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
+        proxy.answers["GetServiceQuota"] = lambda asked: (200, json.dumps({"Quota": {"Value": 64}}).encode())
+        yield proxy
+
+
+def foreseen(declared: Topology) -> tuple[str, str]:
+    """(what AWS will refuse, what else is told), each in one line."""
+    services = preview.services(declared)
+    found = preview.foreseen(services, declared, preview.look(services, declared))
+    return "; ".join(found.refused), "; ".join(found.warned)
+
+
+def test_a_valid_plan_has_no_warnings(aws: Proxy) -> None:
+    assert foreseen(topology()) == ("", "")
+
+
+@pytest.mark.parametrize(
+    ("edit", "says"),
+    [
+        ((IMAGE, "ami-0123456789abcdef9"), "image ami-0123456789abcdef9 does not exist in eu-central-1"),
+        ((IMAGE, ARM), "size c6i.large of group collector is x86_64, but its image is arm64"),
+        (("size: m6i.large", "size: m6x.large"), "size m6x.large of group cache does not exist in eu-central-1"),
+        (("size: m6i.large", "size: p5.48xlarge"), "zone eu-central-1a has no p5.48xlarge, which cache-1 needs"),
+    ],
+)
+def test_up_refuses_a_plan_that_aws_would_refuse(edit: tuple[str, str], says: str, aws: Proxy) -> None:
+    declared = topology(edit)
+    assert says in foreseen(declared)[0]
+    with pytest.raises(PrimetimeError, match=f"nothing was changed: .*{says}"):
+        up_down.up(preview.services(declared), declared, quiet)
+    assert "CreateVpc" not in [action for action, _ in aws.seen]
+
+
+def test_risky_settings_are_reported(aws: Proxy) -> None:
+    edits = (("controllers: [203.0.113.7/32]", "controllers: []"), (", disk_gb: 20", ""), ("max: 12", "max: 60"))
+    refused, warned = foreseen(topology(*edits))
+    assert refused == ""
+    assert "controllers is empty, so no machine accepts SSH" in warned
+    assert "group cache stores data on root disks, which are deleted with their machines: set disk_gb" in warned
+    assert "quota is 64 on-demand vCPUs in eu-central-1, but evening needs 8 to 124" in warned
+
+
+def test_missing_permissions_are_named_before_anything_is_created(aws: Proxy) -> None:
+    result = "<member><EvalActionName>ec2:CreateVpc</EvalActionName><EvalDecision>implicitDeny</EvalDecision></member>"
+    answer = f"<R><SimulatePrincipalPolicyResult><EvaluationResults>{result}</EvaluationResults>"
+    aws.answers["SimulatePrincipalPolicy"] = lambda asked: (
+        200,
+        f"{answer}</SimulatePrincipalPolicyResult></R>".encode(),
+    )
+    assert (
+        "these credentials lack permissions (ec2:CreateVpc): bin/primetime export iam-policy -t"
+        in foreseen(topology())[1]
+    )
+
+
+def test_a_check_that_fails_to_run_stops_nothing(aws: Proxy) -> None:
+    refusal = json.dumps({"__type": "AccessDeniedException", "message": "no"}).encode()
+    aws.answers["GetServiceQuota"] = lambda asked: (400, refusal)
+    refused, warned = foreseen(topology())
+    assert refused == "" and "could not be checked in advance: servicequotas:GetServiceQuota" in warned
+
+
+def test_changes_are_described_in_words(aws: Proxy) -> None:
+    first = topology()
+    services = preview.services(first)
+    up_down.up(services, first, quiet, wait=False)
+    changed = topology(("203.0.113.7/32", "198.51.100.7/32"), (IMAGE, NEWER))
+    told = "\n".join(preview.explained(services, changed, preview.look(services, changed)))
+    assert "~ rules cache\n    + tcp 22 from 198.51.100.7/32\n" in told
+    assert "    - tcp 22 from 203.0.113.7/32" in told
+    assert f"~ template cache\n    image: {IMAGE} → {NEWER}" in told
+    by_hand = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 22, "Ipv6Ranges": [{"CidrIpv6": "::/0"}]}
+    cache = preview.look(services, first).found["security-group", "cache"].id
+    services.ec2.connection.ask("AuthorizeSecurityGroupIngress", GroupId=cache, IpPermissions=[by_hand])
+    planned = preview.look(services, first)
+    assert preview.explained(services, first, planned) == ["~ rules cache", "    - tcp 22 from ::/0"]
+    assert up_down.up(services, first, quiet, wait=False) == 1
+    assert preview.look(services, first).clear
+
+
+def test_debian_s_newest_image_is_chosen_once_and_kept(
+    aws: Proxy,
+    moto: Moto,  # noqa: F811
+    tmp_path: Path,
+) -> None:
+    from moto.core import DEFAULT_ACCOUNT_ID
+    from moto.ec2.models import ec2_backends
+    from moto.ec2.models.amis import Ami
+
+    declared = topology((IMAGE, "bookworm"), ("size: m6i.large", "size: m6g.large"))
+    services, saved = preview.services(declared), tmp_path / "plan.json"
+    planned = preview.look(services, declared)
+    assert planned.images == {"collector": IMAGE, "cache": ARM}
+    preview.save(planned, declared, saved)
+    backend = ec2_backends[DEFAULT_ACCOUNT_ID]["eu-central-1"]
+    newer = image_of(NEWER, "debian-12-amd64-20261201-2300", "")
+    newer["creation_date"] = datetime(2026, 12, 1, tzinfo=UTC)
+    backend.amis[NEWER] = Ami(backend, **newer)
+    up_down.up(services, declared, quiet, saved, wait=False)
+    assert preview.look(services, declared).clear  # also when Debian has published another one
+    assert preview.look(services, declared, {}).images["collector"] == NEWER
+
+
+def test_the_evening_s_peak_disks_balancers_and_addresses_are_in_the_cost(aws: Proxy) -> None:
+    def products(asked: dict[str, Any]) -> tuple[int, bytes]:
+        terms = {"OnDemand": {"a": {"priceDimensions": {"b": {"pricePerUnit": {"USD": "0.5"}}}}}}
+        usages = ("EUC1-EBS:VolumeUsage.gp3", "EUC1-LoadBalancerUsage", "EUC1-PublicIPv4:InUseAddress", "BoxUsage")
+        every = [json.dumps({"product": {"attributes": {"usagetype": each}}, "terms": terms}) for each in usages]
+        return 200, json.dumps({"PriceList": every}).encode()
+
+    declared = topology()
+    planned = preview.look(preview.services(declared), declared)
+    assert planned.before == Bill()
+    assert (planned.after.balancers, planned.after.addresses, planned.after.disks_gb) == (1, 6, 2 * 20 + 6 * 20)
+    assert len(planned.peak.sizes) == len(planned.after.sizes) + 4  # six collectors in the show
+    assert "unknown for gp3 disk, balancer, public address" in "\n".join(planned.sentences())
+    aws.answers["GetProducts"] = products
+    preview.refresh_prices(planned)
+    assert {prices.price(each, "eu-central-1").per_hour for each in (DISK, BALANCER, ADDRESS, "c6i.large")} == {0.5}
+    assert planned.after.cost("eu-central-1").unknown == ()
+    assert "(AWS price list, 20" in "\n".join(planned.sentences())

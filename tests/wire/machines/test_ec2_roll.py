@@ -1,0 +1,244 @@
+"""Replaces a group's members one by one, with moto and working hooks, and stops at problems."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import boto3
+import pytest
+
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import change_freeze, lock, roll, up_down
+from primetime.machines.ec2.roll_plan import Move
+from primetime.topology import Topology, parse
+from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.simulated_ec2.hooks import ENDING, LAUNCHING, acting
+from tests.unit.machines.test_ec2_plan import QUIET
+from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, on_air, quiet, small_bundle  # noqa: F401
+
+GROUP = "evening-collector"
+FIRST, CALLS = 45, 74  # of a roll of two members: the first that changes something, and the last
+SAMPLE = (55,)  # an old one is ended
+CHANGED = QUIET.replace("ami-0123456789abcdef0", "ami-0123456789abcdef1")
+NEWER = parse(CHANGED, "evening.yml")
+
+
+@dataclass
+class World:
+    """What machines do while somebody waits: newcomers prove themselves, or fail; those that end are drained."""
+
+    services: Aws
+    client: Any  # not ours: a process of ours may be dead
+    fails: bool = False
+    drains: bool = True
+    least: int = 99  # the fewest that served at any time
+    told: list[str] = field(default_factory=list)
+    asked: int = 0
+
+    def turn(self, seconds: float = 0) -> None:
+        self.asked += 1
+        assert self.asked < 100, "it waits for what will not come"
+        self.least = min(self.least, len(self.serving()))
+        for each in self.group()["Instances"]:
+            if each["LifecycleState"] == LAUNCHING:
+                self.complete(each["InstanceId"], "configure", "ABANDON" if self.fails else "CONTINUE")
+            elif each["LifecycleState"] == ENDING and self.drains:
+                self.complete(each["InstanceId"], "drain", "CONTINUE")
+
+    def complete(self, instance: str, hook: str, result: str) -> None:
+        self.client.complete_lifecycle_action(
+            AutoScalingGroupName=GROUP, InstanceId=instance, LifecycleHookName=hook, LifecycleActionResult=result
+        )
+
+    def group(self) -> Any:
+        found = self.client.describe_auto_scaling_groups(AutoScalingGroupNames=[GROUP])["AutoScalingGroups"]
+        return found[0] if found else {"Instances": [], "DesiredCapacity": 0}  # `down` waits for more than the group
+
+    def serving(self) -> dict[str, str]:
+        """Instance → the version that it was made of."""
+        members = self.group()["Instances"]
+        serving = [each for each in members if each["LifecycleState"] == "InService"]
+        return {each["InstanceId"]: each["LaunchTemplate"]["Version"] for each in serving}
+
+    def desired(self) -> int:
+        return int(self.group()["DesiredCapacity"])
+
+    def roll(self, topology: Topology = NEWER, **how: Any) -> list[str]:
+        self.asked = 0
+        return roll.roll(self.services, topology, self.told.append, **how)
+
+
+@pytest.fixture
+def world(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:  # noqa: F811
+    """Two members that serve, made of the first version; the template has a second one."""
+    with acting():
+        world = World(up_down.services(EVENING), boto3.client("autoscaling", region_name=REGION, endpoint_url=moto.url))
+        monkeypatch.setattr("primetime.machines.ec2.roll.SOAK_S", 0.0)
+        monkeypatch.setattr("primetime.machines.ec2.roll.time.sleep", world.turn)
+        up_down.up(world.services, EVENING, quiet, wait=False)
+        world.turn()
+        up_down.up(world.services, NEWER, quiet, wait=False)
+        world.least = 99
+        yield world
+
+
+def test_every_member_is_replaced_without_reducing_their_number(world: World) -> None:
+    before = set(world.serving())
+    came = world.roll()
+    assert (set(came), set(world.serving().values())) == (set(world.serving()), {"2"})
+    assert not before & set(came) and (world.least, world.desired()) == (2, 2)
+    assert up_down.look(world.services, NEWER).clear  # what it keeps in the group is no drift
+    assert world.roll() == []
+    assert "every member matches its launch template" in world.told[-1]
+
+
+def test_it_stops_at_the_first_bad_member_and_the_others_still_serve(world: World) -> None:
+    before, world.fails = world.serving(), True
+    with pytest.raises(PrimetimeError, match=r"roll stopped: (i-\S+) of group collector failed its checks"):
+        world.roll()
+    assert (world.serving(), world.desired()) == (before, 2)
+    with pytest.raises(NotAsDeclared, match=r"the last roll stopped \(group collector at i-\S+\): .* roll .*--resume"):
+        world.roll()
+
+
+@pytest.mark.long
+def test_a_stopped_roll_can_be_resumed(world: World) -> None:
+    world.fails = True
+    with pytest.raises(PrimetimeError, match="roll stopped"):
+        world.roll()
+    world.fails = False
+    world.roll(resume=True)
+    assert set(world.serving().values()) == {"2"} and world.desired() == 2
+
+
+def test_a_stopped_roll_can_be_reverted(world: World) -> None:
+    untouched = set(world.serving())
+    turn = world.turn
+
+    def second_fails(seconds: float) -> None:
+        world.fails = "2" in world.serving().values()
+        turn(seconds)
+
+    with pytest.MonkeyPatch.context() as patched:
+        patched.setattr("primetime.machines.ec2.roll.time.sleep", second_fails)
+        with pytest.raises(PrimetimeError, match="roll stopped"):
+            world.roll()
+    assert sorted(world.serving().values()) == ["1", "2"]
+    world.fails = False
+    world.roll(back=True)
+    assert sorted(world.serving().values()) == ["1", "3"]  # the third version has what the first one had
+    assert len(untouched & set(world.serving())) == 1  # which is not replaced again
+    [template] = [each for each in world.services.ec2.ex_list_launch_templates() if each.name == GROUP]
+    images = {world.services.ec2.ex_get_launch_template_data(template, version)["imageId"] for version in ("1", "3")}
+    assert images == {EVENING.image}
+
+
+@pytest.mark.long
+def test_a_finished_roll_can_be_reverted(world: World) -> None:
+    world.roll()
+    world.roll(back=True)
+    assert set(world.serving().values()) == {"3"}
+
+
+def test_without_a_roll_there_is_nothing_to_revert(world: World) -> None:
+    with pytest.raises(UsageError, match="no earlier roll"):
+        world.roll(back=True)
+
+
+def test_the_declaration_is_applied_first(world: World) -> None:
+    edited = parse(CHANGED.replace("def1", "def2"), "evening.yml")
+    with pytest.raises(NotAsDeclared, match="the launch templates of evening are outdated"):
+        world.roll(edited)
+
+
+@pytest.mark.long
+def test_a_member_that_does_not_drain_stops_the_roll(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("primetime.machines.ec2.roll.GOES_S", -1.0)
+    world.drains = False
+    with pytest.raises(PrimetimeError, match=r"roll stopped: i-\S+ of group collector has not emptied its spool"):
+        world.roll()
+    assert len(world.serving()) == 2
+
+
+@pytest.mark.long
+def test_a_group_at_its_maximum_is_replaced_too(world: World) -> None:
+    small = parse(CHANGED.replace("max: 12", "max: 2"), "evening.yml")
+    up_down.up(world.services, small, quiet, wait=False)
+    world.roll(small)
+    assert set(world.serving().values()) == {"2"} and (world.least, world.desired()) == (1, 2)
+    assert any(Move.REPLACE.value in each for each in world.told)
+
+
+def test_a_roll_is_refused_during_a_show_or_a_freeze(world: World) -> None:
+    with pytest.raises(PrimetimeError, match=r"quiz-\d+ is on air until .*, and roll would change its machines"):
+        world.roll(parse(on_air(), "evening.yml"))
+    change_freeze.freeze(world.services, NEWER, True)
+    with pytest.raises(PrimetimeError, match=r"evening is frozen .*, so roll changes nothing"):
+        world.roll()
+    world.roll(during_show=True)
+    assert set(world.serving().values()) == {"2"}
+
+
+@pytest.mark.long
+def test_a_roll_pauses_when_a_show_begins_and_can_be_resumed(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    require, asked = change_freeze.require_no_show, list[str]()
+
+    def begins(topology: Topology, during_show: bool, verb: str) -> None:
+        asked.append(verb)
+        require(parse(on_air(), "evening.yml") if len(asked) == 3 else topology, during_show, verb)
+
+    with monkeypatch.context() as patched:
+        patched.setattr(change_freeze, "require_no_show", begins)
+        with pytest.raises(PrimetimeError, match="is on air until"):
+            world.roll()
+    assert world.desired() == 3  # one was added, none was ended
+    world.roll()
+    assert set(world.serving().values()) == {"2"} and world.desired() == 2
+
+
+def test_it_holds_the_lock_until_its_end(world: World) -> None:
+    now = [1000.0]
+    with lock.held(world.services.ec2, "evening", "roll", lambda: now[0]) as renew:
+        now[0] += lock.LASTS_S
+        renew()
+        [held] = world.services.ec2.ex_list_launch_templates({f"tag:{lock.TAG}": "evening"})
+        assert float(held.tags[lock.UNTIL]) == now[0] + lock.LASTS_S
+
+
+def _walk(world: World, monkeypatch: pytest.MonkeyPatch, call: int, sent: bool) -> None:
+    with monkeypatch.context() as patched:
+        crashing(patched, call, sent)
+        with contextlib.suppress(Crash):  # past its last call it does not die
+            world.roll()
+    world.roll()
+    assert set(world.serving().values()) == {"2"} and world.desired() == 2
+    assert roll.read(world.services.scaling.list_auto_scale_groups([GROUP])[0].tags[roll.TAG]) == roll.Record(
+        2, "1", False
+    )
+
+
+@pytest.mark.parametrize("sent", [False, True], ids=["unsent", "answer lost"])
+@pytest.mark.parametrize("call", SAMPLE)
+def test_a_roll_that_dies_at_a_call_is_finished_by_the_next(
+    call: int, sent: bool, world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _walk(world, monkeypatch, call, sent)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sent", [False, True], ids=["unsent", "answer lost"])
+@pytest.mark.parametrize("call", range(FIRST, CALLS + 1))
+def test_a_roll_that_dies_at_any_call_is_finished_by_the_next(
+    call: int, sent: bool, world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _walk(world, monkeypatch, call, sent)
+
+
+def test_the_walk_over_crashes_covers_every_call_of_a_roll(world: World) -> None:
+    fresh = up_down.services(NEWER)
+    roll.roll(fresh, NEWER, quiet)
+    assert len(fresh.calls) <= CALLS

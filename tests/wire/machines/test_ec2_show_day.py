@@ -1,0 +1,90 @@
+"""All commands of a show day on EC2, with AWS's documented behaviours at random and an interruption in each command."""
+
+from __future__ import annotations
+
+import contextlib
+import random
+import time
+from collections.abc import Callable, Iterator
+from types import SimpleNamespace
+
+import boto3
+import pytest
+
+from primetime.core.errors import PrimetimeError
+from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import roll, up_down
+from tests.support.aws.behaviours import Behaviours, behaving, names
+from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.proxy import Proxy
+from tests.support.simulated_ec2.hooks import acting
+from tests.wire.machines.test_aws_behaviours import RARE, aws  # noqa: F401
+from tests.wire.machines.test_ec2_roll import NEWER, World
+from tests.wire.machines.test_ec2_throttling import everything
+from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, quiet, small_bundle  # noqa: F401
+
+DEATHS = 2  # before a verb is left alone
+PATIENCE = 12
+
+
+@pytest.fixture
+def world(aws: Proxy, moto: Moto, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:  # noqa: F811
+    """Its machines do what hooks ask for whenever a verb waits."""
+    monkeypatch.setattr(roll, "SOAK_S", 0.0)
+    with acting():
+        world = World(up_down.services(EVENING), boto3.client("autoscaling", region_name=REGION, endpoint_url=moto.url))
+        monkeypatch.setattr(roll, "time", SimpleNamespace(sleep=world.turn, monotonic=time.monotonic, time=time.time))
+        yield world
+
+
+def living(world: World) -> Callable[[str], None]:
+    """A verb's progress: members come and go while it says that it waits for them."""
+
+    def progress(text: str) -> None:
+        if text.startswith("waiting: "):
+            world.turn()
+
+    return progress
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 9))])
+def test_up_plan_scale_roll_and_down_reach_the_declared_state(
+    seed: int,
+    world: World,
+    aws: Proxy,  # noqa: F811
+    moto: Moto,  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    chance, chosen = random.Random(seed), set(names()) - RARE
+    empty = everything(moto.url)
+
+    def through(verb: Callable[[Aws], object]) -> None:
+        """It dies twice at a call, and is repeated until it is done."""
+        for attempt in range(DEATHS + PATIENCE):
+            if attempt <= DEATHS:  # then what AWS answers late, it has answered at last
+                aws.behaviours = behaving(*chosen, chance=chance, share=0.3)
+            world.services, world.asked = up_down.services(EVENING), 0
+            with monkeypatch.context() as patched, contextlib.suppress(Crash, PrimetimeError):
+                if attempt < DEATHS:
+                    crashing(patched, chance.randrange(5, 80), chance.random() < 0.5)
+                verb(world.services)
+                if attempt >= DEATHS:
+                    aws.behaviours = Behaviours([])
+                    return
+        raise AssertionError(f"{PATIENCE} repetitions failed")
+
+    through(lambda services: up_down.up(services, EVENING, quiet, wait=False))
+    world.turn()
+    through(lambda services: up_down.look(services, EVENING))
+    assert up_down.look(world.services, EVENING).clear
+
+    through(lambda services: up_down.scale(services, EVENING, "collector", 3, living(world)))
+    assert len(world.serving()) == 3
+
+    through(lambda services: up_down.up(services, NEWER, quiet, wait=False))
+    through(lambda services: roll.roll(services, NEWER, quiet))
+    assert (set(world.serving().values()), len(world.serving())) == ({"2"}, 3)
+    assert up_down.look(world.services, NEWER).clear
+
+    through(lambda services: up_down.down(services, EVENING.name, living(world), guarded=["collector"]))
+    assert everything(moto.url) == empty

@@ -1,0 +1,172 @@
+"""`up` and `down` while AWS throttles, resets connections and loses answers: nothing is duplicated or left behind."""
+
+from __future__ import annotations
+
+import http.client
+import random
+import selectors
+from collections.abc import Iterator
+from typing import Any
+
+import boto3
+import pytest
+
+from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws import connection
+from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import up_down
+from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.proxy import LOST, RESET, SILENT, THROTTLED, Proxy, proxy_before
+from tests.wire.machines.test_ec2_up_down import EVENING, quiet, small_bundle  # noqa: F401
+
+PATIENCE = 10  # commands that may fail before one gets through
+WAITED_FOR = {"CreateVpc", "CreateSubnet", "CreateAutoScalingGroup", "RunInstances"}  # the client has to lose patience
+MOMENT_S = 0.01
+
+
+@pytest.fixture
+def proxy(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:  # noqa: F811
+    """A calm one; waits are short, so that a storm takes seconds."""
+    monkeypatch.setattr(connection, "FIRST_WAIT_S", 0.01)
+    monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
+    with proxy_before(moto.url) as proxy:
+        monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
+        shorten_silences(proxy, monkeypatch)
+        yield proxy
+
+
+def shorten_silences(proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A client's timeout expires as soon as the proxy has decided not to answer, and not for a slow answer."""
+    receive = http.client.HTTPConnection.getresponse
+
+    def getresponse(client: http.client.HTTPConnection) -> http.client.HTTPResponse:
+        if f"http://{client.host}:{client.port}" == proxy.url:
+            address = client.sock.getsockname()
+            with selectors.DefaultSelector() as answer:
+                answer.register(client.sock, selectors.EVENT_READ)
+                while address not in proxy.silenced and not answer.select(MOMENT_S):
+                    pass  # the proxy answers, closes or falls silent within its own timeout
+            if address in proxy.silenced:
+                proxy.silenced.remove(address)
+                assert client.sock.gettimeout() == connection.TIMEOUT_S
+                client.sock.settimeout(MOMENT_S)
+        return receive(client)
+
+    monkeypatch.setattr(http.client.HTTPConnection, "getresponse", getresponse)
+
+
+def storm(seed: int, **shares: int) -> Any:
+    """Of every hundred calls so many meet each fault: none is left out by chance, however many calls it takes."""
+    chance, left = random.Random(seed), list[str | None]()
+
+    def faults(action: str) -> str | None:
+        if not left:
+            left.extend(fault for fault, share in shares.items() for _ in range(share))
+            left.extend([None] * (100 - len(left)))
+            chance.shuffle(left)
+        return left.pop()
+
+    return faults
+
+
+def everything(url: str) -> dict[str, int]:
+    """How many there are of each kind, asked by another client, past the proxy and whatever their tags."""
+    place = {"region_name": REGION, "endpoint_url": url}
+    ec2, scaling, balancing = (boto3.client(name, **place) for name in ("ec2", "autoscaling", "elbv2"))
+    iam, storage, parameters = (boto3.client(name, **place) for name in ("iam", "s3", "ssm"))
+    states = [{"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}]
+    reservations = ec2.describe_instances(Filters=states)["Reservations"]
+    return {
+        "networks": len(ec2.describe_vpcs()["Vpcs"]),
+        "subnets": len(ec2.describe_subnets()["Subnets"]),
+        "gateways": len(ec2.describe_internet_gateways()["InternetGateways"]),
+        "route tables": len(ec2.describe_route_tables()["RouteTables"]),
+        "security groups": len(ec2.describe_security_groups()["SecurityGroups"]),
+        "templates": len(ec2.describe_launch_templates()["LaunchTemplates"]),
+        "instances": sum(len(each["Instances"]) for each in reservations),
+        "roles": len(iam.list_roles(PathPrefix="/primetime/")["Roles"]),
+        "instance profiles": len(iam.list_instance_profiles()["InstanceProfiles"]),
+        "buckets": len(storage.list_buckets()["Buckets"]),
+        "parameters": len(parameters.describe_parameters()["Parameters"]),
+        "groups": len(scaling.describe_auto_scaling_groups()["AutoScalingGroups"]),
+        "balancers": len(balancing.describe_load_balancers()["LoadBalancers"]),
+        "target groups": len(balancing.describe_target_groups()["TargetGroups"]),
+    }
+
+
+def calm_pass(moto: Moto) -> dict[str, int]:  # noqa: F811
+    """Run `up` and `down` without faults. Returns what existed in between."""
+    empty = everything(moto.url)
+    assert until_done(up) == 0
+    declared = everything(moto.url)
+    assert until_done(down) == 0
+    assert everything(moto.url) == empty
+    return declared
+
+
+def until_done(verb: Any) -> int:
+    """Repeat a command, as its errors say, until it is done; how often it failed."""
+    for failed in range(PATIENCE):
+        try:
+            verb(up_down.services(EVENING))
+            return failed
+        except PrimetimeError as error:
+            assert "run the command again" in str(error) or "has to wait" in str(error), error
+    raise AssertionError(f"{PATIENCE} commands failed")
+
+
+def up(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+
+
+def down(services: Aws) -> None:
+    up_down.down(services, EVENING.name, quiet)
+
+
+STORMS = [
+    pytest.param({THROTTLED: 60}, id="throttled", marks=pytest.mark.long),
+    pytest.param({SILENT: 6}, id="half-open", marks=pytest.mark.long),
+    pytest.param({LOST: 25}, id="answers lost", marks=pytest.mark.long),
+    pytest.param({THROTTLED: 20, RESET: 10, LOST: 8, SILENT: 1}, id="all at once"),
+]
+
+
+@pytest.mark.parametrize("shares", STORMS)
+def test_faults_of_aws_cause_no_duplicates_and_no_leftovers(
+    shares: dict[str, int],
+    proxy: Proxy,
+    moto: Moto,  # noqa: F811
+) -> None:
+    empty = everything(moto.url)
+    declared = calm_pass(moto)
+    proxy.faults = storm(20261128, **shares)
+    until_done(up)
+    assert up_down.look(up_down.services(EVENING), EVENING).clear
+    assert everything(moto.url) == declared
+    until_done(down)
+    assert everything(moto.url) == empty
+    assert {fault for _, fault in proxy.seen if fault} == set(shares)
+
+
+def test_a_resource_whose_answer_was_lost_is_found_and_not_created_again(
+    proxy: Proxy,
+    moto: Moto,  # noqa: F811
+) -> None:
+    empty = everything(moto.url)
+    unheard: list[str] = []
+
+    def once(action: str) -> str | None:
+        if action.startswith(("Create", "Run", "Authorize")) and action not in unheard:
+            unheard.append(action)
+            return SILENT if action in WAITED_FOR else LOST
+        return None
+
+    proxy.faults = once
+    until_done(up)
+    made = [action for action, _ in proxy.seen]
+    assert set(unheard) >= WAITED_FOR
+    assert made.count("CreateVpc") == made.count("CreateAutoScalingGroup") == 1
+    assert up_down.look(up_down.services(EVENING), EVENING).clear
+    proxy.faults = lambda action: None
+    until_done(down)
+    assert everything(moto.url) == empty

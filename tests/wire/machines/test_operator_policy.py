@@ -1,0 +1,72 @@
+"""The policy of `export iam-policy` has exactly the calls that the commands make."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from primetime.drivers.aws.connection import AwsConnection
+from primetime.machines.ec2 import change_freeze, operator_policy, orphaned_spools, preview, up_down
+from primetime.topology import parse
+from tests.support.aws.behaviours import S3_ACTIONS
+from tests.support.aws.moto_server import IMAGE, OWN, Moto, moto, moto_server  # noqa: F401
+from tests.support.simulated_ec2.hooks import acting
+from tests.unit.machines.test_ec2_plan import QUIET
+from tests.unit.machines.test_ec2_queues import with_workers
+from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
+
+# allowed for calls that carry tags or roles, or that AWS makes in the caller's name
+BY_OTHER_CALLS = {
+    *("iam:PassRole", "iam:CreateServiceLinkedRole", "iam:TagRole", "iam:TagInstanceProfile"),
+    *("ssm:AddTagsToResource", "elasticloadbalancing:AddTags", "sqs:TagQueue", "cloudwatch:TagResource"),
+}
+OF_LONGER_VERBS = {  # --bake, roll, spool adopt, --refresh-prices, a port or a permission that comes later, guards
+    *("iam:GetRolePolicy", "elasticloadbalancing:DescribeTargetHealth"),
+    *("ec2:CreateImage", "ec2:DeregisterImage", "ec2:DeleteSnapshot", "ec2:DetachVolume", "ec2:DeleteTags"),
+    *("autoscaling:TerminateInstanceInAutoScalingGroup", "autoscaling:AttachLoadBalancerTargetGroups"),
+    *("autoscaling:DescribeScalingActivities", "autoscaling:SetInstanceProtection", "pricing:GetProducts"),
+    *("autoscaling:DeleteScheduledAction", "ec2:CreateLaunchTemplateVersion"),
+    *("autoscaling:DeletePolicy", "sqs:SetQueueAttributes"),
+}
+SAME_SERVICE = {"monitoring": "cloudwatch"}  # CloudWatch signs by another name than its permissions have
+SAME = {"ListObjects": "ListBucket", "HeadBucket": "ListBucket", "HeadObject": "GetObject"}  # one permission
+NEVER_ASKED_FOR = {"sts:GetCallerIdentity", "iam:SimulatePrincipalPolicy", "iam:GetRole"}  # without them plan says less
+
+
+@pytest.mark.parametrize("declared", [QUIET, with_workers(QUIET)], ids=["a show", "with workers"])
+def test_the_policy_has_exactly_the_calls_of_the_commands(
+    declared: str,
+    moto: Moto,  # noqa: F811
+    small_bundle: None,  # noqa: F811
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    called, once = set[str](), AwsConnection._once
+
+    def seen(self: Any, asked: dict[str, Any]) -> Any:
+        action = asked["Action"]
+        if self.service_name == "s3":
+            action = S3_ACTIONS[action, "/" in asked["path"].strip("/")]
+            action = SAME.get(action, action)
+        called.add(f"{SAME_SERVICE.get(self.service_name, self.service_name)}:{action}")
+        return once(self, asked)
+
+    monkeypatch.setattr(AwsConnection, "_once", seen)
+    topology = parse(declared, "evening.yml")
+    services = up_down.services(topology)
+    with acting():
+        up_down.up(services, topology, quiet, wait=False)
+        text = declared.replace("disk_gb: 20", "disk_gb: 30").replace("203.0.113.7", "203.0.113.8")
+        grown = parse(text.replace("max: 12", "max: 9").replace(IMAGE, OWN), "t.yml")
+        preview.explained(services, grown, preview.look(services, grown))
+        up_down.up(services, grown, quiet, wait=False)
+        up_down.scale(services, grown, "collector", 3, quiet, wait=False)
+        for frozen in (True, False):
+            change_freeze.freeze(services, grown, frozen)
+        orphaned_spools.orphans(services, topology.name)
+        services.read(topology.name, "nothing")
+        up_down.down(services, topology.name, quiet)
+    policy = operator_policy.policy(topology, services.account)
+    allowed = {action for each in policy["Statement"] for action in each["Action"]}
+    assert called - allowed <= NEVER_ASKED_FOR
+    assert allowed - called <= BY_OTHER_CALLS | OF_LONGER_VERBS

@@ -1,0 +1,124 @@
+"""Viewers' tokens, signed with both functions for apps, which the collector checks before it reads a body."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import time
+import urllib.request
+from collections.abc import Iterator
+
+import pytest
+
+from primetime.core.paths import REPO
+from primetime.rehearsal import worker_pool
+from primetime.rehearsal.ids import new_run
+from primetime.rehearsal.plan import Burst, Plan
+from primetime.rehearsal.worker_messages import ACKED
+from tests.support.servers.collector_server import SHOW, Answer, Server, collector, compact, event, wait_for
+
+SIGN = "import { viewerToken } from './primetime-token.js'; process.stdout.write(viewerToken(...process.argv.slice(1)))"
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Server]:
+    with collector(tokens="required", token_events=5) as found:
+        yield found
+
+
+@pytest.fixture(scope="module")
+def counting() -> Iterator[Server]:
+    with collector(tokens="counted", token_events=5) as found:
+        yield found
+
+
+def by_python(key: str, show: str, viewer: str, seconds: int = 900) -> str:
+    code = (
+        "import sys; from primetime_client.token import viewer_token as t; print(t(*sys.argv[1:4], int(sys.argv[4])))"
+    )
+    command = ["/usr/bin/python3", "-c", code, key, show, viewer, str(seconds)]
+    return subprocess.run(
+        command, cwd=REPO / "clients/python", capture_output=True, text=True, check=True
+    ).stdout.strip()
+
+
+def by_javascript(key: str, show: str, viewer: str) -> str:
+    command = ["node", "--input-type=module", "-e", SIGN, key, show, viewer]
+    return subprocess.run(command, cwd=REPO / "clients/javascript", capture_output=True, text=True, check=True).stdout
+
+
+def post(server: Server, token: str, *events: dict[str, object]) -> Answer:
+    return server.request("POST", "/events", compact(list(events)), Authorization=f"Bearer {token}")
+
+
+@pytest.mark.parametrize("sign", [by_python, by_javascript])
+@pytest.mark.parametrize("key", ["first", "second"])
+def test_a_viewer_sends_its_own_events_with_a_token_of_either_key(server: Server, sign, key: str) -> None:
+    viewer = f"ann.{sign.__name__}+{key}@example.org é"
+    sent = event(user=viewer)
+    body = f"[{json.dumps(sent, ensure_ascii=False, separators=(',', ':'))}]".encode()
+    answer = server.request("POST", "/events", body, Authorization=f"Bearer {sign(key, SHOW, viewer)}")
+    assert (answer.status, answer.text) == (204, "")
+    assert body[1:-1] in server.stored()
+
+
+def test_a_beacon_carries_its_token_in_the_address(server: Server) -> None:
+    one = event(user="bea")
+    query = f"id={one['id']}&show={SHOW}&pos_ms=1&user=bea"
+    assert server.get(f"/e?{query}").status == 401
+    assert server.get(f"/e?{query}&t={by_python('first', SHOW, 'bea')}").status == 204
+
+
+@pytest.mark.parametrize(
+    ("token", "sentence"),
+    [
+        ("", "a token is needed"),
+        ("v1.9999999999.quiz-20261121.ann.AAAAAAAAAAAAAAAAAAAAAA", "the token is not signed by a key"),
+        (by_python("third", SHOW, "ann"), "the token is not signed by a key"),
+        (by_python("first", SHOW, "ann").replace(".ann.", ".bob."), "the token is not signed by a key"),
+        (by_python("first", SHOW, "ann", -1), "the token has ended"),
+    ],
+    ids=["none", "made up", "unknown key", "of another viewer", "over"],  # a token has the time in it
+)
+def test_an_invalid_token_is_refused_with_the_reason(server: Server, token: str, sentence: str) -> None:
+    answer = post(server, token, event())
+    assert (answer.status, answer.text[: len(sentence)]) == (401, sentence)
+
+
+def test_a_token_is_for_one_viewer_and_one_show(server: Server) -> None:
+    token = by_python("first", SHOW, "cy")
+    assert "has another user than its token" in post(server, token, event(user="cy"), event(user="di")).text
+    assert "has another user than its token" in post(server, token, event(user="")).text
+    assert "has another show than its token" in post(server, token, event(user="cy", show="news")).text
+
+
+def test_a_backend_sends_for_everyone(server: Server) -> None:
+    events = [event(user=f"viewer-{number}") for number in range(20)]
+    assert post(server, by_python("first", SHOW, "*"), *events).status == 204
+
+
+def test_a_rehearsal_sends_for_everyone_too(server: Server) -> None:
+    burst = Burst(new_run(time.time_ns() // 1_000_000), Plan(SHOW, 200, 0.1, connections=4))
+    collectors = [("127.0.0.1", server.settings.port)]
+    tally = worker_pool.send(burst, collectors, lambda text: None, token=by_python("second", SHOW, "*"))
+    assert set(tally.outcomes) == {ACKED}
+
+
+def test_a_viewer_who_sends_too_much_has_to_wait(server: Server) -> None:
+    token = by_python("first", SHOW, "eve")
+    assert post(server, token, *(event(user="eve") for _ in range(5))).status == 204
+    refused = post(server, token, event(user="eve"))
+    assert (refused.status, refused.headers["Retry-After"]) == (429, "10")
+
+
+def test_in_mode_counted_no_event_is_refused(counting: Server) -> None:
+    assert post(counting, "", event()).status == 204
+    assert post(counting, by_python("first", SHOW, "fay"), event(user="gil")).status == 204
+    assert post(counting, by_python("first", SHOW, "fay"), *(event(user="fay") for _ in range(6))).status == 204
+
+    def told() -> bool:
+        url = f"http://127.0.0.1:{counting.settings.metrics_port}/metrics"
+        text = urllib.request.urlopen(url, timeout=60).read().decode()
+        return all(f'tokens_total{{result="{word}"}} 1\n' in text for word in ("none", "stray", "limited"))
+
+    wait_for("its metrics", told)

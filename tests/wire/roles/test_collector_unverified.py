@@ -1,0 +1,89 @@
+"""`collector_tokens: marked`: every event is accepted, and those without a valid token are marked in the spool."""
+
+from __future__ import annotations
+
+import itertools
+import random
+import threading
+from collections.abc import Iterator
+
+import pytest
+
+from tests.support.servers.collector_server import SHOW, Server, collector, compact, event, wait_for
+from tests.wire.roles.test_collector_tokens import by_python, post
+
+
+@pytest.fixture
+def server() -> Iterator[Server]:
+    with collector(tokens="marked", token_events=5) as found:
+        (found.spool / "spool.P2").touch()  # as a shipper does
+        yield found
+
+
+def kinds(server: Server) -> tuple[set[bytes], set[bytes]]:
+    """The events in the spool: those with a valid token, and the others."""
+    unverified = {each for segment in server.segments() for each in segment.unverified}
+    return set(server.stored()) - unverified, unverified
+
+
+def test_every_event_is_accepted_and_marked_by_its_token(server: Server) -> None:
+    ann, backend = by_python("first", SHOW, "ann"), by_python("second", SHOW, "*")
+    good = [event(user="ann"), *(event(user=f"viewer-{number}") for number in range(3))]
+    doubtful = [event(user="ann") for _ in range(4)]
+    assert post(server, ann, good[0]).status == 204
+    assert post(server, backend, *good[1:]).status == 204
+    assert server.post([doubtful[0]]).status == 204
+    assert post(server, by_python("third", SHOW, "ann"), doubtful[1]).status == 204
+    assert post(server, by_python("first", SHOW, "ann", -1), doubtful[2]).status == 204
+    assert post(server, by_python("first", SHOW, "bob"), doubtful[3]).status == 204
+    assert kinds(server) == ({compact(each) for each in good}, {compact(each) for each in doubtful})
+
+
+def test_a_beacon_is_marked_by_the_token_in_its_address(server: Server) -> None:
+    for token in ("", f"&t={by_python('first', SHOW, 'bea')}"):
+        assert server.get(f"/e?id={event()['id']}&show={SHOW}&pos_ms=1&user=bea{token}").status == 204
+    verified, unverified = kinds(server)
+    assert (len(verified), len(unverified)) == (1, 1)
+
+
+def test_one_commit_has_events_of_both_kinds(server: Server) -> None:
+    """Many at once, so that they meet in a group; each ends on its side, whole, and once."""
+    token, sent = by_python("first", SHOW, "*"), dict[bytes, bool]()
+    choice = random.Random(7)
+
+    def client(number: int) -> None:
+        for _ in range(20):
+            events, good = [event(user=f"u{number}") for _ in range(choice.randint(1, 30))], choice.random() < 0.5
+            assert post(server, token if good else "", *events).status == 204
+            sent.update((compact(each), good) for each in events)
+
+    clients = [threading.Thread(target=client, args=(number,)) for number in range(12)]
+    for each in clients:
+        each.start()
+    for each in clients:
+        each.join()
+    verified, unverified = kinds(server)
+    assert len(server.stored()) == len(sent)
+    assert (verified, unverified) == (
+        {e for e, good in sent.items() if good},
+        {e for e, good in sent.items() if not good},
+    )
+    records = list(itertools.chain.from_iterable(segment.records for segment in server.segments()))
+    assert any(0 < record.unverified < len(record.events) for record in records)
+
+
+def test_nothing_is_marked_before_the_shipper_has_said_that_it_reads_that() -> None:
+    """A shipper of an earlier version would take a segment with marks for corrupt."""
+    with collector(tokens="marked", segment_age_s=1) as server:
+        assert server.post([event(), event()]).status == 204
+        assert kinds(server)[1] == set()
+        (server.spool / "spool.P2").touch()
+        wait_for("a segment with marks", lambda: server.post([event()]).status == 204 and kinds(server)[1])
+
+
+@pytest.mark.parametrize("tokens", ["off", "counted"])
+def test_other_settings_mark_nothing(tokens: str) -> None:
+    with collector(tokens=tokens) as server:
+        (server.spool / "spool.P2").touch()
+        assert server.post([event()]).status == 204
+        assert (len(server.stored()), kinds(server)[1]) == (1, set())
