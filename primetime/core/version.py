@@ -7,7 +7,7 @@ import subprocess
 
 from primetime.core.paths import REPO
 
-VERSION = "0.2.0"
+VERSION = "0.3.0"
 UNKNOWN = "not known"
 
 
