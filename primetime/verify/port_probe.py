@@ -15,7 +15,7 @@ firewall.
 import contextlib
 import errno
 import json
-import select
+import selectors
 import socket
 import subprocess
 import sys
@@ -50,13 +50,18 @@ class Receiver:
 
     def wait(self, readable: list[Any], writable: list[Any], seconds: float | None) -> list[Any]:
         """The files that are ready. Also returns, perhaps with none, when a packet arrives."""
-        reads, writes, _ = select.select([*readable, *filter(None, [self._raw])], writable, [], seconds)
+        with selectors.PollSelector() as selector:  # select() refuses descriptors above 1023
+            for file in [*readable, *filter(None, [self._raw])]:
+                selector.register(file, selectors.EVENT_READ)
+            for file in writable:
+                selector.register(file, selectors.EVENT_WRITE)
+            ready = [key.fileobj for key, _ in selector.select(seconds)]
         with contextlib.suppress(OSError):
             while self._raw and (packet := self._raw.recv(65535)):
                 segment = packet[(packet[0] & 15) * 4 :]
                 if segment[8:].startswith(MARK):
                     self.received.add((socket.inet_ntoa(packet[12:16]), int.from_bytes(segment[2:4], "big")))
-        return [each for each in reads + writes if each is not self._raw]
+        return [each for each in ready if each is not self._raw]
 
     def read_request(self) -> str:
         """The next line. Each is sent after the answer to the one before, so none waits in a buffer."""

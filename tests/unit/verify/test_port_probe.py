@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import resource
 import socket
 from contextlib import ExitStack
 
@@ -25,3 +26,14 @@ def test_each_probe_has_its_own_outcome_also_beyond_those_sent_at_once(monkeypat
         outcomes = port_probe.send([[kind, *each.getsockname(), seconds] for kind, each, seconds in wanted], receiver)
         assert outcomes == ["open", "silent", "sent", "refused"] * 2
         assert udp.getsockname() in receiver.received
+
+
+def test_a_process_with_many_open_files_can_probe():
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    with ExitStack() as cleanup:
+        cleanup.callback(resource.setrlimit, resource.RLIMIT_NOFILE, (soft, hard))
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        listening, *_ = [cleanup.enter_context(socket.socket()) for _ in range(1100)]
+        listening.bind((HERE, 0))
+        listening.listen()
+        assert port_probe.send([["tcp", *listening.getsockname(), 30]], port_probe.Receiver()) == [port_probe.OPEN]
