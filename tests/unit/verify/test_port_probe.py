@@ -36,4 +36,4 @@ def test_a_process_with_many_open_files_can_probe():
         listening, *_ = [cleanup.enter_context(socket.socket()) for _ in range(1100)]
         listening.bind((HERE, 0))
         listening.listen()
-        assert port_probe.send([["tcp", *listening.getsockname(), 30]], port_probe.Receiver()) == [port_probe.OPEN]
+        assert port_probe.send([["tcp", *listening.getsockname(), 30]], port_probe.Receiver()) == ["open"]
