@@ -31,6 +31,7 @@ VERBS = {
     "verify": "run every role's checks on the live hosts",
     "status": "show what is running, and where",
     "ssh": "open a shell on a host, or run one command there",
+    "open": "forward a service, for example Prometheus, to this machine",
     "secret": "list, set and rotate secrets; their values are never printed",
     "certificate": "show, install and renew the TLS certificate that phones see",
     "app": "deploy the topology's application, roll it back, show its status",

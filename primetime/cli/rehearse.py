@@ -18,7 +18,7 @@ from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.inventory.providers import driver_for
+from primetime.machines import lock
 from primetime.rehearsal import environment
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.certificate_page import page
@@ -76,7 +76,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         stored_deadline_s=arguments.wait,
         poll=arguments.poll,
     )
-    with driver_for(inventory.topology).ex_lock("rehearse"), console.stage("rehearse"):
+    with lock.held(inventory.topology, "rehearse"), console.stage("rehearse"):
         certificate = (
             again(inventory, arguments.check)
             if arguments.check
@@ -99,6 +99,7 @@ def again(inventory: Inventory, run: str) -> Certificate:
 def burst(inventory: Inventory, plan: Plan, console: Console, *, plain: bool = False) -> Certificate:
     """Run one rehearsal, over HTTPS if phones use it, and save its record in PRIMETIME_HOME."""
     entrance, trust = phones.way_in(inventory, plain=plain)
+    entrance = phones.resolve(entrance)
     records, token = runs(inventory.topology), phones.token(inventory.topology, plan.show)
     with ThreadPoolExecutor(max_workers=1) as pool:
         circumstances = pool.submit(environment.current, inventory)

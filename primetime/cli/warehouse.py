@@ -22,7 +22,7 @@ from primetime.core.event import SHOW
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import warehouse_of
+from primetime.inventory.warehouse_client import libpq_host, warehouse_of
 from primetime.machines.doctor import prerequisites
 from primetime.storage.tables.events import events
 from primetime.topology import load
@@ -145,7 +145,7 @@ def psql(inventory: Inventory) -> int:
         file = Path(folder) / "password"
         file.touch(mode=0o600)
         file.write_text(f"*:*:*:*:{password}\n")
-        where = f"host={host} port={port} user={READER} dbname=warehouse"
+        where = f"host={libpq_host(host, port)} port={port} user={READER} dbname=warehouse"
         return subprocess.run(["psql", where], env={**os.environ, "PGPASSFILE": str(file)}).returncode
 
 

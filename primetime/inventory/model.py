@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
+from primetime.core import connections
 from primetime.core.errors import UsageError
 from primetime.inventory import app_release
 from primetime.inventory.firewall import Flow, flows, out_of
@@ -14,6 +16,8 @@ from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, known
 from primetime.topology import NodeSpec, Topology
+
+FORWARD = "PRIMETIME_FORWARD"  # 1: forward all connections through ssh, also to hosts in a reachable network
 
 
 @dataclass(frozen=True)
@@ -31,6 +35,12 @@ class Located:
     baking: bool = False  # on EC2: it only exists to become an image
     image_root: str = ""  # folder of its image, if that is on this machine
 
+    @property
+    def is_forwarded(self) -> bool:
+        """Whether this machine reaches the host's ports through ssh, because its private address is out of reach."""
+        is_outside = self.reached_at not in ("", self.address) or os.environ.get(FORWARD) == "1"
+        return is_outside and bool(self.ssh_config)  # a host that configures itself has no ssh
+
 
 @dataclass(frozen=True)
 class Inventory:
@@ -42,6 +52,12 @@ class Inventory:
     controllers: tuple[str, ...]  # addresses or networks of the controlling machine, as the hosts see them
     coming: tuple[NodeSpec, ...] = ()  # a model of future members for each scaling group, with the group's name
     members: frozenset[str] = frozenset()  # the nodes in scaling groups
+
+    def __post_init__(self) -> None:
+        """Tell this process's clients how each host is reached."""
+        for name, where in self.located.items():
+            route = connections.Route(where.ssh_config, name)
+            connections.set_route(where.address, route if where.is_forwarded else None)
 
     @cached_property
     def cluster(self) -> dict[str, list[dict[str, str]]]:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
+import socket
 import time
 from typing import TYPE_CHECKING, Any
 
 from primetime.certificates import own_authority, pem
 from primetime.certificates.trust import Trust
+from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, known
@@ -69,5 +71,22 @@ def headers(topology: Topology, show: str) -> dict[str, str]:
 def way_in(inventory: Inventory, *, plain: bool = False) -> tuple[list[tuple[str, int]], Trust | None]:
     """(addresses and ports for phones, what they must trust): HTTPS if available and not `plain`, otherwise None."""
     found = None if plain else trust(inventory.topology)
-    entrance = inventory.entrance("https" if found else "http")
-    return entrance, found
+    endpoint = "https" if found else "http"
+    if inventory.topology.cloud:
+        from primetime.inventory.ec2.entrance import public_entrance  # late: other topologies need nothing of AWS
+
+        return public_entrance(inventory, endpoint), found
+    return inventory.entrance(endpoint), found
+
+
+def resolve(entrance: list[tuple[str, int]]) -> list[tuple[str, int]]:
+    """Replace each name by all its addresses: a load balancer has one in each zone. PrimetimeError if it has none."""
+    addresses = []
+    for host, port in entrance:
+        try:
+            records = socket.getaddrinfo(host, port, socket.AF_INET, socket.SOCK_STREAM)
+        except socket.gaierror as error:
+            hint = "a new load balancer's name needs a few minutes, so try again later"
+            raise PrimetimeError(f"{host} cannot be resolved ({error.strerror})", hint=hint) from None
+        addresses += sorted({(str(record[4][0]), port) for record in records})
+    return addresses

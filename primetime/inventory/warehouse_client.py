@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import program, ssh
+from primetime.core import connections, program, ssh
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
 from primetime.topology.secrets import topology as secrets
@@ -32,7 +32,7 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
 
     host, port = inventory.endpoint("warehouse", "postgresql")
     password = secrets.value(inventory.topology, f"warehouse_{login}").text
-    where = f"host={host} port={port} dbname=warehouse user={login} connect_timeout={CONNECT_S}"
+    where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={CONNECT_S}"
     try:
         with closing(psycopg.connect(where, password=password, autocommit=True)) as connection:
             set_json_loads(loads, connection)
@@ -43,6 +43,15 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
         raise PrimetimeError(
             f"PostgreSQL at {host}: {reason}: check {program.command('status')}, then run the command again"
         ) from error
+
+
+def libpq_host(address: str, port: int) -> str:
+    """The `host` of a connection string: the address, or the folder of the socket that ssh forwards to it."""
+    try:
+        path = connections.socket_path((address, port))
+    except OSError as error:
+        raise PrimetimeError(f"PostgreSQL at {address}: {error}", hint=f"check {program.command('status')}") from error
+    return str(path.parent) if path else address
 
 
 def loads(text: str | bytes) -> Any:

@@ -10,7 +10,7 @@ from typing import Any
 
 import redis
 
-from primetime.core import ssh
+from primetime.core import http_client, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -207,7 +207,7 @@ class ClusterControl:
         """Whether a collector is ready."""
         address = self.inventory.located[node].address
         port = next(p for a, p in self.inventory.every_endpoint("collector", "http") if a == address)
-        connection = http.client.HTTPConnection(address, port, timeout=ANSWER_S)
+        connection = http_client.Connection(address, port, timeout=ANSWER_S)
         try:
             connection.request("GET", "/ready")
             return connection.getresponse().status == 200

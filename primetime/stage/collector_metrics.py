@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
+from primetime.core import http_client
 from primetime.core.errors import UsageError
 from primetime.inventory.model import Inventory
 from primetime.stage.cluster_readers import PATIENCE_S, Counted, Counts, StageTrouble
@@ -80,7 +81,7 @@ class CounterSum:
 
 def read_state(where: tuple[str, int]) -> CollectorState | None:
     """Read a collector's metrics, or None if it does not respond."""
-    connection = http.client.HTTPConnection(*where, timeout=PATIENCE_S)
+    connection = http_client.Connection(*where, timeout=PATIENCE_S)
     try:
         connection.request("GET", "/metrics")
         answer = connection.getresponse()

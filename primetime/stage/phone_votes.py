@@ -16,6 +16,7 @@ from typing import Any
 
 import orjson
 
+from primetime.core import http_client
 from primetime.core.event import MAX_POS_MS, ULID
 
 POLL, CHOICES = "room", ("a", "b", "c", "d")  # rehearsals never use this poll, so each phone is visible
@@ -87,7 +88,7 @@ class Audience:
         first, collectors = next(self._turn), self.collectors
         for attempt in range(len(collectors)):
             host, port = collectors[(first + attempt) % len(collectors)]
-            connection = http.client.HTTPConnection(host, port, timeout=ANSWER_S)
+            connection = http_client.Connection(host, port, timeout=ANSWER_S)
             try:
                 connection.request(
                     "POST", "/events", b"[" + event + b"]", {"Content-Type": "application/json", **self._headers()}

@@ -49,7 +49,7 @@ class Network:
         Raises Skipped if no probes were sent.
         """
         if self.wrong is None:
-            raise Skipped("not tested on EC2, where no probes are sent")
+            raise Skipped("not tested on EC2 or through ssh, where no probes are sent")
         return sorted(
             sentence
             for (source, target), sentences in self.wrong.items()

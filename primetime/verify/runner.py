@@ -185,7 +185,7 @@ def _hosts(nodes: list[LiveNode], pool: ThreadPoolExecutor) -> Iterator[dict[str
 
 def _probe_network(inventory: Inventory, answering: list[LiveNode], names: Collection[str]) -> Network:
     where = {node.name: (node.address, node.ssh_config) for node in answering}
-    if inventory.topology.cloud:
+    if inventory.topology.cloud or any(each.is_forwarded for each in inventory.located.values()):
         return listening(where)
     [controller] = inventory.controllers
     return probe_network(where, inventory.flows, controller, [n.address for n in answering if n.name in names])

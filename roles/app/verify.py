@@ -2,11 +2,11 @@
 
 import json
 import urllib.error
-import urllib.request
 from typing import Any
 
 import pytest
 
+from primetime.core import http_client
 from roles.app.settings import AppWeb
 
 TOOL = "/opt/primetime/bin/app-slots"
@@ -42,7 +42,7 @@ def test_the_haproxy_configuration_is_valid(host: Any) -> None:
 def _ready(node: Any) -> str:
     """Its answer to the balancer's health check."""
     try:
-        with urllib.request.urlopen(f"http://{node.address}:{node.mine(AppWeb).port}/ready", timeout=10) as answer:
+        with http_client.urlopen(f"http://{node.address}:{node.mine(AppWeb).port}/ready", timeout=10) as answer:
             return str(answer.read().decode().strip())
     except urllib.error.HTTPError as error:
         return str(error.read().decode().strip())

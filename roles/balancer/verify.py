@@ -2,9 +2,9 @@
 
 import re
 import urllib.error
-import urllib.request
 from typing import Any
 
+from primetime.core import http_client
 from primetime.inventory import phones
 from primetime.topology import load
 from roles.balancer.settings import Balancer
@@ -15,7 +15,7 @@ _STATE = re.compile(r'haproxy_server_status\{proxy="(collectors\w*)",server="([^
 
 
 def _get(node: Any, port: int, path: str) -> str:
-    with urllib.request.urlopen(f"http://{node.address}:{port}{path}", timeout=10) as answer:
+    with http_client.urlopen(f"http://{node.address}:{port}{path}", timeout=10) as answer:
         return str(answer.read().decode())
 
 
@@ -50,7 +50,7 @@ def test_forwards_https_to_a_collector(node: Any) -> None:
     if trust is None:
         return
     url = f"https://{node.address}:{node.mine(Balancer).https_port}/ready"
-    with urllib.request.urlopen(url, timeout=10, context=trust.context()) as answer:
+    with http_client.urlopen(url, timeout=10, context=trust.context()) as answer:
         assert answer.read() == b"ready\n"
 
 

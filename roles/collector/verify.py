@@ -1,8 +1,8 @@
 """Checks of the collector, beyond running and listening. None of them writes an event."""
 
-import http.client
 from typing import Any
 
+from primetime.core import http_client
 from primetime.core.event import ULID
 from primetime.core.waiting import wait_for
 from primetime.inventory import phones
@@ -14,7 +14,7 @@ GROUP = "collector"
 
 
 def _request(node: Any, method: str, path: str, body: str | None = None, show: str = "") -> tuple[int, str]:
-    connection = http.client.HTTPConnection(node.address, node.mine(Collector).port, timeout=10)
+    connection = http_client.Connection(node.address, node.mine(Collector).port, timeout=10)
     try:
         connection.request(
             method, path, body, phones.headers(load(node.data["topology"]), show or node.data["shows"][0])
@@ -42,7 +42,7 @@ def test_is_ready_for_https_traffic(node: Any) -> None:
     settings, trust = node.mine(Collector), phones.trust(load(node.data["topology"]))
     if trust is None:
         return
-    connection = http.client.HTTPSConnection(node.address, settings.https_port, timeout=10, context=trust.context())
+    connection = http_client.Connection(node.address, settings.https_port, timeout=10, context=trust.context())
     try:
         connection.request("GET", "/ready")
         assert connection.getresponse().status == 200

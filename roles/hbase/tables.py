@@ -9,13 +9,13 @@ from __future__ import annotations
 import time
 from collections.abc import Generator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from urllib.request import urlopen
 
 from pyinfra.api.command import FunctionCommand
 from pyinfra.api.operation import operation
 from pyinfra.api.state import StateStage
 from pyinfra.context import host, state
 
+from primetime.core import http_client
 from primetime.core.waiting import wait_for
 from primetime.storage.hbase import HbaseUnavailable, admin
 from primetime.storage.hbase.thrift_gateway import Gateway
@@ -72,7 +72,7 @@ def is_initialised(master: str) -> bool:
     The same value in /jmx may be ten seconds old.
     """
     try:
-        with urlopen(f"http://{master}/prometheus?qry={INITIALISED}", timeout=ANSWER_S) as page:
+        with http_client.urlopen(f"http://{master}/prometheus?qry={INITIALISED}", timeout=ANSWER_S) as page:
             values = [line.rpartition(" ")[2] for line in page.read().decode().splitlines() if line[:1] != "#"]
     except (OSError, ValueError):  # it does not answer yet
         return False

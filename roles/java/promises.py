@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import urllib.parse
-import urllib.request
 from typing import Any
 from xml.etree import ElementTree
 
+from primetime.core import http_client
 from primetime.rolespec.settings import known
 
 ANSWER_S = 10
@@ -16,7 +16,7 @@ ANSWER_S = 10
 def fetch(where: tuple[str, int], path: str) -> bytes:
     """Return the body of a GET request to (address, port). URLError if there is no answer."""
     address, port = where
-    with urllib.request.urlopen(f"http://{address}:{port}{path}", timeout=ANSWER_S) as answer:
+    with http_client.urlopen(f"http://{address}:{port}{path}", timeout=ANSWER_S) as answer:
         return bytes(answer.read())
 
 

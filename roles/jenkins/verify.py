@@ -7,6 +7,7 @@ import urllib.request
 from typing import Any
 
 from primetime.converge.passwords import hashed
+from primetime.core import http_client
 from roles.jenkins.accounts import MATRIX
 from roles.jenkins.plugins import locked, look, sums
 from roles.jenkins.settings import Jenkins
@@ -18,24 +19,16 @@ HOME = "/var/lib/primetime-jenkins"
 CLOSED = ("/", "/api/json", "/manage", "/computer/")  # need an account
 
 
-class _NoRedirect(urllib.request.HTTPRedirectHandler):
-    """Returns the first response instead of following redirects."""
-
-    def redirect_request(self, *_: Any) -> None:
-        return None
-
-
 def _status(host: Any, node: Any, path: str, user: str = "", password: str = "") -> int:
     """The HTTP status of a request over TLS that trusts only the certificate on the host."""
     trusted = ssl.create_default_context(cadata=host.check_output("openssl x509 -in %s", PEM))
     trusted.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     trusted.check_hostname = not node.mine(Jenkins).certificate  # a certificate of your own has the public name
-    opener = urllib.request.build_opener(urllib.request.HTTPSHandler(context=trusted), _NoRedirect)
     request = urllib.request.Request(f"https://{node.address}:{node.mine(Jenkins).port}{path}")
     if user:
         request.add_header("Authorization", "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode())
     try:
-        with opener.open(request, timeout=20) as answer:
+        with http_client.urlopen(request, 20, trusted, redirects=False) as answer:
             return int(answer.status)
     except urllib.error.HTTPError as refused:
         return refused.code

@@ -3,13 +3,13 @@
 import json
 import re
 import urllib.parse
-import urllib.request
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 
+from primetime.core import http_client
 from primetime.core.paths import REPO
 from primetime.core.waiting import wait_while
 from primetime.rolespec import alerts
@@ -27,7 +27,7 @@ def _query(node: Any, path: str, **query: str) -> Any:
     """The `data` of a response from Prometheus' API."""
     port = node.mine(Monitoring).prometheus_port
     url = f"http://{node.address}:{port}/api/v1/{path}?{urllib.parse.urlencode(query)}"
-    with urllib.request.urlopen(url, timeout=10) as answer:
+    with http_client.urlopen(url, timeout=10) as answer:
         return json.load(answer)["data"]
 
 
@@ -118,7 +118,7 @@ def test_alerts_reach_alertmanager(node: Any) -> None:
     url = f"http://{node.address}:{settings.alertmanager_port}/api/v2/alerts?filter=alertname%3DWatchdog"
 
     def missing() -> list[str]:
-        with urllib.request.urlopen(url, timeout=10) as answer:
+        with http_client.urlopen(url, timeout=10) as answer:
             heard = [datetime.fromisoformat(alert["updatedAt"]) for alert in json.load(answer)]
         since = datetime.now(UTC) - timedelta(seconds=3 * settings.resend_s)
         return [] if any(at > since for at in heard) else [f"Watchdog did not arrive within {3 * settings.resend_s} s"]
@@ -129,7 +129,7 @@ def test_alerts_reach_alertmanager(node: Any) -> None:
 def test_all_console_pages_load(node: Any) -> None:
     port = node.mine(Monitoring).prometheus_port
     for page in sorted((REPO / "templates" / GROUP / "consoles").glob("*.html")):
-        with urllib.request.urlopen(f"http://{node.address}:{port}/consoles/{page.name}", timeout=10) as answer:
+        with http_client.urlopen(f"http://{node.address}:{port}/consoles/{page.name}", timeout=10) as answer:
             assert b"</html>" in answer.read(), page.name
 
 

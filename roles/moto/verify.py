@@ -4,6 +4,7 @@ import json
 import urllib.request
 from typing import Any
 
+from primetime.core import http_client
 from roles.moto.settings import Moto
 
 GROUP = "moto"
@@ -17,7 +18,7 @@ LIST_QUEUES = {  # moto reads the service's name from the signature
 
 def _request(node: Any, path: str, body: bytes | None = None, headers: dict[str, str] | None = None) -> bytes:
     where = f"http://{node.address}:{node.mine(Moto).port}{path}"
-    with urllib.request.urlopen(urllib.request.Request(where, body, headers or {}), timeout=10) as answer:
+    with http_client.urlopen(urllib.request.Request(where, body, headers or {}), timeout=10) as answer:
         return bytes(answer.read())
 
 

@@ -8,6 +8,7 @@ import urllib.request
 from typing import Any
 
 from primetime.converge.passwords import hashed
+from primetime.core import http_client
 from primetime.core.waiting import wait_while
 from primetime.rolespec.endpoints import Endpoint
 from roles.nagios.settings import Nagios
@@ -29,7 +30,7 @@ def _answer(host: Any, node: Any, path: str, password: str | None = None) -> tup
     if password is not None:
         request.add_header("Authorization", "Basic " + base64.b64encode(f"{USER}:{password}".encode()).decode())
     try:
-        with urllib.request.urlopen(request, timeout=20, context=trusted) as answer:
+        with http_client.urlopen(request, timeout=20, context=trusted) as answer:
             return int(answer.status), answer.read()
     except urllib.error.HTTPError as refused:
         return refused.code, b""

@@ -9,7 +9,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from primetime.storage import REDIS_PRIMARY
-from primetime.storage.counts.client import Login, connect
+from primetime.storage.counts.client import Login, connect, routed
 from primetime.verify.ssh_backend import read
 from roles.redis.settings import Redis, RedisExporter, RedisSentinel
 
@@ -71,7 +71,7 @@ def test_writes_an_append_only_file(node: Any) -> None:
 def test_refuses_commands_without_a_login(node: Any) -> None:
     once = Retry(NoBackoff(), 0)  # the library would treat a refusal as a broken connection, and retry
     at = {"host": node.address, "port": node.mine(Redis).port}
-    with closing(redis.Redis(**at, retry=once, socket_timeout=ANSWERS_S)) as stranger:
+    with closing(routed(redis.Redis(**at, retry=once, socket_timeout=ANSWERS_S))) as stranger:
         answered = [words for words in UNKNOWN if not _refused(stranger, *words)]
     assert answered == []
 

@@ -1,14 +1,15 @@
 """Checks of the warehouse, beyond running and listening. They connect from the control machine, with each login."""
 
 from contextlib import closing
-from http.client import HTTPConnection
 from typing import Any
 
 import psycopg
 import pytest
 from psycopg import errors
 
+from primetime.core import http_client
 from primetime.core.paths import places
+from primetime.inventory.warehouse_client import libpq_host
 from primetime.storage.warehouse.client import Login
 from primetime.verify.ssh_backend import read
 from roles.warehouse.settings import Warehouse, WarehouseAudience, WarehouseExporter
@@ -32,7 +33,8 @@ SECRETS = [secret.name for secret in Warehouse.secrets]
 
 def _as(node: Any, user: str, password: str | None = None) -> psycopg.Connection[Any]:
     text = node.secret(f"warehouse_{user}").text if password is None else password
-    return Login(node.address, node.mine(Warehouse).port, user, lambda: str(text)).connect()
+    port = node.mine(Warehouse).port
+    return Login(libpq_host(node.address, port), port, user, lambda: str(text)).connect()
 
 
 def _setting(node: Any, name: str) -> str:
@@ -130,7 +132,7 @@ def test_refuses_requests_without_the_token(node: Any) -> None:
 
 def _request_status(node: Any, token: str) -> int:
     """The HTTP status of a request about a viewer."""
-    with closing(HTTPConnection(node.address, node.mine(WarehouseAudience).port, timeout=10)) as connection:
+    with closing(http_client.Connection(node.address, node.mine(WarehouseAudience).port, timeout=10)) as connection:
         connection.request("GET", "/viewers/nobody", headers={"Authorization": f"Bearer {token}"})
         return connection.getresponse().status
 

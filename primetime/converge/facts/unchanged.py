@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.converge.dry_run import saved_plan
-from primetime.core import files, program, ssh
+from primetime.core import connections, files, program, ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, home
 from primetime.inventory.live import live
@@ -142,7 +142,7 @@ def ask_tables(gateway: Sequence[Any] | None) -> str:
     """A hash of the names of HBase's tables; empty without a gateway. Raises OSError if it does not respond."""
     if gateway is None:
         return ""
-    with socket.create_connection((gateway[0], gateway[1]), TABLES_S) as connection:
+    with connections.connect((gateway[0], gateway[1]), TABLES_S) as connection:
         connection.sendall(ASK_TABLES)
         connection.shutdown(socket.SHUT_WR)  # the gateway closes the connection after its response
         return sha256(b"".join(iter(lambda: connection.recv(65536), b""))).hexdigest()

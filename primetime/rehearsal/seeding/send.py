@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from types import MappingProxyType
 
-from primetime.core import program
+from primetime.core import http_client, program
 from primetime.core.errors import PrimetimeError
 
 BATCH = 100  # events in one request
@@ -48,7 +48,7 @@ class Sender:
         """None if the batch was acknowledged, otherwise the error."""
         try:
             if self._connection is None:
-                self._connection = http.client.HTTPConnection(*next(self._collectors), timeout=ANSWER_S)
+                self._connection = http_client.Connection(*next(self._collectors), timeout=ANSWER_S)
             self._connection.request("POST", "/events", body, self._headers)
             answer = self._connection.getresponse()
             response = f"{answer.status} {answer.read().decode(errors='replace').strip()}"

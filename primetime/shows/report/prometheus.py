@@ -5,14 +5,16 @@ HTTP API: https://prometheus.io/docs/prometheus/latest/querying/api/ (a range qu
 
 from __future__ import annotations
 
+import json
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
+from http.client import HTTPException
 from typing import Any
+from urllib.error import HTTPError
+from urllib.parse import urlencode
 
-import requests
-
-from primetime.core import program
+from primetime.core import http_client, program
 from primetime.core.errors import PrimetimeError
 from primetime.shows.report.time_range import Window
 
@@ -47,9 +49,8 @@ class Prometheus:
     def _ask(self, what: str, asked: Mapping[str, str]) -> dict[str, Any]:
         """The `data` of an answer. PrimetimeError if the query fails."""
         try:
-            answer = requests.get(f"{self.url}/api/v1/{what}", params=dict(asked), timeout=TIMEOUT_S)
-            found = answer.json()
-        except (requests.RequestException, ValueError) as error:
+            found = _read_json(f"{self.url}/api/v1/{what}?{urlencode(asked)}")
+        except (OSError, HTTPException, ValueError) as error:
             raise PrimetimeError(
                 f"Prometheus at {self.url} does not answer: {error}: check it with {program.command('verify')}"
             ) from error
@@ -57,6 +58,16 @@ class Prometheus:
             raise PrimetimeError(f"Prometheus at {self.url} refuses {asked['query']!r}: {found.get('error')}")
         data: dict[str, Any] = found["data"]
         return data
+
+
+def _read_json(url: str) -> Any:
+    """The body of a response, also of one with an error status: Prometheus gives its reason there."""
+    try:
+        with http_client.urlopen(url, TIMEOUT_S) as response:
+            return json.load(response)
+    except HTTPError as error:
+        with error:
+            return json.load(error)
 
 
 def step_s(window: Window, least_s: float) -> float:

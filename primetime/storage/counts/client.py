@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Sequence
 from importlib import resources
 from typing import Any
@@ -9,8 +10,9 @@ from typing import Any
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
-from redis.sentinel import Sentinel
+from redis.sentinel import Sentinel, SentinelManagedConnection
 
+from primetime.core import connections
 from primetime.storage import REDIS_PRIMARY
 from primetime.storage.spool.segment_stream import QUARTER_MS
 
@@ -32,10 +34,32 @@ class Login(redis.CredentialProvider):
             raise redis.AuthenticationError(f"no password for {self._user}: {error}") from error
 
 
+class _Connection(redis.Connection):
+    """A connection that goes through ssh if the inventory says so."""
+
+    def _connect(self) -> socket.socket:
+        if not connections.is_forwarded(self.host):
+            return super()._connect()  # type: ignore[no-untyped-call,no-any-return]
+        connection = connections.connect((self.host, self.port), self.socket_connect_timeout)
+        connection.settimeout(self.socket_timeout)
+        return connection
+
+
+class _PrimaryConnection(SentinelManagedConnection, _Connection):
+    """The same, to the address that Sentinels name."""
+
+
+def routed(client: redis.Redis) -> redis.Redis:
+    """Have a new client reach its host in the way that the inventory says."""
+    if client.connection_pool.connection_class is redis.Connection:  # not one for a Unix socket
+        client.connection_pool.connection_class = _Connection
+    return client
+
+
 def connect(login: Login, **where: Any) -> redis.Redis:
     """A client that does not repeat calls itself: the sink does, and says so."""
     retry = Retry(NoBackoff(), 0)
-    return redis.Redis(
+    client = redis.Redis(
         **where,
         credential_provider=login,
         socket_timeout=30,
@@ -43,6 +67,7 @@ def connect(login: Login, **where: Any) -> redis.Redis:
         retry=retry,
         decode_responses=True,
     )
+    return routed(client)
 
 
 def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answers_s: float = 10) -> redis.Redis:
@@ -54,7 +79,9 @@ def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answer
     quick = {**once, "socket_timeout": SENTINEL_S, "socket_connect_timeout": SENTINEL_S}
     library: Any = Sentinel
     found = library(sentinels, sentinel_kwargs=quick, socket_timeout=answers_s, socket_connect_timeout=2, **once)
-    client: redis.Redis = found.master_for(REDIS_PRIMARY)
+    for sentinel in found.sentinels:
+        routed(sentinel)
+    client: redis.Redis = found.master_for(REDIS_PRIMARY, connection_class=_PrimaryConnection)
     return client
 
 

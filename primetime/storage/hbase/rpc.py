@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from struct import Struct
 
+from primetime.core import connections
 from primetime.storage.hbase.multi_request import first_line
 from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
 
@@ -38,9 +39,8 @@ class Connection:
     def __init__(self, host: str, port: int, timeout_s: float, user: str, connect_s: float = CONNECT_S) -> None:
         self._call = self._answered = 0
         self._timeout_ms = int(timeout_s * 1000)
-        self._sock = socket.create_connection((host, port), min(connect_s, timeout_s))
+        self._sock = connections.connect((host, port), min(connect_s, timeout_s))
         self._sock.settimeout(timeout_s)
-        self._sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         header = field(1, field(1, user.encode())) + field(2, b"ClientService") + field(3, _CELLS)
         self._sock.sendall(_PREAMBLE + _length.pack(len(header)) + header)
 

@@ -17,6 +17,7 @@ from thriftpy2.protocol.cybin import ProtocolError, TCyBinaryProtocol  # type: i
 from thriftpy2.thrift import TApplicationException, TClient, TException
 from thriftpy2.transport import TCyBufferedTransport
 
+from primetime.core import connections
 from primetime.core.errors import PrimetimeError
 from primetime.storage.hbase import gateway_api as api
 
@@ -135,11 +136,10 @@ class Gateway:
         self._drop_if_ended()
         if self._wire is None:
             try:
-                sock = socket.create_connection(self._addresses[0], min(CONNECT_S, self._timeout_s))
+                sock = connections.connect(self._addresses[0], min(CONNECT_S, self._timeout_s))
             except OSError as error:
                 raise self._unavailable(method, f"cannot connect ({error})") from error
             sock.settimeout(self._timeout_s)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             self._wire = _Wire(sock)
             self.connections += 1
         return self._wire

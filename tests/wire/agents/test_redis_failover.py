@@ -11,6 +11,7 @@ import pytest
 import redis
 
 from primetime.agents.shipper.redis_sink import RedisSink
+from primetime.core import connections
 from primetime.storage.spool.directory import Spool
 from tests.support.servers.redis_sentinels import Replicated
 from tests.support.shipping import SHOW, SPOOL, Writer, event
@@ -62,3 +63,13 @@ def test_a_client_finds_the_primary_through_sentinels(cluster: Replicated) -> No
     assert client.connection_pool.get_master_address()[0] == cluster.hosts[0].address
     with pytest.raises(redis.exceptions.NoPermissionError):
         cluster.client("shipper").flushall()
+
+
+def test_sentinels_and_the_primary_that_they_name_are_reached_by_the_inventory_s_route(cluster, monkeypatch):
+    primary, opened, connect = cluster.primary(), [], connections.connect
+    monkeypatch.setattr(connections, "is_forwarded", lambda address: True)
+    monkeypatch.setattr(
+        connections, "connect", lambda where, timeout_s: opened.append(where) or connect(where, timeout_s)
+    )
+    assert cluster.client().ping()
+    assert len(opened) == 2 and opened[1][0] == primary.address

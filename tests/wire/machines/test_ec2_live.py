@@ -10,7 +10,9 @@ from pathlib import Path
 import boto3
 import pytest
 
+from primetime.core import connections
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.inventory import phones
 from primetime.inventory.ec2 import live as ec2_live
 from primetime.inventory.ec2.resources import Aws
 from primetime.inventory.host_data import groups_of
@@ -63,6 +65,22 @@ def test_a_machine_that_configures_itself_knows_its_peers_without_reading_secret
     assert [name for name, _ in groups["all"]] == ["cache-1"]
     assert [peer["name"] for peer in groups["all"][0][1]["cluster"]["redis"]] == ["cache-1", "cache-2"]
     assert len(services.calls) == before
+
+
+def test_a_public_controller_forwards_its_connections_and_a_member_does_not(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    address, _ = live(EVENING).endpoint("redis", "redis")
+    assert connections.is_forwarded(address)
+    ec2_live.inventory(EVENING, services, here=True)
+    assert not connections.is_forwarded(address)
+
+
+def test_phones_connect_to_the_load_balancer_and_not_to_members(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    up_down.scale(services, EVENING, "collector", 3, quiet)
+    inventory = live(EVENING)
+    _, port = inventory.endpoint("collector", "http")
+    assert phones.way_in(inventory) == ([(up_down.addresses(services, EVENING.name)["collector"], port)], None)
 
 
 def test_missing_machines_are_named(services: Aws) -> None:

@@ -1,0 +1,62 @@
+"""`open`: forwards a service of the cluster to this machine through ssh, and prints its address."""
+
+from __future__ import annotations
+
+import argparse
+import socket
+from contextlib import closing, suppress
+
+from primetime.cli import add_topology
+from primetime.core.console import Console
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.ssh_forward import Forward
+from primetime.inventory.live import live
+from primetime.topology import load
+
+LOOPBACK = "127.0.0.1"
+# Service → its inventory group, its endpoint, and its URL on this machine.
+SERVICES = {
+    "prometheus": ("monitoring", "prometheus", "http://{}/"),
+    "alertmanager": ("monitoring", "alertmanager", "http://{}/"),
+    "hbase": ("hbase_master", "http", "http://{}/"),
+    "postgresql": ("warehouse", "postgresql", "postgresql://reader@{}/warehouse"),
+    "nagios": ("nagios", "https", "https://{}/"),
+    "jenkins": ("jenkins", "https", "https://{}/"),
+}
+
+
+def add(parser: argparse.ArgumentParser) -> None:
+    add_topology(parser)
+    parser.add_argument("service", choices=SERVICES, help="the service to forward")
+    parser.add_argument("--node", help="the host, if several run the service (default: the first)")
+    parser.add_argument("--port", type=int, default=0, help="the port on this machine (default: a free one)")
+
+
+def run(arguments: argparse.Namespace, console: Console) -> int:
+    port = _free_port(arguments.port)
+    inventory = live(load(arguments.topology))
+    group, endpoint, url = SERVICES[arguments.service]
+    nodes = [node.name for node in inventory.topology.in_group(group)]
+    targets = dict(zip(nodes, inventory.every_endpoint(group, endpoint), strict=True))
+    node = arguments.node or nodes[0]
+    if node not in targets:
+        raise UsageError(f"{node} does not run {arguments.service}", hint=f"choose from {', '.join(nodes)}")
+    listen = f"{LOOPBACK}:{port}"
+    try:
+        with closing(Forward(inventory.located[node].ssh_config, node, listen, targets[node])) as forward:
+            with suppress(KeyboardInterrupt):
+                console.say(f"{arguments.service} of {node}: {url.format(listen)} (until Ctrl-C)")
+                console.result({"service": arguments.service, "node": node, "url": url.format(listen)})
+                raise ConnectionError(forward.wait())
+            return 0
+    except ConnectionError as error:
+        raise PrimetimeError(str(error), hint=f"check {inventory.topology.command('status')}") from None
+
+
+def _free_port(port: int) -> int:
+    """Return `port`, or any free port for 0. Raises UsageError if it cannot be used."""
+    try:
+        with socket.create_server((LOOPBACK, port)) as server:
+            return int(server.getsockname()[1])
+    except (OSError, OverflowError) as error:
+        raise UsageError(f"--port {port}: {error}", hint="choose another port, or leave the option out") from None

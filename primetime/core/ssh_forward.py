@@ -1,0 +1,109 @@
+"""Forwards a port of a host to this machine with `ssh -L`."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import tempfile
+import threading
+from contextlib import suppress
+from pathlib import Path
+
+CONNECT_S = 10
+END_S = 1  # between signals to an ssh that has not ended
+MAX_FOLDER_BYTES = 60  # the path of a Unix socket has at most 104 bytes on macOS, and 108 on Linux
+
+# Prints a line when ssh has logged in and listens, and ends with its input, so also when this process is killed.
+_REMOTE = "echo; exec cat"
+
+
+class Forward:
+    """A running `ssh -L`. `listen` is a Unix socket or ADDRESS:PORT. `folder` is deleted when ssh ends.
+
+    Raises ConnectionError with ssh's message if it cannot log in or listen.
+    """
+
+    def __init__(self, config: str, node: str, listen: str, target: tuple[str, int], folder: str = "") -> None:
+        options = ("ExitOnForwardFailure=yes", "ControlPath=none", f"ConnectTimeout={CONNECT_S}")
+        ssh = ["ssh", "-F", config, *(f"-o{option}" for option in options), "-L", f"{listen}:{target[0]}:{target[1]}"]
+        # The trap lets the shell outlive a SIGTERM to its group, which ends ssh.
+        script = f"trap : TERM; {shlex.join([*ssh, node, '--', _REMOTE])}"
+        script += f"; rm -rf -- {shlex.quote(folder)}" if folder else ""
+        self._node, self._folder = node, folder
+        self._errors = tempfile.TemporaryFile()  # noqa: SIM115 (a pipe would fill up with refused connections)
+        self._process = subprocess.Popen(
+            ["sh", "-c", script],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._errors,
+            start_new_session=True,  # a command may need its connections to clean up after Ctrl-C
+        )
+        assert self._process.stdout
+        try:
+            if not self._process.stdout.readline():
+                raise ConnectionError(self.wait())
+        except BaseException:
+            self.close()
+            raise
+
+    def is_running(self) -> bool:
+        return self._process.poll() is None
+
+    def wait(self) -> str:
+        """Wait until ssh ends, and return the reason."""
+        self._process.wait()
+        self._errors.seek(0)
+        lines = self._errors.read().decode(errors="replace").strip().splitlines()
+        return f"ssh to {self._node}: {lines[-1] if lines else 'the connection was closed'}"
+
+    def close(self) -> None:
+        """End ssh and its connections."""
+        assert self._process.stdin and self._process.stdout
+        self._process.stdin.close()
+        while self.is_running():  # repeated, because the shell may not have started ssh yet
+            with suppress(ProcessLookupError):
+                os.killpg(self._process.pid, signal.SIGTERM)
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(END_S)
+        self._process.stdout.close()
+        self._errors.close()
+        if self._folder:
+            shutil.rmtree(self._folder, ignore_errors=True)
+
+
+class SocketForward:
+    """A port of a host as a Unix socket that only this user can open, since some services have no login."""
+
+    def __init__(self, config: str, node: str, target: tuple[str, int]) -> None:
+        self._config, self._node, self._target = config, node, target
+        self._lock = threading.Lock()
+        self._running: tuple[Forward, Path] | None = None
+
+    def ensure(self) -> Path:
+        """Return the socket. Starts ssh unless it runs, and raises ConnectionError if that fails."""
+        with self._lock:
+            if self._running is None or not self._running[0].is_running():
+                self.close()
+                folder = _private_folder()
+                path = Path(folder) / f".s.PGSQL.{self._target[1]}"  # libpq needs this name; other clients take any
+                self._running = Forward(self._config, self._node, str(path), self._target, folder), path
+                atexit.register(self.close)
+            return self._running[1]
+
+    def close(self) -> None:
+        """End ssh, and delete the socket."""
+        running, self._running = self._running, None
+        if running:
+            running[0].close()
+
+
+def _private_folder() -> str:
+    """A new folder whose path is short enough for a socket, and has none of the characters that `-L` interprets."""
+    usual = tempfile.gettempdir()
+    is_usable = len(os.fsencode(usual)) <= MAX_FOLDER_BYTES and re.fullmatch(r"[\w/.-]+", usual)
+    return tempfile.mkdtemp(prefix="primetime-", dir=usual if is_usable else "/tmp")

@@ -1,0 +1,119 @@
+"""Commands work from a control machine that reaches only ssh, as a laptop does on EC2."""
+
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from contextlib import closing
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+from primetime.core import http_client
+from primetime.core.paths import REPO
+from primetime.core.ssh_forward import SocketForward
+from primetime.inventory.live import live
+from primetime.inventory.model import FORWARD
+from primetime.topology import load
+from tests.support.hosts.outside import outside
+from tests.support.waiting import wait_for
+
+
+@pytest.fixture
+def scratch():
+    """Shorter than pytest's folders, so that the sockets are created in it."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield Path(folder)
+
+
+@pytest.fixture
+def laptop(demo, scratch):
+    with outside(demo.topology, scratch) as laptop:
+        yield laptop
+    assert list(scratch.glob("primetime-*")) == []
+
+
+def last_json(output):
+    return json.loads(output.splitlines()[-1])
+
+
+def test_without_forwarding_the_laptop_reaches_no_service(laptop):
+    assert last_json(laptop.run("verify", "--role", "collector", "--json", forward=False, code=3))["failed"]
+
+
+def test_every_check_passes(laptop):
+    assert last_json(laptop.run("verify", "--json"))["failed"] == []
+
+
+def test_a_converge_finds_the_tables_and_changes_nothing(laptop):
+    assert last_json(laptop.run("converge", "--json"))["changes"] == []
+
+
+def test_a_rehearsal_is_read_back_by_the_ledger_and_by_events(demo, scratch):
+    ports = tuple(demo.endpoint(name)[1] for name in ("collector", "https"))
+    with outside(demo.topology, scratch, ports) as laptop:
+        certificate = last_json(laptop.run("rehearse", "--updates", "2000", "--in", "1s", "--json"))
+        assert (certificate["acked"], certificate["missing"]) == (2000, 0)
+        laptop.run("ledger")
+        show = load(str(demo.topology)).shows[0]
+        inside = demo.run("events", show).stdout
+        assert certificate["run"] in inside and laptop.run("events", show) == inside
+
+
+@pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGKILL])
+def test_open_forwards_prometheus_until_it_is_ended(laptop, end):
+    with laptop.start("open", "prometheus", "--json") as process:
+        try:
+            url = json.loads(process.stdout.readline())["url"]
+            with http_client.urlopen(f"{url}-/ready", 30) as response:
+                assert b"Prometheus" in response.read()
+        finally:
+            process.send_signal(end)
+    assert process.returncode == (0 if end == signal.SIGINT else -end)
+
+    def is_closed():
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", urlsplit(url).port)) != 0
+
+    wait_for(is_closed, "the end of ssh")
+
+
+# Opens a forwarded connection, prints the socket's path, and waits.
+HOLD = """
+import sys
+from primetime.core import connections
+from primetime.inventory.live import live
+from primetime.topology import load
+where = live(load(sys.argv[1])).endpoint("redis", "redis")
+with connections.connect(where, 30):
+    print(connections.socket_path(where), flush=True)
+    sys.stdin.read()
+"""
+
+
+def test_a_socket_is_private_and_disappears_with_a_killed_command(demo):
+    command = [sys.executable, "-c", HOLD, demo.topology]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(command, cwd=REPO, env={**os.environ, FORWARD: "1"}, text=True, **pipes) as process:
+        path = Path(process.stdout.readline().strip())
+        assert path.is_socket() and path.parent.stat().st_mode & 0o077 == 0
+        process.kill()
+    wait_for(lambda: not path.parent.exists(), "the removal of the socket's folder")
+
+
+def test_an_ssh_that_has_ended_is_started_again(demo):
+    inventory = live(load(str(demo.topology)))
+    where = inventory.endpoint("redis", "redis")
+    node = inventory.topology.in_group("redis")[0].name
+    with closing(SocketForward(inventory.located[node].ssh_config, node, where)) as forward:
+        first = forward.ensure()
+        demo.ssh(node, "pkill", "-x", "cat")  # the session of the forward
+        wait_for(lambda: forward.ensure() != first, "a new ssh")
+        with socket.socket(socket.AF_UNIX) as connection:
+            connection.connect(str(forward.ensure()))
+            connection.sendall(b"PING\r\n")
+            assert connection.recv(100).startswith(b"-NOAUTH")
