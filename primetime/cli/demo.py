@@ -214,23 +214,25 @@ def _everything(topology: Topology, arguments: argparse.Namespace, console: Cons
         with console.stage("rehearse"):
             plan = Plan(show=topology.shows[0], updates=arguments.updates, seconds=5.0)
             certificate = rehearse_verb.burst(inventory, plan, console)
-    status.print_endpoints(console, inventory)
+    if console.verbose:
+        status.print_endpoints(console, inventory)
     console.say()
     if served:
         console.say(served)
     console.say(f"hosts: {made} created or started")
     converge_verb.print_changes(console, report, dry=False)
-    verify_verb.print_checks(console, verified)
+    verify_verb.print_checks(console, verified, name_skipped=console.verbose)
     _print_seeded(console, planted)
     result = {**status.summary(inventory), "changed": made + report.changed, "seeded": planted}
-    if certificate is not None and not arguments.no_stage:
-        result["stage"] = _stage(topology, console)
     if certificate is None:
         console.say(f"no rehearsal: {topology.name} needs all of {', '.join(plant_seed.NEEDS)}")
         _print_next_steps(topology, console)
         return 0, result
     for sentence in certificate.sentences():
         console.say(sentence)
+    if not arguments.no_stage:
+        console.say()
+        result["stage"] = _stage(topology, console)
     _print_next_steps(topology, console)
     return (0 if certificate.passed else 3), {**result, "certificate": certificate.to_json()}
 
@@ -289,6 +291,7 @@ def _verified_and_planted(
 def _print_next_steps(topology: Topology, console: Console) -> None:
     """Commands to try next."""
     rows = [
+        (topology.command("status"), "list the hosts and their ports"),
         (topology.command("ssh", topology.nodes[0].name), "open a shell on a host"),
         (topology.command("verify"), "run all checks again"),
         (topology.command("down"), "delete everything"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from collections import Counter
 from datetime import datetime
 from itertools import groupby
 
@@ -110,7 +111,7 @@ def _as_json(finding: Finding) -> dict[str, str]:
     return {"node": finding.node, "role": finding.role, "promise": finding.check}
 
 
-def print_checks(console: Console, report: VerifyReport) -> None:
+def print_checks(console: Console, report: VerifyReport, *, name_skipped: bool = True) -> None:
     """Print failed and skipped checks, then a summary."""
     for finding in report.failed:
         console.say(f"failed: {finding}", colour="red")
@@ -121,6 +122,8 @@ def print_checks(console: Console, report: VerifyReport) -> None:
     if failed:
         summary += f", {failed} failed"
     if skipped:
-        names = ", ".join(sorted({finding.check for finding in report.skipped}))
-        summary += f", {skipped} skipped (cannot be checked on these hosts): {names}"
+        summary += f", {skipped} skipped (cannot be checked on these hosts)"
+    if skipped and name_skipped:
+        hosts = sorted(Counter(finding.check for finding in report.skipped).items())
+        summary += ": " + ", ".join(check if count == 1 else f"{check} ({count} hosts)" for check, count in hosts)
     console.say(summary, colour="red" if failed else "green")

@@ -27,6 +27,7 @@ from primetime.core.visible import Safe, visible
 PIPE_BYTES = 1 << 20  # with Linux's 64 KiB, writer and reader wait for each other in turns
 LINES_AT_ONCE = 1000
 TICK_S = 1.0  # refresh of the progress line, so that the command does not seem to hang
+HEARTBEAT_S = 15.0  # the same for announced stages without a terminal, where each refresh is a new line
 
 
 class Console:
@@ -137,7 +138,10 @@ class Console:
             self._complained = said
 
     def expect(self, verb: str, stages: list[str], otherwise: dict[str, float]) -> None:
-        """Announce all stages, with their durations from the last run on this machine, or else `otherwise`."""
+        """Announce all stages, with their durations from the last run on this machine, or else `otherwise`.
+
+        Without a terminal and without --verbose, a stage then prints its start, its end, and a step now and then.
+        """
         seconds = {**otherwise, **_remembered().get(verb, {})}
         self._expected = [(stage, seconds[stage]) for stage in stages]
 
@@ -153,6 +157,8 @@ class Console:
         """Measure a stage, and show its remaining time."""
         self._stage, self._stage_began = name, time.monotonic()
         self.progress("")
+        if self._is_brief() and not self.quiet:
+            print(f"    {name}{self._left()}", file=sys.stderr, flush=True)
         with self._ticking():
             yield
         seconds = round(time.monotonic() - self._stage_began, 1)
@@ -175,8 +181,15 @@ class Console:
         with self._one_at_a_time:
             if self._live:
                 self._draw()
-            elif text:
+            elif text and not (self._is_brief() and self._stage):
                 print(f"    {self._line()}", file=sys.stderr, flush=True)
+
+    def _is_brief(self) -> bool:
+        return bool(self._expected) and not self._live and not self.verbose
+
+    def _print_heartbeat(self) -> None:
+        line = f"    {self._stage} ({time.monotonic() - self._stage_began:.0f} s)"
+        print(f"{line}: {self._doing}" if self._doing else line, file=sys.stderr, flush=True)
 
     def _line(self) -> str:
         return f"{self._stage}{self._left()}: {self._doing}" if self._stage else self._doing
@@ -188,16 +201,18 @@ class Console:
 
     @contextmanager
     def _ticking(self) -> Iterator[None]:
-        """Keep the time on the changing line up to date."""
-        if not self._live or self.quiet:
+        """Keep the time on the changing line up to date, or print a heartbeat."""
+        if not (self._live or self._is_brief()) or self.quiet:
             yield
             return
         ended = threading.Event()
 
         def tick() -> None:
-            while not ended.wait(TICK_S):
+            while not ended.wait(TICK_S if self._live else HEARTBEAT_S):
                 with self._one_at_a_time, contextlib.suppress(OSError, ValueError):
-                    if self._shown and not ended.is_set():
+                    if not self._live:
+                        self._print_heartbeat()
+                    elif self._shown and not ended.is_set():
                         self._draw()
 
         ticker = threading.Thread(target=tick, daemon=True)
@@ -220,8 +235,8 @@ class Console:
         )
         if not left:
             return f" ({spent:.0f} s)" if self._live and spent >= TICK_S else ""
-        if self._stage in expected and spent > expected[self._stage]:
-            return f" ({spent:.0f} s, slower than last time; about {left:.0f} s for the rest)"
+        if self._stage in expected and spent > expected[self._stage] + TICK_S:
+            return f" ({spent:.0f} s, slower than expected; about {left:.0f} s for the rest)"
         return f" (about {left:.0f} s left)"
 
     def _note(self, text: str, *, is_work: bool = True) -> None:
