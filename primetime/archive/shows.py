@@ -21,6 +21,7 @@ from typing import IO
 import orjson
 
 from primetime.archive.places import Place
+from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 
 PART_EVENTS = 1_000_000  # per file at most, about 30 MB
@@ -52,7 +53,7 @@ def write(events: Iterable[tuple[bytes, int]], show: str, to: Place, progress: P
             parts[name].file.write(event + b"\n")
             number += 1
             if number % 100_000 == 0:
-                progress(f"{number:,} events of {show} read")
+                progress(f"{plural(number, 'event')} of {show} read")
         open_files.close()
         there = set(to.names(f"show={show}/"))
         changed = [name for name, part in parts.items() if name not in there or _digest(to.read(name)) != part.digest()]

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from itertools import islice
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.storage.kinesis.writer import Stream, records
 
@@ -35,5 +36,5 @@ def send(events: Iterable[bytes], stream: Stream, progress: Progress) -> int:
             if waiting:
                 time.sleep(random.uniform(0, PAUSE_S))
         number += len(batch)
-        progress(f"{number:,} events sent")
+        progress(f"{plural(number, 'event')} sent")
     return number

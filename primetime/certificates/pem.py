@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 
 _BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----([A-Za-z0-9+/=\s]+)-----END \1-----")
 
@@ -98,7 +99,10 @@ def read(text: str) -> Bundle:
     if "ENCRYPTED PRIVATE KEY" in text:
         raise UsageError("the key has a passphrase: remove it with openssl pkey -in key.pem -out open.pem")
     if not chain or len(keys) != 1:
-        raise UsageError(f"found {len(chain)} certificates and {len(keys)} keys instead of a chain and one key, as PEM")
+        raise UsageError(
+            f"found {plural(len(chain), 'certificate')} and {plural(len(keys), 'key')} "
+            "instead of a chain and one key, as PEM"
+        )
     return Bundle(chain, keys[0])
 
 

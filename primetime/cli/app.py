@@ -15,6 +15,7 @@ from primetime.cli import add_topology, logs
 from primetime.core import distributions, ssh
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.core.quantities import age
 from primetime.drivers.nspawn import workshop as nspawn_workshop
 from primetime.inventory import app_release
@@ -148,7 +149,7 @@ def _health(status: dict[str, Any]) -> str:
     if not status["answers"]:
         return "no response"
     errors = f", {status['errors']} errors" if status["errors"] else ""
-    return f"ok, {status['requests']} requests{errors}"
+    return f"ok, {plural(status['requests'], 'request')}{errors}"
 
 
 def _logs(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:

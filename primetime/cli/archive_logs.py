@@ -13,6 +13,7 @@ from primetime.archive.logs import Entry
 from primetime.archive.places import Place
 from primetime.core import ssh
 from primetime.core.console import Console
+from primetime.core.plurals import plural
 from primetime.inventory.model import Inventory
 from primetime.logs.query import KEPT, Query, moment
 from primetime.logs.reading import Journals
@@ -45,7 +46,10 @@ def write(arguments: argparse.Namespace, inventory: Inventory, to: Place, consol
                     files, new, lines = files + 1, new + kept.is_new, lines + kept.lines
             if node in journals.silent:
                 unread[host] = journals.silent[node]
-    console.say(f"{lines:,} lines of {len(asked)} hosts in {files} files ({new} written, {files - new} unchanged)")
+    console.say(
+        f"{plural(lines, 'line')} of {plural(len(asked), 'host')} in {plural(files, 'file')} "
+        f"({new} written, {files - new} unchanged)"
+    )
     for host, why in unread.items():
         console.complain(f"primetime: {host}: cannot read the journal: {why}")
     console.result({"lines": lines, "files": files, "changed": new, "not_read": unread})

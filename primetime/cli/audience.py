@@ -14,6 +14,7 @@ from primetime.cli import add_topology
 from primetime.core import csv_files
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.plurals import plural
 from primetime.core.subprocesses import bound
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -83,9 +84,9 @@ def settle(inventory: Inventory, shows: list[str], console: Console) -> int:
         )
     done = json.loads(output)
     for show, events in done["shows"].items():
-        console.say(f"{show}: {events:,} events written to its file")
+        console.say(f"{show}: {plural(events, 'event')} written to its file")
     for name, viewers in done["audiences"].items():
-        console.say(f"{name}: {viewers:,} viewers")
+        console.say(f"{name}: {plural(viewers, 'viewer')}")
     for name, why in done["wrong"].items():
         console.complain(f"primetime: audience {name} was not updated: {why}")
     if not done["rows"]:
@@ -116,7 +117,7 @@ def print_one(postgres: psycopg.Connection[Any], name: str, counts: dict[str, in
         "WHERE audience = %s GROUP BY show_id ORDER BY show_id DESC",
         [name],
     ).fetchall()
-    console.say(f"{name}: {counts.get(name, 0):,} viewers")
+    console.say(f"{name}: {plural(counts.get(name, 0), 'viewer')}")
     if found:
         rows = [(show, *(f"{number:,}" for number in numbers)) for show, *numbers in found]
         console.say(table(rows, ("show", "viewers present", "events", "votes")))
@@ -136,7 +137,7 @@ def export(postgres: psycopg.Connection[Any], name: str, to: str | None, console
     csv.writer(text, lineterminator="\n").writerows(found)
     if to:
         Path(to).write_text(text.getvalue())
-        console.say(f"{len(found):,} viewers of {name} written to {to}")
+        console.say(f"{plural(len(found), 'viewer')} of {name} written to {to}")
     else:
         for line in text.getvalue().splitlines():
             console.pass_on(line.encode())

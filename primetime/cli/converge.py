@@ -11,6 +11,7 @@ from primetime.converge.dry_run import saved_plan
 from primetime.core import disk_space
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.machines.local import orphaned_spools
@@ -82,8 +83,8 @@ def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> Non
     for node, operation in () if dry else report.changes:
         console.detail(f"changed {node}: {operation}")
     if report.changed or report.failures:
-        changes = f"{report.changed} changes to make" if dry else f"{report.changed} changes made"
-        console.say(f"converge: {changes}, {report.operations} operations checked")
+        changes = f"{plural(report.changed, 'change')} to make" if dry else f"{plural(report.changed, 'change')} made"
+        console.say(f"converge: {changes}, {plural(report.operations, 'operation')} checked")
     else:
         console.say("converge: no changes")
     if report.failures:

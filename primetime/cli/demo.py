@@ -23,6 +23,7 @@ from primetime.converge.engine.report import ConvergeReport
 from primetime.converge.engine.run import Runner, started
 from primetime.core.console import Console, table
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.plurals import plural
 from primetime.core.quantities import count, span
 from primetime.core.waiting import patience
 from primetime.inventory.live import live
@@ -148,7 +149,7 @@ def _reset(topology: Topology, arguments: argparse.Namespace, console: Console) 
             unexpected = demo_reset.unexpected_data(inventory) if planted else {}
     for sentence in healed:
         console.say(sentence)
-    console.say(f"cleared spools, tables, metrics and {keys} Redis keys")
+    console.say(f"cleared spools, tables, metrics and {plural(keys, 'Redis key')}")
     _print_seeded(console, planted)
     for what, number in unexpected.items():
         console.say(f"not in the seeded state: {number:,} {what}, sent by another client during the reset")
@@ -193,7 +194,7 @@ def _planted(
 def _print_seeded(console: Console, planted: dict[str, Any] | None) -> None:
     if planted:
         shows = ", ".join(planted["shows"]) or "no show"
-        console.say(f"seeded {planted['updates']:,} updates of {shows} (seed {planted['seed']})")
+        console.say(f"seeded {plural(planted['updates'], 'update')} of {shows} (seed {planted['seed']})")
         console.say(f"sha256 of the seeded state: {planted['sha256']}")
 
 

@@ -18,6 +18,7 @@ import redis
 from primetime.converge.engine.report import ConvergeReport
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.inventory import cluster_record
 from primetime.inventory.hbase_client import hbase_of
@@ -67,7 +68,7 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
         done += [f"ended fault: {fault}" for fault in dict.fromkeys(faults)]
     allow_hdfs_format(topology, [node.name for node in topology.nodes if node.name not in nodes])
     started = hosts.up(topology, progress, wait=False)
-    done += [f"created or started {started} hosts"] if started else []
+    done += [f"created or started {plural(started, 'host')}"] if started else []
     done += remake(topology, _silent(driver), progress)
     orphaned_spools.forget(topology)
     return done

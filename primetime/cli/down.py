@@ -9,6 +9,7 @@ import sys
 from primetime.cli import add_take_over, add_topology
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.vagrant import containers
 from primetime.inventory.providers import driver_for, remembered
@@ -116,7 +117,7 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
     for thing in left:
         console.say(f"left behind: {thing}")
     console.say(
-        f"{topology.name}: {len(left)} resources left, {money} "
+        f"{topology.name}: {plural(len(left), 'resource')} left, {money} "
         "(looked up in EC2, Auto Scaling, Elastic Load Balancing, S3, SSM and IAM)"
     )
     console.result({"left": left, "calls": len(services.calls)})

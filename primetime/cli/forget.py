@@ -11,6 +11,7 @@ from functools import partial
 from primetime.cli import add_topology
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.plurals import plural
 from primetime.core.subprocesses import bound
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
@@ -62,9 +63,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
                 spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
                 reconcile(hbase, client, spools, sorted(removed), whole=False, apply=True, progress=console.progress)
     for show, events in removed.items():
-        console.say(f"{show}: {events:,} events erased from HBase, and their counts and votes from Redis")
+        console.say(f"{show}: {plural(events, 'event')} erased from HBase, and their counts and votes from Redis")
     console.say(
-        f"also erased: {letters:,} dead letters, {rows:,} warehouse rows, {in_files:,} events in warehouse files"
+        f"also erased: {plural(letters, 'dead letter')}, {plural(rows, 'warehouse row')}, "
+        f"{plural(in_files, 'event')} in warehouse files"
     )
     console.say("new events of this viewer are dropped; HBase frees the disk space at its next major compaction")
     erased = {"events": dict(removed), "dead_letters": letters, "warehouse_rows": rows, "warehouse_files": in_files}

@@ -16,6 +16,7 @@ from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import write_text
 from primetime.core.paths import home
+from primetime.core.plurals import plural
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -61,7 +62,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         with console.stage("restore"):
             hbase = hbase_of(live(topology))
             snapshot.restore(hbase, vault, backup, console.progress)
-        console.say(f"restored {backup.events:,} events of {backup.name} to {topology.name}")
+        console.say(f"restored {plural(backup.events, 'event')} of {backup.name} to {topology.name}")
         missing, counts = topology.command("ledger"), topology.command("ledger", "reconcile", "--apply")
         console.say(f"next: {missing} reports missing events, {counts} recomputes the live counts")
         console.result({"name": backup.name, "events": backup.events})
@@ -78,7 +79,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.say(f"differs: {sentence}")
     lost = f"if the store were lost now, events of the last {old_s:.0f} s would be missing"
     console.say(
-        f"restored {backup.events:,} events of {backup.name} in {restored_s:.0f} s, including the hosts; {lost}"
+        f"restored {plural(backup.events, 'event')} of {backup.name} in {restored_s:.0f} s, including the hosts; {lost}"
     )
     if not differ:
         try:

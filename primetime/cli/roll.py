@@ -7,6 +7,7 @@ import argparse
 from primetime.cli import add_topology
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.machines.lock import held
 from primetime.machines.maintenance import roll as roll_fixed
 from primetime.topology import Topology, load
@@ -40,7 +41,9 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         done = roll_fixed.roll(
             topology, arguments.group, console.progress, resume=arguments.resume, back=arguments.back
         )
-    console.say(f"{topology.name}: {len(done)} hosts rolled{' back' if arguments.back else ''}: {', '.join(done)}")
+    console.say(
+        f"{topology.name}: {plural(len(done), 'host')} rolled{' back' if arguments.back else ''}: {', '.join(done)}"
+    )
     console.result({"topology": topology.name, "rolled": done})
     return 0
 
@@ -61,6 +64,6 @@ def _replace(topology: Topology, arguments: argparse.Namespace, console: Console
             arguments.during_show,
             arguments.group,
         )
-    console.say(f"{topology.name}: {len(came)} hosts replaced")
+    console.say(f"{topology.name}: {plural(len(came), 'host')} replaced")
     console.result({"topology": topology.name, "came": came, "calls": len(services.calls)})
     return 0

@@ -7,6 +7,7 @@ import argparse
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.core.console import Console
+from primetime.core.plurals import plural
 from primetime.core.quantities import count
 from primetime.machines.ec2 import up_down
 from primetime.topology import load
@@ -33,7 +34,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             not arguments.no_wait,
             arguments.during_show,
         )
-    group = f"group {arguments.group} now has {arguments.members} hosts"
+    group = f"group {arguments.group} now has {plural(arguments.members, 'host')}"
     console.say(f"{topology.name}: {group}, until the next scheduled action changes it")
     console.result({"topology": topology.name, "group": arguments.group, "members": arguments.members})
     return 0

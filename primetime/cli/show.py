@@ -15,6 +15,7 @@ from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.files import write_bytes
 from primetime.core.paths import home
+from primetime.core.plurals import plural
 from primetime.core.quantities import count, seconds
 from primetime.machines.ec2.prices import cost
 from primetime.topology import Topology, load
@@ -94,7 +95,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     sub = actions.add_parser("audience", help="show viewers by part of a show, returning viewers, and audiences")
     sub.add_argument("show", metavar="SHOW", help="name of the show in events, for example quiz-20261128")
     add_topology(sub, of_action=True)
-    sub.add_argument("--rundown", metavar="FILE", help="CSV with the columns from, to, part; saved for the next time")
+    sub.add_argument(
+        "--rundown", metavar="FILE", help="CSV with the columns from, to and name; saved for the next time"
+    )
     sub.add_argument("--start", metavar="TIME", help="time of day at position 0, for a rundown with times of day")
 
     sub = actions.add_parser("delete", help="delete all data of old shows; without --yes, only list it")
@@ -216,7 +219,8 @@ def _print_calendar(console: Console, shows: list[dict[str, Any]], changes: Any,
     console.say(table(rows, head) if rows else "no shows in this period")
     if rows:
         console.say(
-            f"\ncost: on-demand price in US dollars for {size} collectors, including lead time and longest overrun"
+            f"\ncost: on-demand price in US dollars for {plural(size, 'collector')}, "
+            "including lead time and longest overrun"
         )
         console.say(
             table([(f"{each.at:%a %Y-%m-%d %H:%M}Z", str(each.collectors)) for each in changes], ("from", "collectors"))

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
+from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.shows.audience import rundown
@@ -62,7 +63,7 @@ def print_audience(postgres: psycopg.Connection[Any], show: str, parts: list[run
     console.say(table(list(map(_row, by_part)), ("position", "events", "per minute", "viewers", "part")))
     returns, audiences = questions.returns(postgres, show), questions.audiences(postgres, show)
     if returns and returns[0].show == show:
-        console.say(f"\n{returns[0].viewers:,} viewers")
+        console.say(f"\n{plural(returns[0].viewers, 'viewer')}")
         others = {each.show: (each.viewers, each.also_here) for each in returns[1:]}
         for what, found in (("other show", others), ("audience", audiences)):
             if found:

@@ -11,6 +11,7 @@ from primetime.cli import add_topology
 from primetime.converge import converge
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.machines.lock import held
@@ -76,7 +77,7 @@ def _drift(inventory: Inventory, topology: str, nodes: list[str], console: Conso
         console.say(f"{accepted}: {planned.node}: {planned.operation}")
     for unused in found.unused if not nodes else ():
         console.say(f"{path}: unused exception, remove it: {unused.node}: {unused.operation}")
-    console.say(f"{len(found.differing)} differences, {report.operations} operations checked")
+    console.say(f"{plural(len(found.differing), 'difference')}, {plural(report.operations, 'operation')} checked")
     console.result(
         {
             "drift": [vars(planned) for planned, _ in found.differing],
@@ -118,7 +119,7 @@ def print_checks(console: Console, report: VerifyReport, *, name_skipped: bool =
     for (node, role), following in groupby(report.following, lambda finding: (finding.node, finding.role)):
         console.say(f"failed as a consequence: {node}: {role}: {', '.join(finding.check for finding in following)}")
     failed, skipped = len(report.failed) + len(report.following), len(report.skipped)
-    summary = f"{report.checked - failed - skipped} checks passed"
+    summary = f"{plural(report.checked - failed - skipped, 'check')} passed"
     if failed:
         summary += f", {failed} failed"
     if skipped:

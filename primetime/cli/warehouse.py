@@ -19,6 +19,7 @@ from primetime.core import program
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SHOW
+from primetime.core.plurals import plural
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -160,9 +161,9 @@ def print_status(inventory: Inventory, console: Console) -> int:
         if waiting.events is None:
             console.say(f"{node}: no report from its shipper")
         else:
-            behind = f"{waiting.events:,} events waiting, the oldest for {waiting.seconds:.0f} s"
+            behind = f"{plural(waiting.events, 'event')} waiting, the oldest for {waiting.seconds:.0f} s"
             console.say(f"{node}: {behind if waiting.events else 'up to date'}")
-    console.say(f"{found.arrived:,} events received, {found.resent:,} of them duplicates")
+    console.say(f"{plural(found.arrived, 'event')} received, {found.resent:,} of them duplicates")
     for gap in found.gaps:
         console.say(
             f"gap, a segment was deleted before it was read: {gap}; {program.command('warehouse', 'rebuild')} closes it"
@@ -201,7 +202,7 @@ def refill(inventory: Inventory, show: str | None, console: Console) -> int:
             with console.stage("rebuild"):
                 stored = events(lambda: hbase_of(inventory), each, 0, None)
                 added[each] = rebuild.rebuild(postgres, each, stored, console.progress)
-            console.say(f"{each}: added {added[each]:,} events from HBase")
+            console.say(f"{each}: added {plural(added[each], 'event')} from HBase")
             with console.stage("check"):
                 found = check.check(postgres, lambda: hbase_of(inventory), each, console.progress)
             print_check(found, console)
@@ -215,7 +216,7 @@ def refill(inventory: Inventory, show: str | None, console: Console) -> int:
 
 def print_check(found: Checked, console: Console) -> None:
     console.say(
-        f"{found.show}: {found.rows:,} rows and {found.odd:,} odd events, {found.stored:,} in HBase, "
+        f"{found.show}: {plural(found.rows, 'row')} and {plural(found.odd, 'odd event')}, {found.stored:,} in HBase, "
         f"{found.missing:,} missing"
     )
     for event_id in found.missing_ids:

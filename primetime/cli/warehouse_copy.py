@@ -24,6 +24,7 @@ from primetime.core import program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SHOW
+from primetime.core.plurals import plural
 from primetime.core.subprocesses import bound
 from primetime.core.text_files import decoded
 from primetime.inventory.model import Inventory
@@ -74,7 +75,7 @@ def export(
     with console.stage("export"), _table(to, name, password) as there:
         done = copy(there, show, rows(source, show), console.progress)
     console.say(
-        f"{show}: {done.events:,} events in {name} ({done.written:,} written, {done.removed:,} removed, "
+        f"{show}: {plural(done.events, 'event')} in {name} ({done.written:,} written, {done.removed:,} removed, "
         f"{done.events - done.written:,} unchanged)"
     )
     console.result({"show": show, "table": name, **vars(done)})

@@ -10,6 +10,7 @@ from typing import Any
 
 from primetime.core.console import table
 from primetime.core.paths import page
+from primetime.core.plurals import plural
 from primetime.ledger.segment_status import Account, Problem
 from primetime.rehearsal.certificate import Certificate
 from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN
@@ -82,7 +83,7 @@ def sentences(report: Report) -> Iterator[str]:
     yield from report.notes
     yield from map(str, report.problems)
     if report.problems:
-        yield f"FAILED: {len(report.problems)} problems: see {page('ledger.md')} for what to do about each"
+        yield f"FAILED: {plural(len(report.problems), 'problem')}: see {page('ledger.md')} for what to do about each"
     else:
         yield "no events are missing"
 

@@ -14,6 +14,7 @@ from typing import Any
 from primetime.core import program
 from primetime.core.event import ID_LENGTH
 from primetime.core.files import write_bytes
+from primetime.core.plurals import plural
 from primetime.rehearsal.ids import event_id, started_ms
 from primetime.rehearsal.read_back import Found
 from primetime.rehearsal.record import Record
@@ -68,7 +69,7 @@ class Certificate:
     def sentences(self) -> list[str]:
         """The certificate as text, with the verdict on the last line."""
         lines = [
-            f"run {self.run}: sent {self.sent:,} updates of {self.show} in batches of {self.batch} over "
+            f"run {self.run}: sent {plural(self.sent, 'update')} of {self.show} in batches of {self.batch} over "
             f"{'HTTPS' if self.https else 'plain HTTP'}, starting at {self.started}"
         ]
         if self.accept_seconds is not None:

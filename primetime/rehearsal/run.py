@@ -12,6 +12,7 @@ from pathlib import Path
 from primetime.certificates.trust import Trust
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
+from primetime.core.plurals import plural
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import new_run
@@ -53,7 +54,7 @@ def rehearse(
         record = Record.of(burst, tally, https=trust is not None)
         record.save(run_dir / burst.run)
         for sentence, requests in record.refusals.items():
-            progress(f"collectors refused {requests} requests: {sentence}")
+            progress(f"collectors refused {plural(requests, 'request')}: {sentence}")
         try:
             record = _read_back(record, found, tally, shipped, hbase, progress)
         except HbaseUnavailable as error:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 
 from primetime.core.errors import NotAsDeclared
+from primetime.core.plurals import plural
 from primetime.stage.act import Act, Moment
 from primetime.stage.certificate_summary import require_passed, summary
 from primetime.stage.scale_actions import add_collector, fill_disk, remove_collector, reset
@@ -18,7 +19,7 @@ COUNTED_S = 30.0
 def burst(act: Act) -> str:
     act.wait_for_collector()
     certificate = act.cluster.burst(act.goal, BURST_S, 10, act.say)
-    return require_passed(certificate, f"{act.goal:,} updates sent in {BURST_S:g} s. {summary(certificate)}")
+    return require_passed(certificate, f"{plural(act.goal, 'update')} sent in {BURST_S:g} s. {summary(certificate)}")
 
 
 def vote(act: Act) -> str:
@@ -92,7 +93,7 @@ def unplug_store(act: Act) -> str:
     act.wait(stored, "waiting until all updates are stored")
     seconds = time.monotonic() - plugged
     return (
-        f"{node} was unplugged for {UNPLUGGED_S:g} s, and {most:,} updates waited on disk. "
+        f"{node} was unplugged for {UNPLUGGED_S:g} s, and {plural(most, 'update')} waited on disk. "
         f"All were stored {seconds:.1f} s after it was connected again."
     )
 
@@ -100,7 +101,7 @@ def unplug_store(act: Act) -> str:
 def verify(act: Act) -> str:
     report = act.cluster.verify(act.say)
     act._director.note_verified(report)
-    line = f"{report['checked']} checks run, {len(report['failed'])} failed."
+    line = f"{plural(report['checked'], 'check')} run, {len(report['failed'])} failed."
     if report["failed"]:
         raise NotAsDeclared(line)
     return line
@@ -114,7 +115,9 @@ def count(act: Act) -> str:
     line = f"Compared {compared:,} acknowledged ids of {runs} rehearsals with the store. {missing:,} missing."
     if report["problems"]:
         first = report["problems"][0]
-        raise NotAsDeclared(f"{line} {len(report['problems'])} problems, the first: {first['what']}: {first['name']}")
+        raise NotAsDeclared(
+            f"{line} {plural(len(report['problems']), 'problem')}, the first: {first['what']}: {first['name']}"
+        )
     return line
 
 

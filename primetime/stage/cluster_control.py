@@ -12,6 +12,7 @@ import redis
 
 from primetime.core import http_client, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of
@@ -136,7 +137,9 @@ class ClusterControl:
         seconds["verified"] = time.monotonic() - began - seconds["created"] - seconds["converged"]
         if report["failed"]:
             first = report["failed"][0]
-            raise NotAsDeclared(f"{node}: {len(report['failed'])} checks failed, the first: {first['promise']}")
+            raise NotAsDeclared(
+                f"{node}: {plural(len(report['failed']), 'check')} failed, the first: {first['promise']}"
+            )
         return {"seconds": seconds, "checked": report["checked"]}
 
     def remove(self, node: str, say: Callable[[str], None]) -> float:

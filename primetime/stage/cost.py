@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from primetime.core.plurals import plural
 from primetime.machines.ec2.prices import cost, price
 from primetime.topology import Cloud, Topology, load
 
@@ -19,8 +20,8 @@ def bill(topology: Topology) -> dict[str, str]:
     least, most = _sizes(cloud, most=False), _sizes(cloud, most=True)
     what = "per hour" if topology.cloud else f"{of}, per hour"
     return {
-        f"{what}, between shows": f"{_money(least, cloud)} for {len(least)} hosts",
-        f"{what}, during a show": f"{_money(most, cloud)} for up to {len(most)} hosts",
+        f"{what}, between shows": f"{_money(least, cloud)} for {plural(len(least), 'host')}",
+        f"{what}, during a show": f"{_money(most, cloud)} for up to {plural(len(most), 'host')}",
     }
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 
 from primetime.core.errors import NotAsDeclared
+from primetime.core.plurals import plural
 from primetime.stage.act import Act
 from primetime.stage.certificate_summary import require_passed, summary
 
@@ -27,7 +28,7 @@ def add_collector(act: Act) -> str:
         certificate = act.cluster.burst(SHARED, SHARED_S, 10, act.say)
         took = act.cluster.accepted(node) - before
     seconds = ", ".join(f"{what} in {lasted:.1f} s" for what, lasted in made["seconds"].items())
-    line = f"{node}: {seconds}. It accepted {took:,} of {SHARED:,} updates. {summary(certificate)}"
+    line = f"{node}: {seconds}. It accepted {took:,} of {plural(SHARED, 'update')}. {summary(certificate)}"
     if not took:
         raise NotAsDeclared(line)
     return require_passed(certificate, line)
@@ -42,7 +43,9 @@ def remove_collector(act: Act) -> str:
     missing = sum(run["missing"] for run in report["runs"])
     line = f"{node} was drained in {drained_s:.1f} s and removed. {missing:,} missing."
     if report["problems"]:
-        raise NotAsDeclared(f"{line} {len(report['problems'])} problems, the first: {report['problems'][0]['name']}")
+        raise NotAsDeclared(
+            f"{line} {plural(len(report['problems']), 'problem')}, the first: {report['problems'][0]['name']}"
+        )
     return line
 
 
@@ -78,7 +81,7 @@ def reset(act: Act) -> str:
         act.mark_repaired("remove", node)
     act.forget_results()
     seeded = report["seeded"]
-    state = f": {seeded['updates']:,} updates, sha256 {seeded['sha256'][:12]}…" if seeded else ""
+    state = f": {plural(seeded['updates'], 'update')}, sha256 {seeded['sha256'][:12]}…" if seeded else ""
     line = f"Restored the seeded state in {time.monotonic() - began:.1f} s{state}"
     if report["beside"]:
         beside = ", ".join(f"{number:,} {what}" for what, number in report["beside"].items())

@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
 from primetime.converge import ConvergeReport, converge
+from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
@@ -59,7 +60,7 @@ def verify(
     process runs, only that node is checked, without ssh.
     """
     names = ([here] if here else nodes) or [node.name for node in inventory.topology.nodes]
-    progress(f"checking {len(names)} hosts")
+    progress(f"checking {plural(len(names), 'host')}")
 
     def wanted(role: str) -> bool:
         return not roles or role in roles or role.partition("/")[0] in roles

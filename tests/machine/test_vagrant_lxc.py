@@ -281,7 +281,7 @@ def test_a_reset_restores_the_seeded_state_after_network_faults_kills_and_edits(
     whole.ssh("store-1", "systemctl", "stop", "primetime-hbase-thrift")
     whole.ssh("collector-1", "sh", "-c", "echo '# by hand' >> /etc/primetime/collector/nginx.conf")
     said = whole.json("demo", "reset")
-    assert said["healed"] == ["ended fault: link down", "created or started 1 hosts"]
+    assert said["healed"] == ["ended fault: link down", "created or started 1 host"]
     assert (said["seeded"], said["beside"]) == (whole.result["seeded"], {})
     other = whole.json("demo", "reset", "--seed", "2")["seeded"]
     assert other["sha256"] != said["seeded"]["sha256"]

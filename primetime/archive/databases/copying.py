@@ -14,6 +14,7 @@ from itertools import islice, pairwise
 from primetime.archive.databases.table import Row, Table
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
+from primetime.core.plurals import plural
 
 ROWS = 2000  # per transaction
 
@@ -46,7 +47,7 @@ def copy(table: Table, show: str, rows: Iterable[Row], progress: Callable[[str],
         done.written += len(new)
         done.removed += len(others - wanted.keys())
         after = last or after
-        progress(f"{done.events:,} events")
+        progress(plural(done.events, "event"))
     return done
 
 

@@ -51,6 +51,7 @@ from primetime.core import program  # noqa: E402
 from primetime.core.errors import PrimetimeError, UsageError  # noqa: E402
 from primetime.core.masking import masked  # noqa: E402
 from primetime.core.paths import places  # noqa: E402
+from primetime.core.plurals import plural  # noqa: E402
 from primetime.inventory.host_data import check_host_data, groups_of  # noqa: E402
 from primetime.inventory.live import live  # noqa: E402
 from primetime.inventory.model import Inventory  # noqa: E402
@@ -149,7 +150,7 @@ def _converge(
         connect_all(state)
     watch.note_lost(state, "connect")
     state.set_stage(StateStage.Prepare)
-    print_message({"progress": f"reading the state of {len(state.active_hosts)} hosts"})
+    print_message({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
     questions = Questions(depends.topology, state.active_hosts)
     questions.ask_ahead()
     _prepare(state)

@@ -8,6 +8,7 @@ from typing import Any
 
 import psycopg
 
+from primetime.core.plurals import plural
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.segment_stream import POSITION
 from primetime.storage.tables.ledger import Ledger
@@ -30,7 +31,7 @@ def rebuild(postgres: Connection, show: str, events: Iterable[bytes], progress: 
         for piece in pieces(batch):
             added += store(postgres, SOURCE, piece).new
         read += len(batch)
-        progress(f"{show}: {read:,} events of HBase, {added:,} of them new")
+        progress(f"{show}: {plural(read, 'event')} of HBase, {added:,} of them new")
     postgres.execute("UPDATE shows SET rebuilt = %s WHERE show_id = %s", [began[0], show])
     return added
 

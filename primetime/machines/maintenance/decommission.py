@@ -10,6 +10,7 @@ from typing import Any
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
+from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -73,7 +74,7 @@ def _require_spare(topology: Topology, leaving: Sequence[NodeSpec]) -> None:
         if cls.quorum:
             raise UsageError(f"{label(group)} needs a majority of its hosts: a host can be replaced, but not removed")
         if left < cls.works_with:
-            raise UsageError(f"{label(group)} would have {left} hosts left, but needs {cls.works_with}")
+            raise UsageError(f"{label(group)} would have {plural(left, 'host')} left, but needs {cls.works_with}")
 
 
 def _report_blocks(inventory: Inventory) -> None:

@@ -34,8 +34,8 @@ def test_a_bundle_can_be_given_as_pem_in_one_line_or_base64(authority: Authority
     [
         (lambda a, b: a.leaf + b.key, "the key does not belong to the first certificate"),
         (lambda a, b: a.leaf + b.leaf + a.key, "the chain is out of order"),
-        (lambda a, b: a.leaf, "1 certificates and 0 keys"),
-        (lambda a, b: a.key, "0 certificates and 1 keys"),
+        (lambda a, b: a.leaf, "1 certificate and 0 keys"),
+        (lambda a, b: a.key, "0 certificates and 1 key instead"),
         (lambda a, b: "hello", "0 certificates and 0 keys"),
         (lambda a, b: a.leaf + a.key.replace("PRIVATE", "ENCRYPTED PRIVATE"), "the key has a passphrase"),
     ],

@@ -35,7 +35,7 @@ groups:
             "redis/sentinel needs a majority of its hosts: a host can be replaced, but not removed",
         ),
         (load("ha"), ["collector-1", "collector-2"], "collector would have 0 hosts left, but needs 1"),
-        (parse(EXTRA, "t.yml"), ["store-2"], "hdfs/datanode would have 1 hosts left, but needs 2"),
+        (parse(EXTRA, "t.yml"), ["store-2"], "hdfs/datanode would have 1 host left, but needs 2"),
         (load("ha"), ["collector-9"], "no node collector-9 in ha: did you mean collector-"),
     ],
 )
