@@ -30,7 +30,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--on", metavar="TOPOLOGY", help="the demo's tests on this topology, which is up and stays up")
 
 
-os.environ[program.CALLED] = "bin/primetime"  # whoever started the suite, and however
+os.environ[program.CALLED] = "bin/primetime"  # however the suite was started
+os.environ.setdefault("PYTHONPATH", str(REPO))  # for child processes of plain pytest, as bin/primetime sets it
 
 
 def pytest_configure() -> None:

@@ -19,7 +19,7 @@ from libcloud.compute.types import NodeState
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn import state
-from primetime.drivers.vagrant import errors, project
+from primetime.drivers.vagrant import containers, errors, project
 from primetime.drivers.vagrant.driver import VagrantNodeDriver
 from primetime.drivers.vagrant.errors import VagrantError, error_of
 from primetime.drivers.vagrant.machine_readable import Row, by_target, parse, progress, rows
@@ -36,6 +36,11 @@ partial: true
 groups:
   redis: {roles: [redis], count: 2, memory_mb: 256}
 """
+
+
+@pytest.fixture(autouse=True)
+def no_containers_of_this_machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(containers, "folder", lambda: tmp_path / "lxc")
 
 
 def recorded(name: str) -> list[Row]:
