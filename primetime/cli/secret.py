@@ -100,7 +100,7 @@ def _print_next_steps(
     wanted = secrets.declared(topology)
     following = program.command("converge", topology=arguments.topology) if names else None
     for name in names:
-        console.say(f"{done} {name}: {wanted[name][1].rotation}")
+        console.say(f"{done} {name}; at the next converge: {wanted[name][1].rotation}")
     if following:
         console.say(f"hosts keep the old values until you run {following}")
     return {done: names, "next": following}

@@ -21,14 +21,15 @@ class Key:
 
     file: Path
     variable: str = VARIABLE
+    protects: str = "secrets"  # for messages
 
     def read(self) -> list[str]:
         """The keys, the current one first. PrimetimeError if there is none."""
         found = os.environ.get(self.variable, "").split() or self._lines()
         if not found:
             raise PrimetimeError(
-                f"The key for these secrets is missing: restore {self.file}, or set {self.variable}; without the key "
-                "the secrets are lost"
+                f"The key for these {self.protects} is missing, and they cannot be read without it",
+                hint=f"restore {self.file}, or set {self.variable}",
             )
         return found
 
