@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import json
+import os
 import shutil
 import sys
 import textwrap
@@ -24,6 +25,7 @@ from primetime.core.paths import home
 from primetime.core.run_log import RunLog
 from primetime.core.visible import Safe, visible
 
+PROGRESS_FORMAT = "PRIMETIME_PROGRESS"  # `json`: each step is a JSON object on standard error, for the live page
 PIPE_BYTES = 1 << 20  # with Linux's 64 KiB, writer and reader wait for each other in turns
 LINES_AT_ONCE = 1000
 TICK_S = 1.0  # refresh of the progress line, so that the command does not seem to hang
@@ -39,6 +41,7 @@ class Console:
         self.log: RunLog | None = None
         self.has_result = False
         self._live = sys.stderr.isatty() and not verbose
+        self._is_structured = os.environ.pop(PROGRESS_FORMAT, "") == "json"  # not for the commands that this one runs
         self._complained = ""
         self._shown = ""
         self._doing = ""
@@ -166,7 +169,7 @@ class Console:
         self._note(f"{name}: {seconds} s")
         with self._one_at_a_time:
             self._wipe()
-            if not self.quiet:
+            if not self.quiet and not self._is_structured:
                 line = f"  {name:<12} {seconds:6.1f} s"
                 print(painted(line, "green", sys.stderr), file=sys.stderr, flush=True)
             self._stage = ""
@@ -179,7 +182,9 @@ class Console:
         if self.quiet:
             return
         with self._one_at_a_time:
-            if self._live:
+            if self._is_structured:
+                print(json.dumps({"stage": self._stage, "step": self._doing}), file=sys.stderr, flush=True)
+            elif self._live:
                 self._draw()
             elif text and not (self._is_brief() and self._stage):
                 print(f"    {self._line()}", file=sys.stderr, flush=True)

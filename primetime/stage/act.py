@@ -7,13 +7,11 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from primetime.core.errors import PrimetimeError
+from primetime.stage.session_state import Broken, StateFile
 from primetime.stage.snapshot import Snapshot
-
-if TYPE_CHECKING:
-    from primetime.stage.director import Director
 
 RECOVERY_S = 120.0
 LOOK_AGAIN_S = 0.1
@@ -71,10 +69,25 @@ class Moment:
     not_now: Callable[[Cluster], str] = lambda cluster: ""  # why it is not available; empty if it is
 
 
+class Scheduler(Protocol):
+    """The part of director.py that a running action uses."""
+
+    cluster: Cluster
+    kept: StateFile
+    goal: int
+    ending: threading.Event
+    snapshot: Callable[[], Snapshot]
+
+    def report_progress(self, moment: Moment, line: str) -> None: ...
+    def repair(self, broken: Broken) -> None: ...
+    def forget(self) -> None: ...
+    def sends(self) -> bool: ...
+
+
 class Act:
     """Functions for running actions."""
 
-    def __init__(self, director: Director, moment: Moment) -> None:
+    def __init__(self, director: Scheduler, moment: Moment) -> None:
         self.cluster, self.goal = director.cluster, director.goal
         self._director, self._moment = director, moment
 

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from primetime.core.console import PROGRESS_FORMAT
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.core.subprocesses import bound
@@ -41,12 +42,12 @@ class OwnCommands:
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-            env=child_environment(),
+            env={**child_environment(), PROGRESS_FORMAT: "json"},
             start_new_session=True,  # the live page itself handles Ctrl-C
         )
         self._children.add(child)
-        last: list[str] = []
-        listener = threading.Thread(target=_listen, args=(child, say, last), daemon=True)
+        errors: list[str] = []
+        listener = threading.Thread(target=_listen, args=(child, say, errors), daemon=True)
         listener.start()
         try:
             assert child.stdout
@@ -56,7 +57,7 @@ class OwnCommands:
         finally:
             self._children.discard(child)
         if child.returncode not in (0, 3) or not out or not out[-1].startswith("{"):
-            raise PrimetimeError(last[-1] if last else f"{words[0]} failed with exit code {child.returncode}")
+            raise PrimetimeError(errors[-1] if errors else f"{words[0]} failed with exit code {child.returncode}")
         return dict(json.loads(out[-1]))
 
 
@@ -65,11 +66,14 @@ def grouped(words: str) -> str:
     return re.sub(r"\b\d{4,}\b", lambda match: f"{int(match[0]):,}", words)
 
 
-def _listen(child: subprocess.Popen[str], say: Callable[[str], None], last: list[str]) -> None:
-    """Forward the progress of a command."""
+def _listen(child: subprocess.Popen[str], say: Callable[[str], None], errors: list[str]) -> None:
+    """Forward the steps of a command, and collect its other lines."""
     assert child.stderr
     for line in child.stderr:
-        words = line.strip().removeprefix("primetime: ")
-        if words:
-            last.append(words)
-            say(grouped(words.partition(": ")[2] or words))
+        try:
+            step = json.loads(line)["step"]
+        except (ValueError, TypeError, KeyError):
+            errors += [line.strip().removeprefix("primetime: ")] if line.strip() else []
+            continue
+        if step:
+            say(grouped(step))

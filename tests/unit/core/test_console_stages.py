@@ -1,5 +1,6 @@
 """Without a terminal, a command with announced stages prints few lines."""
 
+import json
 import re
 
 import pytest
@@ -40,3 +41,12 @@ def test_a_long_stage_shows_its_current_step(capsys, monkeypatch):
     with console.stage("converge"):
         console.progress("Install Redis")
         wait_for(lambda: re.search(r"converge \(\d+ s\): Install Redis", capsys.readouterr().err), "a heartbeat")
+
+
+def test_a_program_reads_each_step_as_json(capsys, monkeypatch):
+    monkeypatch.setenv(console_module.PROGRESS_FORMAT, "json")
+    console = Console()
+    with console.stage("hosts"):
+        console.progress("redis-1: starting")
+    steps = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
+    assert steps == [{"stage": "hosts", "step": ""}, {"stage": "hosts", "step": "redis-1: starting"}]
