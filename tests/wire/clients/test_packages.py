@@ -43,9 +43,9 @@ with Client(["https://one.example"], "outbox.db", timeout_s=1) as client:
         (PYTHON / "primetime_client" / "__init__.py", "primetime_client.py"),
     ],
 )
-def test_the_files_in_the_documentation_equal_those_of_the_packages(source: Path, copy: str) -> None:
+def test_the_files_in_the_documentation_are_links_to_those_of_the_packages(source: Path, copy: str) -> None:
     there = REPO / "docs" / "clients" / copy
-    assert there.read_text() == source.read_text(), f"run: cp {source.relative_to(REPO)} {there.relative_to(REPO)}"
+    assert there.is_symlink() and there.samefile(source)
 
 
 def test_the_browser_client_stays_within_its_budget() -> None:
