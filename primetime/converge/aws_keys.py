@@ -8,6 +8,8 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.topology.secrets.value import Value
 
+__all__ = ["profile"]
+
 _PAIR = re.compile(r"\s*(\w{16,128}):([A-Za-z0-9/+=]{16,})\s*")
 
 

@@ -9,6 +9,8 @@ import string
 
 import bcrypt
 
+__all__ = ["hashed", "scram"]
+
 SCRAM_ROUNDS = 4096  # PostgreSQL's default
 COST = 10  # Jenkins' default, about 50 ms per login
 _STANDARD = string.ascii_uppercase + string.ascii_lowercase + string.digits + "+/"

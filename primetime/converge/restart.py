@@ -14,6 +14,8 @@ from pyinfra import host
 from pyinfra.api.operation import OperationMeta
 from pyinfra.facts.server import Command
 
+__all__ = ["UNITS", "any_reload_due", "load_due", "reload_due", "restart_due", "state_of", "was_started"]
+
 UNITS = "/etc/systemd/system"
 
 # One query per unit, since systemctl takes 5 ms of CPU and every service needs it twice.

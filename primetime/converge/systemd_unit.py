@@ -15,6 +15,8 @@ from pyinfra.operations import files, systemd
 
 from primetime.converge.restart import UNITS, reload_due, restart_due
 
+__all__ = ["keep", "unit_word"]
+
 
 def unit_word(text: str) -> str:
     """Quote an argument of a command in a unit, so that `%`, `$` and spaces are literal."""

@@ -27,6 +27,42 @@ from primetime.topology.secrets.value import Value
 if TYPE_CHECKING:
     from primetime.drivers.aws.iam import Account
 
+__all__ = [
+    "Peer",
+    "address",
+    "all_groups",
+    "app",
+    "app_if_any",
+    "app_release",
+    "artifacts",
+    "asked",
+    "checks",
+    "cloud",
+    "disk_gb",
+    "disk_volume",
+    "flows",
+    "heap_mb",
+    "image_root",
+    "members",
+    "memory",
+    "mine",
+    "name",
+    "named",
+    "network",
+    "packages",
+    "peers",
+    "probes",
+    "python",
+    "release",
+    "scrapes",
+    "secret",
+    "secrets_since",
+    "shows",
+    "showtimes",
+    "spool_volume",
+    "topology",
+]
+
 S = TypeVar("S", bound=RoleSettings)
 _load = cache(load)  # a converge has its own process, and asks for each secret
 

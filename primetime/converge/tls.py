@@ -15,6 +15,8 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.topology.secrets.value import Value
 
+__all__ = ["given", "own", "self_signed"]
+
 RENEWED_S = 30 * 86_400  # before expiry
 
 # Prints `fine` if the owner, mode, name and expiry date are right.

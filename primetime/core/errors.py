@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+__all__ = ["NotAsDeclared", "PrimetimeError", "UsageError"]
+
 
 class PrimetimeError(Exception):
     """An expected error. The command prints it and exits with `exit_code`.

@@ -17,6 +17,8 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
+__all__: list[str] = []  # drivers come from libcloud's get_driver
+
 PROVIDERS = "libcloud.compute.providers"
 # libcloud's base imports paramiko for its own deployments, which primetime does not use: half of a plan's import time.
 BASE, UNUSED = "libcloud.compute.base", "paramiko"

@@ -18,6 +18,8 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import role_files
 
+__all__ = ["Alert"]
+
 Severity = Literal["page", "ticket", "none"]
 OVERRIDABLE = ("threshold", "lasts_s", "window_s")
 SELECT = "export PRIMETIME_TOPOLOGY={{ $externalLabels.topology }}"  # makes a runbook's commands use this cluster

@@ -23,6 +23,8 @@ from primetime.core.paths import places, role_files
 from primetime.core.quantities import kind
 from primetime.rolespec.role_settings import RoleSettings, adopted
 
+__all__ = ["from_data", "known"]
+
 S = TypeVar("S", bound=RoleSettings)
 _OTHER_SOURCES = ("controller", "public")  # of Endpoint.open_to, besides roles and groups
 
