@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+import primetime
 from primetime.cli import VERBS, _parser
 from primetime.core.paths import REPO
 from tests.cluster.test_pages import PAGES as PAGES_ON_A_DEMO
@@ -110,3 +111,22 @@ def test_no_change_is_listed_twice() -> None:
     told = [" ".join(each.split()) for each in re.findall(r"^- .*?(?=^\S|\Z)", text, re.MULTILINE | re.DOTALL)]
     assert len(told) > 20
     assert [each for each in dict.fromkeys(told) if told.count(each) > 1] == []
+
+
+def test_the_architecture_page_lists_the_packages_in_the_order_of_their_layers() -> None:
+    listed = re.findall(r"^\| `(\w+)/` \|", (REPO / "docs" / "architecture.md").read_text(), re.MULTILINE)
+    assert listed == re.findall(r"^    (\w+)/ ", primetime.__doc__ or "", re.MULTILINE)
+    assert set(listed) == {path.parent.name for path in (REPO / "primetime").glob("*/__init__.py")}
+
+
+def test_every_page_of_formats_has_a_version_with_its_commit() -> None:
+    folder = REPO / "docs" / "formats"
+    row = r"^\| \[.*\]\((\w+\.md)[^)]*\) \|.*\| \d+\.\d+\.\d+ \| [0-9a-f]{7} \|$"
+    listed = re.findall(row, (folder / "README.md").read_text(), re.MULTILINE)
+    assert set(listed) == {page.name for page in folder.glob("*.md")} - {"README.md"}
+
+
+def test_every_folder_of_tests_is_described() -> None:
+    folders = {path.relative_to(REPO / "tests").parts[0] for path in (REPO / "tests").glob("*/**/*.py")}
+    text = (REPO / "docs" / "contributing.md").read_text()
+    assert [folder for folder in sorted(folders) if f"`{folder}/`" not in text] == []

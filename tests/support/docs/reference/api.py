@@ -1,0 +1,78 @@
+"""docs/api.md: the names in `__all__` of the public modules."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import textwrap
+from collections.abc import Iterator
+from importlib import import_module
+from types import ModuleType
+
+from tests.support.docs.reference.markup import comments, paragraphs, prose, table
+
+FOR_ROLES = ("this_host", "operations", "systemd_unit", "restart", "tls", "passwords", "aws_keys")
+MODULES = (
+    *("primetime.rolespec", "primetime.rolespec.alerts", "primetime.rolespec.settings"),
+    *(f"primetime.converge.{name}" for name in FOR_ROLES),
+    *("primetime.topology", "primetime.inventory", "primetime.converge", "primetime.verify", "primetime.core.errors"),
+)
+
+
+def public_names(module: ModuleType) -> list[str]:
+    if module.__name__ == "primetime.converge.operations" and not hasattr(module, "__all__"):
+        functions = [node for node in ast.parse(inspect.getsource(module)).body if isinstance(node, ast.FunctionDef)]
+        return sorted(node.name for node in functions if not node.name.startswith("_"))
+    return sorted(module.__all__)
+
+
+def blocks() -> Iterator[str]:
+    for module in map(import_module, MODULES):
+        yield f"## {module.__name__}"
+        yield paragraphs(_summary(module))
+        values = {name: getattr(module, name) for name in public_names(module)}
+        classes = {name: value for name, value in values.items() if inspect.isclass(value)}
+        yield table(("name", "description"), [_row(*item) for item in values.items() if item[0] not in classes])
+        for name, cls in classes.items():
+            yield f"### `{name}`"
+            yield paragraphs(ast.get_docstring(_definition(cls)))
+            yield table(("attribute", "description"), _members(cls))
+
+
+def _summary(value: object) -> str:
+    return (inspect.getdoc(value) or "").partition("\n\n")[0]
+
+
+def _definition(value: object) -> ast.FunctionDef | ast.ClassDef:
+    return ast.parse(textwrap.dedent(inspect.getsource(value))).body[0]
+
+
+def _row(name: str, value: object) -> tuple[str, str]:
+    if inspect.ismodule(value):
+        constants = ", ".join(f"`{constant}`" for constant in vars(value) if constant.isupper())
+        return f"`{name}`", f"{prose(_summary(value))} Has {constants}."
+    if callable(value):
+        return _function(_definition(value))
+    return f"`{name}`", f"`{sorted(value) if isinstance(value, set | frozenset) else value!r}`"
+
+
+def _function(node: ast.FunctionDef) -> tuple[str, str]:
+    """The signature as it is written in the source, and the docstring."""
+    decorators = " ".join(map(ast.unparse, node.decorator_list))
+    arguments = ast.unparse(node.args).removeprefix("self").removeprefix(", ")
+    result = ast.unparse(node.returns) if node.returns else "None"
+    if "property" in decorators:
+        signature = f"{node.name}: {result}"
+    elif "operation" in decorators:  # its callers get pyinfra's OperationMeta, not the commands that it yields
+        signature = f"{node.name}({arguments})"
+    else:
+        signature = f"{node.name}({arguments}) -> {result}"
+    return f"`{signature}`", prose(ast.get_docstring(node) or "")
+
+
+def _members(cls: type) -> Iterator[tuple[str, str]]:
+    for node in _definition(cls).body:
+        if isinstance(node, ast.FunctionDef) and not node.name.startswith("_"):
+            yield _function(node)
+        elif isinstance(node, ast.AnnAssign) and not (name := ast.unparse(node.target)).startswith("_"):
+            yield f"`{ast.unparse(node)}`", prose(comments(cls)[name])
