@@ -1,4 +1,4 @@
-"""The id, identity and HBase row of an event, as specified in docs/architecture.md."""
+"""The id, identity and HBase row of an event, as specified in docs/formats/events.md."""
 
 from __future__ import annotations
 

@@ -21,5 +21,5 @@ FIGURES = {
     "store_updates": Figure(145_141, "updates/s of a RegionServer", "2026-11-21", BUSY, ROWKEY),
     "stored_bytes": Figure(227, "bytes of 150-byte events", "2026-11-21", BUSY, ROWKEY),
     # the maximum: 150 bytes, a newline, and a record's header for each event
-    "spool_bytes": Figure(190, "bytes of 150-byte events", "2026-11-24", "-", "docs/architecture.md"),
+    "spool_bytes": Figure(190, "bytes of 150-byte events", "2026-11-24", "-", "docs/formats/spool.md"),
 }

@@ -1,4 +1,4 @@
-"""The tables of docs/architecture.md."""
+"""The tables of docs/formats/hbase.md."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-DRAINING = "/run/primetime-collector/draining"  # the collector drains while this file exists: docs/architecture.md
+DRAINING = "/run/primetime-collector/draining"  # the collector drains while this file exists: docs/formats/events.md
 LOOK_S = 0.25
 
 Run = Callable[[str], str]  # a shell script on the host → its output

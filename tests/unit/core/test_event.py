@@ -1,4 +1,4 @@
-"""The formats of docs/architecture.md must never change, because stored events would be lost."""
+"""The formats of docs/formats/ must never change, because stored events would be lost."""
 
 import pytest
 
