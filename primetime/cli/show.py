@@ -15,7 +15,6 @@ from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.files import write_bytes
 from primetime.core.paths import home
-from primetime.core.plurals import plural
 from primetime.core.quantities import count, seconds
 from primetime.machines.ec2.prices import cost
 from primetime.topology import Topology, load
@@ -219,8 +218,7 @@ def _print_calendar(console: Console, shows: list[dict[str, Any]], changes: Any,
     console.say(table(rows, head) if rows else "no shows in this period")
     if rows:
         console.say(
-            f"\ncost: on-demand price in US dollars for {plural(size, 'collector')}, "
-            "including lead time and longest overrun"
+            f"\ncost: on-demand price in US dollars for {size} collectors, including lead time and longest overrun"
         )
         console.say(
             table([(f"{each.at:%a %Y-%m-%d %H:%M}Z", str(each.collectors)) for each in changes], ("from", "collectors"))

@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from primetime.core.ssh_forward import SocketForward
 
+__all__ = ["connect"]
+
 Address = tuple[str, int]
 
 

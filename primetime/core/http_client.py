@@ -9,6 +9,8 @@ from functools import partial
 
 from primetime.core import connections
 
+__all__ = ["urlopen"]
+
 
 class Connection(http.client.HTTPConnection):
     """A connection to a port of a host, with TLS if it has a `context`."""

@@ -35,7 +35,7 @@ def vote(number: int, user: str, choice: str, pos_ms: int, poll: str = "final") 
 
 
 def record(seq: int, events: list[bytes], received_ms: int = RECEIVED_MS, unverified: int = 0) -> bytes:
-    """One committed group as docs/architecture.md writes it; its last `unverified` events came without a token."""
+    """One committed group as docs/formats/spool.md writes it; its last `unverified` events came without a token."""
     payload = b"".join(event + b"\n" for event in events)
     header = b"P%d %d %d %d %d " % (2 if unverified else 1, seq, len(payload), len(events), received_ms)
     header += b"%d " % unverified if unverified else b""
