@@ -1,7 +1,7 @@
-"""Google's protocol buffers, as far as HBase's RPC and Kinesis' records need them: fields out, fields in.
+"""The subset of Protocol Buffers that HBase's RPC and Kinesis' records need: encoding and decoding of fields.
 
-A message is its fields one after the other: a varint of number and kind, then a varint (kind 0), or a length and so
-many bytes (kind 2; a message inside a message is one of these). protobuf.dev/programming-guides/encoding
+A message is a sequence of fields. Each starts with a varint of its number and wire type, followed by a varint (type 0),
+or by a length and that many bytes (type 2, also used for nested messages). See protobuf.dev/programming-guides/encoding
 """
 
 from __future__ import annotations
@@ -15,26 +15,26 @@ _FIXED_LENGTH = {_FIXED64: 8, _FIXED32: 4}
 
 @lru_cache(4096)  # most numbers are tags and short lengths
 def varint(number: int) -> bytes:
-    """Seven bits a byte, the lowest first; all but the last with the high bit set."""
+    """Encode a varint: seven bits per byte, lowest first, with the high bit set in all bytes but the last."""
     if number < 0x80:
         return bytes((number,))
     return bytes((number & 0x7F | 0x80,)) + varint(number >> 7)
 
 
 def field(number: int, value: int | bytes) -> bytes:
-    """One field of a message."""
+    """Encode one field of a message."""
     if isinstance(value, int):
         return varint(number << 3 | _VARINT) + varint(value)
     return varint(number << 3 | _BYTES) + varint(len(value)) + value
 
 
 def delimited(message: bytes) -> bytes:
-    """A message with its length before it."""
+    """Prefix a message with its length."""
     return varint(len(message)) + message
 
 
 def read_varint(data: bytes, at: int) -> tuple[int, int]:
-    """(number, where the next byte is); ValueError when `data` ends before it does."""
+    """Return (number, offset of the next byte). Raises ValueError if `data` is truncated."""
     number = shift = 0
     while at < len(data):
         number |= (data[at] & 0x7F) << shift
@@ -45,7 +45,7 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def read_delimited(data: bytes, at: int) -> tuple[bytes, int]:
-    """(message, where the next byte is); ValueError when `data` ends before it does."""
+    """Return (message, offset of the next byte). Raises ValueError if `data` is truncated."""
     length, at = read_varint(data, at)
     if at + length > len(data):
         raise ValueError("a message is cut short")
@@ -53,7 +53,7 @@ def read_delimited(data: bytes, at: int) -> tuple[bytes, int]:
 
 
 def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
-    """(number, value) of each field; ValueError for what is no message."""
+    """Yield (number, value) for each field except fixed-width ones. Raises ValueError for an invalid message."""
     at = 0
     while at < len(message):
         tag, at = read_varint(message, at)
@@ -71,7 +71,7 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
 
 
 def messages(message: bytes, number: int) -> Iterator[bytes]:
-    """The values of the fields of this number that are bytes, text or messages."""
-    for found, value in fields(message):
-        if found == number and isinstance(value, bytes):
+    """Yield the length-delimited values (bytes, text or messages) of the fields with this number."""
+    for field_number, value in fields(message):
+        if field_number == number and isinstance(value, bytes):
             yield value

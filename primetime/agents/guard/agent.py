@@ -18,7 +18,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ebs_volumes import Volumes
 from primetime.drivers.aws.errors import NotThere
 from primetime.drivers.aws.tags import NAME, OWNER
-from primetime.storage.spool.adoption import Adoption, Desk
+from primetime.storage.spool.adoption import Adoption, AdoptionChannel
 from primetime.storage.spool.directory import Spool
 
 log = logging.getLogger("guard")
@@ -34,7 +34,7 @@ class Places:
     spool: Path
     draining: Path  # while this file is there, the collector drains
     status: Path  # the shipper's
-    desk: Desk  # where this host is asked to take spools over
+    desk: AdoptionChannel  # where this host is asked to take spools over
     logged: Path | None = None  # touched while the store has all that this host has logged
 
 

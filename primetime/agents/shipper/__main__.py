@@ -11,7 +11,7 @@ from pathlib import Path
 from primetime.agents.shipper.config import load
 from primetime.agents.shipper.supervisor import Supervisor, stop_at_sigterm
 from primetime.core.errors import PrimetimeError
-from primetime.storage.spool.directory import only_shipper
+from primetime.storage.spool.directory import exclusive_lock
 
 
 def main() -> int:
@@ -28,7 +28,7 @@ def main() -> int:
         if not config.spool.is_dir():
             raise PrimetimeError(f"{config.spool}: no such directory: converge the collector on this host")
         config.run.mkdir(parents=True, exist_ok=True)
-        with only_shipper(config.spool):
+        with exclusive_lock(config.spool):
             return Supervisor(config).run(stop_at_sigterm(), options.drain)
     except PrimetimeError as error:
         print(error, file=sys.stderr)

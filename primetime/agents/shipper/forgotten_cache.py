@@ -8,7 +8,7 @@ from pathlib import Path
 
 from primetime.agents.shipper import lane_status
 from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.tables.forgotten import LOOK_S, READ_S, Forgotten, read
+from primetime.storage.tables.forgotten import FILE_POLL_S, TABLE_POLL_S, Forgotten, read
 
 FILE = "forgotten.json"  # in the shipper's run folder
 FIRST_S = 60.0  # how long a lane waits for its first list; a store of an older version may have none
@@ -48,7 +48,7 @@ def from_hbase(hbase: Hbase, run: Path) -> Kept:
             written = found
         return found
 
-    return Kept(load, READ_S)
+    return Kept(load, TABLE_POLL_S)
 
 
 def from_file(run: Path) -> Kept:
@@ -66,4 +66,4 @@ def from_file(run: Path) -> Kept:
         seen = changed
         return Forgotten(bytes.fromhex(plain["salt"]), frozenset(map(bytes.fromhex, plain["hashes"])))
 
-    return Kept(load, LOOK_S)
+    return Kept(load, FILE_POLL_S)

@@ -25,10 +25,10 @@ from primetime.agents.shipper.sink import Part, SinkSettings
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_reader import Fault, Tail
+from primetime.storage.spool.segment_reader import Fault, SegmentReader
 from primetime.storage.spool.segment_stream import SETTLE_S
 from primetime.storage.tables.batch import Batch
-from primetime.storage.tables.dead_letters import MOST, DeadLetters
+from primetime.storage.tables.dead_letters import MAX_PER_SOURCE, DeadLetters
 from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, Ledger, Row
 
 log = logging.getLogger("shipper")
@@ -42,7 +42,7 @@ class _Shipment:
     """A segment on its way: its row as the ledger has it, and where it is being read."""
 
     row: Row
-    tail: Tail | None = None
+    tail: SegmentReader | None = None
     fd: int = -1
     closed: bool = False  # it cannot be opened
 
@@ -51,10 +51,10 @@ class _Shipment:
         """All of it has been read, though not yet stored."""
         return self.closed or (self.tail is not None and self.tail.ended)
 
-    def open(self, spool: Spool, segment: SegmentId) -> Tail:
+    def open(self, spool: Spool, segment: SegmentId) -> SegmentReader:
         if self.tail is None:
             self.fd = spool.open(segment)
-            self.tail = Tail(self.fd, self.row.bytes, self.row.records, self.row.read)
+            self.tail = SegmentReader(self.fd, self.row.bytes, self.row.records, self.row.read)
         return self.tail
 
     def close(self) -> None:
@@ -111,7 +111,7 @@ class HbaseSink:
         mine: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         others: Mapping[str, Awaited] | None = None,
-        most_dead_letters: int = MOST,
+        most_dead_letters: int = MAX_PER_SOURCE,
         settle_s: float = SETTLE_S,
         forgotten: Kept | None = None,
     ) -> None:
@@ -155,7 +155,7 @@ class HbaseSink:
             return
         for source, last in self._spool.last_numbers().items():
             if self._mine(SegmentId(source, last)):
-                self._ledger.learn_losses(source, last)
+                self._ledger.load_losses(source, last)
         self._learned = True
 
     def report(self) -> dict[str, Any]:

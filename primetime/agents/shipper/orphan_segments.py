@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_reader import Closed, Tail
+from primetime.storage.spool.segment_reader import Closed, SegmentReader
 
 log = logging.getLogger("shipper")
 
@@ -66,7 +66,7 @@ class Warden:
             os.fsync(fd)  # the sidecar must never promise more than a power cut leaves
         except OSError as error:  # a second one may say that lost pages are on disk
             reason = f"cannot be synced: {error.strerror}"
-        tail = Tail(fd, patience_s=0)
+        tail = SegmentReader(fd, patience_s=0)
         while not tail.ended:
             tail.read(Closed(), 100_000)
         sidecar = {

@@ -15,7 +15,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from primetime.agents.shipper.forgotten_cache import Kept
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_stream import SETTLE_S, Feed, Move, NotAPosition
+from primetime.storage.spool.segment_stream import SETTLE_S, InvalidPosition, Move, SourceReader
 
 log = logging.getLogger("shipper")
 
@@ -49,7 +49,7 @@ class PositionedSink(Generic[Batch]):
     ) -> None:
         self._spool, self._mine, self._settle_s = spool, mine, settle_s
         self._batch_events = batch_events
-        self._feeds: dict[str, Feed] = {}
+        self._feeds: dict[str, SourceReader] = {}
         self._pending: dict[str, tuple[Move, Batch]] = {}
         self._looked_s: dict[str, float] = {}
         self._lost: dict[str, str] = {}  # sources whose position makes no sense, and why
@@ -98,7 +98,7 @@ class PositionedSink(Generic[Batch]):
         """One step of a source; a position that cannot be is left as it is, and told once."""
         try:
             events = self._step(source, kinds)
-        except NotAPosition as error:
+        except InvalidPosition as error:
             if self._lost.get(source) != str(error):
                 log.error("%s: position in %s: %s: %s", source, self.store, error, self.mended_by)
             self._lost[source] = str(error)
@@ -107,7 +107,7 @@ class PositionedSink(Generic[Batch]):
         self._lost.pop(source, None)
         return events
 
-    def _look_again(self, source: str, feed: Feed, kinds: dict[int, Kind]) -> None:
+    def _look_again(self, source: str, feed: SourceReader, kinds: dict[int, Kind]) -> None:
         """The position may have been beyond the spool, and been mended since."""
         now = time.monotonic()
         if feed.number in kinds or now < self._looked_s.get(source, 0.0) + LOOK_AGAIN_S:
@@ -119,7 +119,9 @@ class PositionedSink(Generic[Batch]):
 
     def _step(self, source: str, kinds: dict[int, Kind]) -> int:
         if source not in self._feeds:
-            self._feeds[source] = Feed(self._spool, source, self.position(source), self._settle_s, whole=self.whole)
+            self._feeds[source] = SourceReader(
+                self._spool, source, self.position(source), self._settle_s, whole=self.whole
+            )
         feed = self._feeds[source]
         if source not in self._pending:
             move = feed.next(kinds, self._batch_events)

@@ -15,7 +15,7 @@ from zlib import crc32
 
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.record import LINE_MAX, head
-from primetime.storage.spool.segment_reader import State, Tail
+from primetime.storage.spool.segment_reader import SegmentReader, State
 from primetime.storage.tables.ledger import DONE, Row
 
 log = logging.getLogger("shipper")
@@ -51,7 +51,7 @@ def continued(fd: int, row: Row, state: State) -> Row | None:
     found = beginning(fd, row.bytes)
     if found is None or found[:2] != (row.records, row.read) or row.crc not in (0, found.crc):
         return None
-    if row.state == DONE and Tail(fd, row.bytes, row.records, row.read, patience_s=0).read(state, 1):
+    if row.state == DONE and SegmentReader(fd, row.bytes, row.records, row.read, patience_s=0).read(state, 1):
         return None
     return replace(row, crc=found.crc)
 
@@ -77,6 +77,6 @@ class Returned:
         """Rename those that nobody writes to any more."""
         for segment in list(self._found):
             if found.get(segment) in (Kind.SEALED, Kind.CLOSED):
-                log.info("%s: is %s now", segment, self._spool.rename_anew(segment))
+                log.info("%s: is %s now", segment, self._spool.rename_to_new_source(segment))
             if found.get(segment) is not Kind.OPEN:
                 self._found.discard(segment)

@@ -23,7 +23,7 @@ from primetime.agents.shipper.config import load
 from primetime.core.event import digest, unverified
 from primetime.storage.spool.directory import Kind, SegmentId, Spool, adopted
 from primetime.storage.spool.record import Record
-from primetime.storage.spool.segment_reader import Fault, Tail
+from primetime.storage.spool.segment_reader import Fault, SegmentReader
 
 _NOTHING: dict[str, Any] = {"bytes": 0, "records": 0, "events": 0, "misplaced": [], "seconds": []}
 
@@ -55,7 +55,7 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
     placed = {"hbase": tuple(hbase) == (0, 0, 0), "redis": redis == 0}
     seconds: list[tuple[int, int]] = []
     with spool.opened(segment) as fd:
-        tail = Tail(fd, patience_s=0)
+        tail = SegmentReader(fd, patience_s=0)
         for record in _records(tail, spool, segment, kind):
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
                 seconds.append((record.received_ms, tail.events - len(record.events)))
@@ -82,7 +82,7 @@ def _begins(record: Record, offset: int) -> bool:
     return at == offset
 
 
-def _records(tail: Tail, spool: Spool, segment: SegmentId, kind: Kind) -> Iterator[Record]:
+def _records(tail: SegmentReader, spool: Spool, segment: SegmentId, kind: Kind) -> Iterator[Record]:
     """Each record, while `tail` stands behind it."""
     state = spool.state(segment, kind)
     while not tail.ended:
@@ -101,7 +101,7 @@ def pending(spool: Spool, positions: Mapping[str, str]) -> Iterator[tuple[bytes,
             continue
         after = int(offset) if segment.number == int(number) else 0
         with contextlib.suppress(FileNotFoundError), spool.opened(segment) as fd:
-            for record in _records(Tail(fd, patience_s=0), spool, segment, kind):
+            for record in _records(SegmentReader(fd, patience_s=0), spool, segment, kind):
                 at = record.payload_at
                 for place, event in enumerate(record.events):
                     if at >= after:

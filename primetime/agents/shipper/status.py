@@ -13,7 +13,7 @@ from typing import Any
 
 from primetime.agents.shipper.sink_kinds import ALONE, sink_of
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.record import LINE_MAX, Head, ends, head
+from primetime.storage.spool.record import LINE_MAX, Header, ends, head
 
 _SUMS = ("batches", "events", "dead_letters", "resent", "retries")
 _NEAR = 1024 * 1024  # how far the header of the next record is looked for
@@ -78,7 +78,7 @@ def _lag(spool: Spool, found: Mapping[SegmentId, Kind], offsets: Mapping[Segment
     return {"lag_bytes": lag_bytes, "lag_events": lag_events, "lag_seconds": round((now_ms - oldest_ms) / 1000, 1)}
 
 
-def _first(fd: int, offset: int) -> Head | None:
+def _first(fd: int, offset: int) -> Header | None:
     """The first record that waits; None when only the end of the segment does. Redis' position may lie inside a record:
     then the next one, received a moment later, or when none is near that one itself, or else the segment's first."""
     line = os.pread(fd, LINE_MAX, offset)

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 import psycopg
 
 from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
-from primetime.storage.classify import are_text
+from primetime.storage.classify import are_utf8
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_stream import SETTLE_S, Move
 from primetime.storage.warehouse.client import (
@@ -69,7 +69,7 @@ class WarehouseSink(PositionedSink[Batch]):
         try:
             return Batch(move.start, move.end, move.gap, move.count, pieces(move.events))
         except UnicodeDecodeError:  # what is no text is a dead letter: HBase does not store it either
-            events = [event for event in b"\n".join(move.events).split(b"\n") if are_text([event])]
+            events = [event for event in b"\n".join(move.events).split(b"\n") if are_utf8([event])]
             return Batch(move.start, move.end, move.gap, len(events), pieces(events))
 
     def apply(self, source: str, batch: Batch) -> Applied | str | None:

@@ -1,12 +1,12 @@
 #!lua
--- Counts one batch of a source and moves its position: all of it or, when the position is another, nothing.
--- KEYS[1] is the position, ARGV[1] the batch as JSON (counting.py).
--- Returns {1, '', events counted, events seen before}, {0, the position}, or {2, ''} while somebody holds the fence, to
--- compare the counts with HBase (primetime/ledger/reconcile.py): then nothing is counted, and the call is made again.
+-- Atomically counts one batch of a source and advances its position. Does nothing if the position does not match.
+-- KEYS[1] is the position, ARGV[1] the batch as JSON (encoding.py).
+-- Returns {1, '', events counted, duplicates}, or {0, current position} on a mismatch, or {2, ''} while the fence is
+-- held to compare the counts with HBase (primetime/ledger/reconcile.py). In that case the caller retries.
 
 local call = redis.call
 local batch = cjson.decode(ARGV[1])
-local CHUNK = 1000 -- arguments a call; Lua's stack holds a few thousand
+local CHUNK = 1000 -- arguments per call; Lua's stack holds a few thousand
 
 if call('EXISTS', 'fence') == 1 then
   return {2, ''}
@@ -16,7 +16,7 @@ if position ~= batch.from then
   return {0, position}
 end
 
--- Which of the batch's identities were counted before. `seen:<quarter>` says that a quarter of an hour has any.
+-- Returns the indexes of identities that were counted before. `seen:<quarter>` exists if that quarter has any.
 local function seen_before(sets)
   local index, found = 1, {}
   for group = 1, #batch.groups, 2 do
@@ -75,7 +75,7 @@ for show, count in pairs(totals) do
   call('INCRBY', 'total:' .. show, count)
 end
 
--- A vote is `<pos_ms>:<id>:<choice>`; the highest wins, so it does not matter which comes first.
+-- A vote is `<pos_ms>:<id>:<choice>`. The highest wins, so the order of arrival does not matter.
 local function parts(vote)
   local pos_ms, id, choice = string.match(vote, '^(%d+):(%w+):(.*)$')
   return tonumber(pos_ms), id, choice
@@ -97,7 +97,7 @@ local function move_tally(tally, moves)
   end
 end
 
--- Users who vote with a valid token: what they have sent without one counts no more.
+-- Withdraws the unverified votes of users who now vote with a valid token.
 local function withdraw_unverified(poll, first, last)
   local vote, tally = unpack(poll.other)
   local standing = call('HMGET', vote, unpack(poll.users, first, last))

@@ -1,6 +1,6 @@
-"""What a move adds to the live counts, as the JSON that apply.lua takes.
+"""Encodes a move's contribution to the live counts as the JSON argument of apply.lua.
 
-Everything that needs no look into Redis is done here: Redis has one core for all collectors.
+All work that needs no data from Redis is done here, because Redis has one core for all collectors.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from primetime.storage.classify import (
     MAX_CHOICE,
     MAX_POLL,
     MAX_USER,
-    Counted,
+    CountFields,
     Data,
-    Fit,
     Unfit,
+    ValidEvents,
     counted,
     kind,
     select,
@@ -28,16 +28,19 @@ from primetime.storage.classify import (
 )
 from primetime.storage.spool.segment_stream import Move
 
-TOGETHER = 250  # events that are looked at as one: more do not stay in the processor's cache
-UNVERIFIED = "/unverified"  # behind a show's name, in the keys of votes without a valid token
+CHUNK_EVENTS = 250  # events parsed together: more do not fit in the CPU cache
+UNVERIFIED = "/unverified"  # suffix of the show's name in the keys of votes without a valid token
 
-Ballot = tuple[int, str, str]  # pos_ms, id, choice: the highest of a user counts
-Polls = dict[tuple[str, str], dict[str, str]]  # (show, poll) → user → ballot as Redis keeps it
+Ballot = tuple[int, str, str]  # pos_ms, id, choice: a user's highest ballot wins
+Polls = dict[tuple[str, str], dict[str, str]]  # (show, poll) → user → ballot as stored in Redis
 
 
 def encode(move: Move, source: str, keep_s: int) -> bytes:
-    """The argument of apply.lua. Identities are kept `keep_s` under the quarter of an hour of their receive time; they
-    are looked for there and in its neighbours, since two collectors' clocks and backlogs differ."""
+    """Return the argument of apply.lua.
+
+    Event identities are retained for `keep_s`, under the quarter of an hour in which they were received. Deduplication
+    also checks both adjacent quarters, because the clocks and backlogs of collectors differ.
+    """
     quarters = [str(quarter) for quarter in (move.quarter, move.quarter - 1, move.quarter + 1)]
     batch = {**_counts(move), "quarters": quarters, "keep_s": keep_s, "from": move.start, "to": move.end}
     if move.gap:
@@ -46,38 +49,41 @@ def encode(move: Move, source: str, keep_s: int) -> bytes:
 
 
 class _Fields(dict[tuple[str, int, Any], int]):
-    """(show, second, type as an event has it) → the number of what it counts in, from 1."""
+    """Maps (show, second, raw event type) to the number of its counter field, starting at 1."""
 
     def __init__(self) -> None:
         super().__init__()
         self.named: list[tuple[str, int, str]] = []
 
-    def numbers(self, found: Fit[Counted]) -> list[int]:
-        """The number for each event."""
-        if not found.second:
-            return [self[each.show, each.pos_ms // 1000, each.type] for each in found.events]
-        types = [each.type for each in found.events]
-        by_type = {type_: self[*found.second, type_] for type_ in dict.fromkeys(types)}
+    def numbers(self, decoded: ValidEvents[CountFields]) -> list[int]:
+        """Return the field number of each event."""
+        if not decoded.second:
+            return [self[event.show, event.pos_ms // 1000, event.type] for event in decoded.events]
+        types = [event.type for event in decoded.events]
+        by_type = {type_: self[*decoded.second, type_] for type_ in dict.fromkeys(types)}
         return list(map(by_type.__getitem__, types))
 
-    def __missing__(self, place: tuple[str, int, Any]) -> int:
-        show, second, type_ = place
+    def __missing__(self, key: tuple[str, int, Any]) -> int:
+        show, second, type_ = key
         name = show, second, kind({"type": type_})
-        if name != place and name in self:
+        if name != key and name in self:
             number = self[name]
         else:
             self.named.append(name)
             number = self[name] = len(self.named)
-        self[place] = number
+        self[key] = number
         return number
 
 
 def _counts(move: Move) -> dict[str, Any]:
-    """Identities by bucket, counts by show, second and type, votes by poll. Lists are for Lua, which counts from 1:
-    `groups` has pairs of bucket and number of members, `field_of` names the entry of `fields` a member counts in."""
+    """Return identities by bucket, counts by show, second and type, and votes by poll.
+
+    `groups` is a flat list of (bucket, member count) pairs. `field_of` gives each member's index into `fields`,
+    starting at 1 as in Lua.
+    """
     fields, polls, unverified_polls = _Fields(), Polls(), Polls()
-    hashes, numbers = _placed(move.events, fields, polls)
-    other_hashes, other_numbers = _placed(move.unverified, fields, unverified_polls)
+    hashes, numbers = _digest_events(move.events, fields, polls)
+    other_hashes, other_numbers = _digest_events(move.unverified, fields, unverified_polls)
     sizes, members, field_of = buckets(hashes + unverified(other_hashes), numbers + other_numbers)
     counts = Counter(field_of)
     return {
@@ -95,33 +101,33 @@ def _counts(move: Move) -> dict[str, Any]:
 
 
 def _as_strings(numbers: list[int]) -> orjson.Fragment:
-    """JSON with numbers in quotes, because Lua's own have only 53 bits. Faster than `str` for each."""
+    """Encode numbers as JSON strings, because Lua's numbers have only 53 bits. Faster than calling `str` on each."""
     return orjson.Fragment(b'["%b"]' % orjson.dumps(numbers)[1:-1].replace(b",", b'","') if numbers else b"[]")
 
 
-def _placed(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[bytes, list[int]]:
-    """The digests of the events that count, and the numbers of their fields. Votes are added to `polls`."""
-    fit, numbers = list[bytes](), list[int]()
-    for first in range(0, len(events), TOGETHER):
-        together = events[first : first + TOGETHER]
-        if found := counted(together):
-            fit += together
-            numbers += fields.numbers(found)
-            _add_votes(polls, found.events)
+def _digest_events(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[bytes, list[int]]:
+    """Return the digests and field numbers of the valid events, and add their votes to `polls`."""
+    valid, numbers = list[bytes](), list[int]()
+    for first in range(0, len(events), CHUNK_EVENTS):
+        chunk = events[first : first + CHUNK_EVENTS]
+        if decoded := counted(chunk):
+            valid += chunk
+            numbers += fields.numbers(decoded)
+            _add_votes(polls, decoded.events)
             continue
-        for event in together:  # one may be unfit, which HBase does not store either
+        for event in chunk:  # skip invalid events, which HBase does not store either
             if not isinstance(selected := select(event), Unfit):
                 type_ = kind(selected)
-                fit.append(event)
+                valid.append(event)
                 numbers.append(fields[selected["show"], selected["pos_ms"] // 1000, type_])
                 if type_ == "vote" and (vote := vote_of(selected)):
                     _add_vote(polls, selected["show"], *vote)
-    return Texts(fit).digests(), numbers
+    return Texts(valid).digests(), numbers
 
 
-def _add_votes(polls: Polls, events: list[Counted]) -> None:
-    """`vote_of` and `_add_vote` for many events, without calls for each. Their parser has checked the lengths."""
-    show = poll = ""  # of the vote before; no show has this name
+def _add_votes(polls: Polls, events: list[CountFields]) -> None:
+    """Apply `vote_of` and `_add_vote` to many events, inlined for speed. The parser has checked the lengths."""
+    show = poll = ""  # of the previous vote; no show has an empty name
     votes: dict[str, str] = {}
     for event in events:
         if event.type != "vote" or type(data := event.data) is not Data or (user := event.user) is None:
@@ -140,7 +146,7 @@ def _add_votes(polls: Polls, events: list[Counted]) -> None:
 
 
 def vote_of(event: dict[str, Any]) -> tuple[str, str, Ballot] | None:
-    """Poll, user and ballot of an event of type vote; None when it is no vote that counts."""
+    """Return (poll, user, ballot) for an event of type vote, or None if the vote is not valid."""
     data, user = event.get("data"), short(event.get("user"), MAX_USER)
     if type(data) is not dict or user is None:
         return None
@@ -151,7 +157,7 @@ def vote_of(event: dict[str, Any]) -> tuple[str, str, Ballot] | None:
 
 
 def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot) -> None:
-    """Of a user's votes in one batch only the last can win."""
+    """Add a vote. Only a user's highest ballot in a batch can win, so the others are dropped."""
     votes = polls.setdefault((show, poll), {})
     if user in votes:
         pos_ms, event_id, choice = votes[user].split(":", 2)
@@ -160,13 +166,13 @@ def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot) -> 
 
 
 def vote_keys(show: str, poll: str, verified: bool = True) -> tuple[str, str]:
-    """The hashes of a poll's votes and of their tally. No show has a slash in its name."""
-    place = f"{show if verified else show + UNVERIFIED}:{poll}"
-    return f"vote:{place}", f"tally:{place}"
+    """Return the keys of a poll's vote hash and tally hash. Show names have no slash, so the suffix is unambiguous."""
+    suffix = f"{show if verified else show + UNVERIFIED}:{poll}"
+    return f"vote:{suffix}", f"tally:{suffix}"
 
 
 def _ballots(show: str, poll: str, votes: dict[str, str], verified: bool) -> dict[str, Any]:
-    """`other`: where the same users may have voted without a valid token, or with one."""
+    """Encode a poll's votes. `other` holds the keys for the same poll with the opposite value of `verified`."""
     vote, tally = vote_keys(show, poll, verified)
     return {
         "vote": vote,

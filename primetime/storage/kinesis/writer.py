@@ -1,4 +1,4 @@
-"""Puts events into a stream of Kinesis: many in a record, and what is refused again."""
+"""Writes events to a Kinesis stream as aggregated records, and retains rejected records for a retry."""
 
 from __future__ import annotations
 
@@ -12,41 +12,41 @@ from primetime.storage.kinesis.aggregation import aggregated
 if TYPE_CHECKING:
     from primetime.drivers.aws.kinesis import StreamsDriver
 
-RECORD_BYTES = 50_000  # a stream is paid by 25 KB, and a shard takes 1 MB a second: few must not fill it
-MOST_RECORDS, MOST_BYTES = 500, 5_000_000  # of one call, keys included; AWS's limit is 5 MiB
+RECORD_BYTES = 50_000  # AWS bills per 25 KB, and a few records must not fill a shard's 1 MB a second
+MAX_RECORDS, MAX_BYTES = 500, 5_000_000  # per call, keys included; AWS's limit is 5 MiB
 
-Record = tuple[str, bytes]  # its key, which decides the shard, and its data
+Record = tuple[str, bytes]  # partition key, data
 
 
 class StreamRefused(PrimetimeError):
-    """A stream took nothing of what it was given."""
+    """The stream rejected every record of a call."""
 
 
 class Stream:
-    """A stream by its name. `connect` is called until it gives a client."""
+    """A Kinesis stream. `connect` is retried until it returns a client."""
 
     def __init__(self, name: str, connect: Callable[[], StreamsDriver]) -> None:
         self._name, self._connect = name, connect
         self._client: StreamsDriver | None = None
 
     def put(self, waiting: list[Record]) -> bool:
-        """Put what fits into one call, and leave in `waiting` what is not taken yet; whether nothing was refused.
+        """Send as many records as fit in one call, and remove the accepted ones from `waiting`.
 
-        StreamRefused when everything was, and PrimetimeError when AWS cannot be asked.
+        Returns whether none was rejected. Raises StreamRefused if all were, and PrimetimeError if the call fails.
         """
         self._client = self._client or self._connect()
-        now = _that_fit(waiting)
-        answers = self._client.put_records(self._name, now)
-        refused = [(record, why) for record, why in zip(now, answers, strict=True) if why]
-        waiting[: len(now)] = [record for record, _ in refused]
-        if len(refused) == len(now):
-            _, why = refused[0]
-            raise StreamRefused(f"stream {self._name} takes nothing now: {why.code}: {why.message}")
+        batch = _first_call(waiting)
+        results = self._client.put_records(self._name, batch)
+        refused = [(record, failure) for record, failure in zip(batch, results, strict=True) if failure]
+        waiting[: len(batch)] = [record for record, _ in refused]
+        if len(refused) == len(batch):
+            _, failure = refused[0]
+            raise StreamRefused(f"stream {self._name} takes nothing now: {failure.code}: {failure.message}")
         return not refused
 
 
 def records(events: Sequence[bytes]) -> Iterator[Record]:
-    """Many events to a record, whose keys spread over the shards."""
+    """Pack events into aggregated records, with partition keys that spread over the shards."""
     first = size = 0
     for number, event in enumerate(events, 1):
         size += len(event)
@@ -56,11 +56,11 @@ def records(events: Sequence[bytes]) -> Iterator[Record]:
             first, size = number, 0
 
 
-def _that_fit(records: list[Record]) -> list[Record]:
-    """As many as one call may have."""
+def _first_call(records: list[Record]) -> list[Record]:
+    """Return the leading records that fit in one call."""
     size = 0
-    for number, (key, data) in enumerate(records[:MOST_RECORDS]):
+    for number, (key, data) in enumerate(records[:MAX_RECORDS]):
         size += len(key) + len(data)
-        if size > MOST_BYTES:
+        if size > MAX_BYTES:
             return records[:number]
-    return records[:MOST_RECORDS]
+    return records[:MAX_RECORDS]

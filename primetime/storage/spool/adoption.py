@@ -1,11 +1,12 @@
-"""Spools that outlived their instances: taken over by one that lives in the same zone.
+"""Adoption of orphaned spool volumes by a running instance in the same availability zone.
 
-AWS attaches a volume to one instance alone, so the attachment is the lease: of two guards that want it one is refused,
-and when its holder dies it is free again. What the holder does next follows from the volume's tags, from what this host
-was asked (a file for each volume under `wanted`) and from what it answered (a file of the same name under `results`):
-so a guard may die between any two calls, and none of them is harmful twice.
+AWS attaches a volume to only one instance, so the attachment acts as a lease: if two guards race, one is refused, and
+the volume is free again when its holder dies. The holder derives its next action from the volume's tags, the requests
+to this host (one file per volume under `wanted`) and their results (a file of the same name under `results`). Every
+action is idempotent, so a guard may die between any two calls.
 
-Every volume that nobody has is looked into, those that were drained too: only who looks knows that nothing is left.
+Every unattached volume without a shipped or kept tag is inspected, even if its instance drained: only reading the
+volume proves that it is empty.
 """
 
 from __future__ import annotations
@@ -27,82 +28,87 @@ from primetime.drivers.aws.tags import ADOPTED_DEVICES, KEPT, NAME, OWNER, SHIPP
 log = logging.getLogger("guard")
 
 LOOK_EVERY_S = 20.0
-ORPHAN_S = 60.0  # so long nobody has it: one of an instance that is being launched is free for moments, too
-AT_ONCE = 2  # so many a host takes: its own spool comes first
-EMPTY = "shipped"  # a result: nothing is left on it
-REASON_BYTES = 200  # a tag's value takes 256
+ORPHAN_S = 60.0  # time unattached before adoption: a launching instance's volume is also briefly free
+MAX_ADOPTED = 2  # adopted volumes per host: its own spool has priority
+EMPTY = "shipped"  # the result for a volume with no events left
+REASON_BYTES = 200  # AWS limits a tag value to 256 characters
 
 
 class Act(Enum):
-    """One call, or one file. Each may be done twice."""
+    """An idempotent step: one API call or one file write. The value is its log message."""
 
-    ATTACH = "take the spool of an instance that is gone"
-    ASK = "have its events shipped"
-    MARK = "mark its volume: shipped"
-    KEEP = "mark its volume: cannot be shipped"
-    DETACH = "let its volume go"
-    DELETE = "delete a volume that is shipped"
+    ATTACH = "attach the spool volume of a terminated instance"
+    ASK = "request shipping of its events"
+    MARK = "tag the volume as shipped"
+    KEEP = "tag the volume as kept: it cannot be shipped"
+    DETACH = "detach the volume"
+    DELETE = "delete the shipped volume"
 
 
 @dataclass(frozen=True)
-class Around:
-    """What one guard sees of spools' volumes at one moment. `results` and `wanted` are of `request`s."""
+class VolumeState:
+    """A snapshot of the spool volumes, as one guard observes them.
+
+    `requested` and `results` are keyed by `request(volume)`.
+    """
 
     instance: str
     zone: str
     volumes: Sequence[Volume]
-    free_s: Mapping[str, float]  # volume → how long it has been seen with nobody
-    wanted: frozenset[str] = frozenset()
+    free_s: Mapping[str, float]  # volume id → seconds for which it has been observed unattached
+    requested: frozenset[str] = frozenset()
     results: Mapping[str, str] = field(default_factory=dict)
-    going: bool = False
-    patience_s: float = ORPHAN_S
+    is_terminating: bool = False
+    orphan_after_s: float = ORPHAN_S
 
-    def mine(self) -> list[Volume]:
-        """Volumes of others that are attached here."""
-        return [each for each in self.volumes if each.instance == self.instance and each.device != SPOOL_DEVICE]
+    def adopted(self) -> list[Volume]:
+        """Return the volumes of other instances that are attached to this one."""
+        return [volume for volume in self.volumes if volume.instance == self.instance and volume.device != SPOOL_DEVICE]
 
     def own(self) -> list[Volume]:
-        """The volume that this instance's own spool is on."""
-        return [each for each in self.volumes if (each.instance, each.device) == (self.instance, SPOOL_DEVICE)]
+        """Return the volume that holds this instance's own spool."""
+        return [volume for volume in self.volumes if (volume.instance, volume.device) == (self.instance, SPOOL_DEVICE)]
 
 
 def request(volume: Volume) -> str:
-    """What a host calls a volume in this very attachment: an answer of an earlier one says nothing."""
+    """Return the request name for this attachment of a volume. Results of earlier attachments never match it."""
     return f"{volume.id}.{volume.attached_at}"
 
 
-def decide(seen: Around) -> list[tuple[Act, Volume]]:
-    """What to do now, in order."""
-    found = [each for volume in seen.mine() for each in _held(seen, volume)]
-    free = [each for each in seen.volumes if each.state == "available" and each.zone == seen.zone]
-    found += [(Act.DELETE, each) for each in free if SHIPPED in each.tags]
+def decide(state: VolumeState) -> list[tuple[Act, Volume]]:
+    """Return the next actions, in order."""
+    actions = [action for volume in state.adopted() for action in _next_actions(state, volume)]
+    free = [candidate for candidate in state.volumes if candidate.state == "available" and candidate.zone == state.zone]
+    actions += [(Act.DELETE, candidate) for candidate in free if SHIPPED in candidate.tags]
     orphans = [
-        each for each in free if not {SHIPPED, KEPT} & set(each.tags) and seen.free_s[each.id] >= seen.patience_s
+        candidate
+        for candidate in free
+        if not {SHIPPED, KEPT} & set(candidate.tags) and state.free_s[candidate.id] >= state.orphan_after_s
     ]
-    if orphans and not seen.going and len(seen.mine()) < AT_ONCE:
-        found.append((Act.ATTACH, min(orphans, key=lambda each: _order(seen, each))))
-    return found
+    if orphans and not state.is_terminating and len(state.adopted()) < MAX_ADOPTED:
+        actions.append((Act.ATTACH, min(orphans, key=lambda candidate: _sort_key(state, candidate))))
+    return actions
 
 
-def _held(seen: Around, volume: Volume) -> list[tuple[Act, Volume]]:
-    """What is next for a volume that is attached here."""
+def _next_actions(state: VolumeState, volume: Volume) -> list[tuple[Act, Volume]]:
+    """Return the next actions for a volume that is attached to this instance."""
     if volume.attachment != "attached":
-        return []  # on its way
-    result = seen.results.get(request(volume))
+        return []  # still attaching or detaching
+    result = state.results.get(request(volume))
     if result is None:
-        return [] if request(volume) in seen.wanted else [(Act.ASK, volume)]
+        return [] if request(volume) in state.requested else [(Act.ASK, volume)]
     if result == EMPTY:
         return [*([] if SHIPPED in volume.tags else [(Act.MARK, volume)]), (Act.DETACH, volume)]
     return [*([] if KEPT in volume.tags else [(Act.KEEP, volume)]), (Act.DETACH, volume)]
 
 
-def _order(seen: Around, volume: Volume) -> bytes:
-    """Another one for each guard, so that they do not all ask for the same volume."""
-    return hashlib.sha256(f"{volume.id} {seen.instance}".encode()).digest()
+def _sort_key(state: VolumeState, volume: Volume) -> bytes:
+    """Return a sort key that differs between guards, so that they do not all race for the same volume."""
+    return hashlib.sha256(f"{volume.id} {state.instance}".encode()).digest()
 
 
-class Desk(Protocol):
-    """How a host is asked, and what it has answered: `templates/guard/adopt-spool.py` is on the other side."""
+class AdoptionChannel(Protocol):
+    """Requests to ship a volume, and their results. `templates/guard/adopt-spool.py` handles the requests."""
 
     def asked(self) -> frozenset[str]: ...
 
@@ -113,18 +119,18 @@ class Desk(Protocol):
 
 @dataclass(frozen=True)
 class Folders:
-    """The desk of the host that this runs on."""
+    """An adoption channel made of two directories on this host."""
 
     wanted: Path
     results: Path
 
     def asked(self) -> frozenset[str]:
-        return frozenset(each.name for each in self.wanted.iterdir()) if self.wanted.is_dir() else frozenset()
+        return frozenset(path.name for path in self.wanted.iterdir()) if self.wanted.is_dir() else frozenset()
 
     def answered(self) -> dict[str, str]:
         if not self.results.is_dir():
             return {}
-        return {each.name: each.read_text().strip() for each in self.results.iterdir() if "." in each.name[1:]}
+        return {path.name: path.read_text().strip() for path in self.results.iterdir() if "." in path.name[1:]}
 
     def ask(self, name: str) -> None:
         self.wanted.mkdir(exist_ok=True)
@@ -132,7 +138,7 @@ class Folders:
 
 
 class Adoption:
-    """One guard's part in it."""
+    """Attaches orphaned volumes to this instance, has them shipped, and releases them."""
 
     def __init__(
         self,
@@ -140,87 +146,87 @@ class Adoption:
         zone: str,
         tags: Mapping[str, str],
         volumes: Callable[[], Volumes],
-        desk: Desk,
+        desk: AdoptionChannel,
         clock: Callable[[], float] = time.monotonic,
         patience_s: float = ORPHAN_S,
         look_every_s: float = LOOK_EVERY_S,
     ) -> None:
-        """`tags` of its group, whose name its volumes carry."""
-        self._patience_s, self._look_every_s = patience_s, look_every_s
-        self._instance, self._zone, self._desk, self._clock = instance, zone, desk, clock
+        """`tags` are those of the instance's group. Its volumes carry the same owner and name tags."""
+        self._orphan_after_s, self._poll_interval_s = patience_s, look_every_s
+        self._instance, self._zone, self._channel, self._clock = instance, zone, desk, clock
         self._tags = {OWNER: tags[OWNER], NAME: tags[NAME]}
         self._volumes = volumes
         self._free_since: dict[str, float] = {}
-        self._looked_s = float("-inf")
-        self._held: list[Volume] = []
-        self._serves = False  # that its own spool has no mark is known
+        self._polled_s = float("-inf")
+        self._adopted: list[Volume] = []
+        self._is_own_unmarked = False  # true once this instance's own volume is known to have no shipped tag
 
     def is_busy(self) -> bool:
-        """Whether a volume of another's is here of which nobody knows yet that it can be let go."""
-        answered = self._desk.answered()
-        return any(request(each) not in answered for each in self._held)
+        """Return whether an adopted volume is still waiting for its result."""
+        answered = self._channel.answered()
+        return any(request(volume) not in answered for volume in self._adopted)
 
     def step(self, going: bool) -> list[Act]:
-        """One look, when it is time for one, and what follows from it.
+        """Poll the volumes if a poll is due, and return the actions carried out. `going`: the instance is terminating.
 
-        PrimetimeError when something could not be done for a volume: then everything was done for the others.
+        Raises PrimetimeError if an action failed for a volume, after all other volumes have been handled.
         """
-        if self._clock() < self._looked_s + self._look_every_s:
+        if self._clock() < self._polled_s + self._poll_interval_s:
             return []
-        self._looked_s = self._clock()
-        seen = self._look(going)
-        if not going and not self._serves:
-            self._unmark_own(seen)
-        self._held = seen.mine()
-        done, troubles = [], dict[str, str]()
-        for act, volume in decide(seen):
-            if volume.id in troubles:
-                continue  # its next act counts on this one
+        self._polled_s = self._clock()
+        state = self._observe(going)
+        if not going and not self._is_own_unmarked:
+            self._unmark_own(state)
+        self._adopted = state.adopted()
+        done, errors = [], dict[str, str]()
+        for act, volume in decide(state):
+            if volume.id in errors:
+                continue  # later actions for this volume depend on the failed one
             try:
-                if self._do(act, volume, seen):
+                if self._apply(act, volume, state):
                     log.info("%s: %s", volume.id, act.value)
                     done.append(act)
             except (PrimetimeError, OSError) as error:
-                troubles[volume.id] = f"{volume.id}: {act.value}: {error}"
-        if troubles:
-            raise PrimetimeError("; ".join(troubles.values()))
+                errors[volume.id] = f"{volume.id}: {act.value}: {error}"
+        if errors:
+            raise PrimetimeError("; ".join(errors.values()))
         return done
 
     def mark_own(self) -> None:
-        """Say of this instance's own spool that nothing is left on it: nobody need look into it."""
-        for each in self._look(going=True).own():
-            self._volumes().ex_mark_volume(each.id, {SHIPPED: self._now()})
+        """Tag this instance's own volume as shipped, so that no guard needs to inspect it."""
+        for volume in self._observe(going=True).own():
+            self._volumes().ex_mark_volume(volume.id, {SHIPPED: self._now()})
 
-    def _unmark_own(self, seen: Around) -> None:
-        """Whoever takes events has a spool that must be looked into when it dies."""
-        for each in seen.own():
-            if SHIPPED in each.tags:
-                self._volumes().ex_unmark_volume(each.id, [SHIPPED])
-        self._serves = True
+    def _unmark_own(self, state: VolumeState) -> None:
+        """Remove the shipped tag: the spool of an instance that accepts events must be inspected if it dies."""
+        for volume in state.own():
+            if SHIPPED in volume.tags:
+                self._volumes().ex_unmark_volume(volume.id, [SHIPPED])
+        self._is_own_unmarked = True
 
-    def _look(self, going: bool) -> Around:
+    def _observe(self, going: bool) -> VolumeState:
         volumes = self._volumes().list_volumes(self._tags, self._zone)
-        free = [each.id for each in volumes if each.state == "available"]
-        self._free_since = {each: self._free_since.get(each, self._clock()) for each in free}
-        free_s = {each: self._clock() - since for each, since in self._free_since.items()}
-        asked, answered = self._desk.asked(), self._desk.answered()
-        return Around(self._instance, self._zone, volumes, free_s, asked, answered, going, self._patience_s)
+        free = [volume.id for volume in volumes if volume.state == "available"]
+        self._free_since = {volume_id: self._free_since.get(volume_id, self._clock()) for volume_id in free}
+        free_s = {volume_id: self._clock() - since for volume_id, since in self._free_since.items()}
+        asked, answered = self._channel.asked(), self._channel.answered()
+        return VolumeState(self._instance, self._zone, volumes, free_s, asked, answered, going, self._orphan_after_s)
 
-    def _do(self, act: Act, volume: Volume, seen: Around) -> bool:
-        """Whether it was done: another guard may have been first."""
+    def _apply(self, act: Act, volume: Volume, state: VolumeState) -> bool:
+        """Carry out an action. Return False if another guard was faster."""
         volumes = self._volumes()
         try:
             if act is Act.ATTACH:
-                taken = {each.device for each in seen.mine()}
-                device = next(each for each in ADOPTED_DEVICES if each not in taken)
+                in_use = {adopted.device for adopted in state.adopted()}
+                device = next(name for name in ADOPTED_DEVICES if name not in in_use)
                 volumes.attach_volume(volume.id, self._instance, device)
-                self._looked_s = float("-inf")  # the next look asks for it
+                self._polled_s = float("-inf")  # poll again at once, to request the shipping
             elif act is Act.ASK:
-                self._desk.ask(request(volume))
+                self._channel.ask(request(volume))
             elif act is Act.MARK:
                 volumes.ex_mark_volume(volume.id, {SHIPPED: self._now()})
             elif act is Act.KEEP:
-                reason = seen.results[request(volume)].encode()[:REASON_BYTES].decode(errors="ignore")
+                reason = state.results[request(volume)].encode()[:REASON_BYTES].decode(errors="ignore")
                 volumes.ex_mark_volume(volume.id, {KEPT: reason})
             elif act is Act.DETACH:
                 volumes.detach_volume(volume.id, self._instance)

@@ -1,7 +1,4 @@
-"""The spool directory as a channel: which segments there are, in what state, and their removal.
-
-Used by the sinks (each scans for itself) and by the supervisor.
-"""
+"""The spool directory: lists segments, reports their state and removes them. Each process scans it independently."""
 
 from __future__ import annotations
 
@@ -21,12 +18,12 @@ from primetime.core.event import ULID, ulid
 from primetime.storage.spool.segment_reader import Closed, Live, Sealed, State
 
 _NAME = re.compile(rf"({ULID.pattern}-w[0-9]{{2}})-([0-9]{{10}})\.(open|sealed|closed)")
-ENDING_S = 5.0  # what a killed shipper's lanes take at most to end on a busy machine
-_RESCAN_S = 1.0  # a directory's change time is coarse: two changes within a tick may look like one
+LOCK_TIMEOUT_S = 5.0  # the longest that a killed shipper's lanes take to exit on a busy machine
+_RESCAN_S = 1.0  # a directory's mtime is coarse: two changes within one tick may look like one
 
 
 class SegmentId(NamedTuple):
-    """A segment's name: its source (`<spool ULID>-w<WW>`) and its number there. Sorts in order of writing."""
+    """A segment's name: its source (`<spool ULID>-w<WW>`) and its number in that source. Sorts in write order."""
 
     source: str
     number: int
@@ -40,11 +37,11 @@ class SegmentId(NamedTuple):
 
 
 class Kind(Enum):
-    """What the directory says about a segment."""
+    """A segment's state, according to its file names."""
 
     OPEN = "open"
     SEALED = "sealed"
-    CLOSED = "closed"  # .open with a sidecar
+    CLOSED = "closed"  # an .open file with a .closed sidecar: its writer died
 
 
 class Spool:
@@ -52,17 +49,17 @@ class Spool:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self._found: dict[SegmentId, Kind] = {}
+        self._segments: dict[SegmentId, Kind] = {}
         self._changed_ns, self._scanned_s = -1, float("-inf")
 
     def scan(self) -> dict[SegmentId, Kind]:
-        """Every segment, in order of source and number. A renaming under way may hide one until the next look."""
+        """Return all segments, ordered by source and number. A concurrent rename may hide one until the next scan."""
         changed_ns = self.directory.stat().st_mtime_ns
         now = time.monotonic()
         if changed_ns != self._changed_ns or now > self._scanned_s + _RESCAN_S:
-            self._found = self._scan()
+            self._segments = self._scan()
             self._changed_ns, self._scanned_s = changed_ns, now
-        return self._found
+        return self._segments
 
     def _scan(self) -> dict[SegmentId, Kind]:
         suffixes: dict[SegmentId, set[str]] = {}
@@ -71,29 +68,29 @@ class Spool:
         return {segment: kind for segment in sorted(suffixes) if (kind := _kind(suffixes[segment]))}
 
     def last_numbers(self) -> dict[str, int]:
-        """Source → the last number that its worker has used for a segment that appeared (docs/architecture.md)."""
+        """Return, for each source, the number of the last segment that its worker created."""
         with contextlib.suppress(FileNotFoundError):
             ulid = (self.directory / "spool.ulid").read_text().strip()
-            found = (_last_number(path, ulid) for path in sorted(self.directory.glob("w[0-9][0-9].number")))
-            return dict(last for last in found if last)
+            numbers = (_last_number(path, ulid) for path in sorted(self.directory.glob("w[0-9][0-9].number")))
+            return dict(last for last in numbers if last)
         return {}
 
     def path(self, segment: SegmentId, suffix: str) -> Path:
         return self.directory / f"{segment}.{suffix}"
 
     def exists(self, segment: SegmentId) -> bool:
-        """Whether a segment is there, whatever a scan saw. In this order: a renaming goes from open to sealed."""
+        """Check the disk, bypassing the scan cache. Tests .open first, because a rename goes from .open to .sealed."""
         return self.path(segment, "open").exists() or self.path(segment, "sealed").exists()
 
     def open(self, segment: SegmentId) -> int:
-        """A descriptor for reading; it stays good when the segment is renamed. FileNotFoundError when it is gone."""
+        """Return a read-only descriptor, which survives a rename. Raises FileNotFoundError if the segment is gone."""
         with contextlib.suppress(FileNotFoundError):
             return os.open(self.path(segment, "open"), os.O_RDONLY | os.O_CLOEXEC)
         return os.open(self.path(segment, "sealed"), os.O_RDONLY | os.O_CLOEXEC)
 
     @contextlib.contextmanager
     def opened(self, segment: SegmentId) -> Iterator[int]:
-        """`open`, and closed again at the end of the block."""
+        """Like `open`, but closes the descriptor at the end of the block."""
         fd = self.open(segment)
         try:
             yield fd
@@ -101,7 +98,7 @@ class Spool:
             os.close(fd)
 
     def state(self, segment: SegmentId, kind: Kind) -> State:
-        """What a tail may expect of a segment that a scan found to be `kind`. A damaged sidecar promises nothing."""
+        """Return the reader state for a segment scanned as `kind`. A damaged sidecar guarantees no valid bytes."""
         if kind is Kind.CLOSED:
             try:
                 return Closed(int(json.loads(self.path(segment, "closed").read_bytes())["bytes"]))
@@ -110,31 +107,32 @@ class Spool:
         return Sealed() if kind is Kind.SEALED else Live()
 
     def remove(self, segment: SegmentId) -> None:
-        """Delete a segment, then its sidecar: the other way round its writer would be found dead a second time."""
+        """Delete a segment, then its sidecar. In the reverse order, the segment could be closed a second time."""
         for suffix in ("sealed", "open", "closed"):
             self.path(segment, suffix).unlink(missing_ok=True)
         self._changed_ns = -1
 
-    def rename_anew(self, segment: SegmentId) -> SegmentId:
-        """Make a segment that nobody writes to the first and only one of a source that has never been: its new name."""
+    def rename_to_new_source(self, segment: SegmentId) -> SegmentId:
+        """Rename a segment that has no writer to number 1 of a new source, and return the new name."""
         ulid_ = ulid(time.time_ns() // 1_000_000, int.from_bytes(os.urandom(10)))
         renamed = SegmentId(f"{ulid_}-w{segment.worker:02d}", 1)
-        for suffix in ("sealed", "open", "closed"):  # a sidecar that is left behind is an orphan, and written again
+        # a sidecar left behind by a crash is an orphan, and is written again
+        for suffix in ("sealed", "open", "closed"):
             with contextlib.suppress(FileNotFoundError):
                 self.path(segment, suffix).rename(self.path(renamed, suffix))
         self._changed_ns = -1
         return renamed
 
     def declare_format(self) -> None:
-        """Tell the collector that it may write records with unverified events: this shipper reads them."""
+        """Signal to the collector that this shipper reads P2 records, which can hold unverified events."""
         path = self.directory / "spool.P2"
         if not path.exists():
             path.touch(0o640)
 
     def remove_orphans(self) -> None:
-        """Delete sidecars whose segment is gone, and half-written ones: what a killed shipper was doing."""
-        for half in self.directory.glob("*.closed.tmp"):
-            half.unlink()
+        """Delete what a killed shipper left behind: half-written sidecars, and sidecars without a segment."""
+        for temporary in self.directory.glob("*.closed.tmp"):
+            temporary.unlink()
         for segment, suffix in list(self._names()):
             if suffix == "closed" and not self.exists(segment):
                 self.path(segment, "closed").unlink(missing_ok=True)
@@ -155,22 +153,22 @@ def _kind(suffixes: set[str]) -> Kind | None:
 
 
 def adopted(directory: Path) -> list[Path]:
-    """Spools of instances that are gone, which the host of this one ships: beside it, each on a volume of its own."""
-    beside = directory.with_name(f"{directory.name}-adopted")
-    return sorted(each for each in beside.iterdir() if each.is_dir()) if beside.is_dir() else []
+    """Return the spools that this host adopted from terminated instances. Each is on its own volume."""
+    parent = directory.with_name(f"{directory.name}-adopted")
+    return sorted(path for path in parent.iterdir() if path.is_dir()) if parent.is_dir() else []
 
 
 @contextlib.contextmanager
-def only_shipper(directory: Path, patience_s: float = ENDING_S) -> Iterator[None]:
-    """Hold the spool directory's lock: two shippers would each write the other's ledger rows.
+def exclusive_lock(directory: Path, timeout_s: float = LOCK_TIMEOUT_S) -> Iterator[None]:
+    """Lock the spool directory, because two shippers would overwrite each other's ledger rows.
 
-    PrimetimeError when another holds it for longer than `patience_s`: the lanes of one that was killed hold it until
-    they have ended too.
+    Raises PrimetimeError if the lock is not free within `timeout_s`. The wait is needed because the lanes of a killed
+    shipper hold the lock until they exit.
     """
     fd = os.open(directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    deadline = time.monotonic() + patience_s
+    deadline = time.monotonic() + timeout_s
     try:
-        while not _locked(fd):
+        while not _try_lock(fd):
             if time.monotonic() >= deadline:
                 raise PrimetimeError(f"{directory}: another shipper is at work here: stop it first")
             time.sleep(0.02)
@@ -179,7 +177,7 @@ def only_shipper(directory: Path, patience_s: float = ENDING_S) -> Iterator[None
         os.close(fd)
 
 
-def _locked(fd: int) -> bool:
+def _try_lock(fd: int) -> bool:
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -188,12 +186,12 @@ def _locked(fd: int) -> bool:
 
 
 def _last_number(path: Path, ulid: str) -> SegmentId | None:
-    """What a worker's number file says; `ulid` is the spool's, which a file without one means."""
-    number, _, own = path.read_text().strip().partition(" ")
+    """Parse a worker's number file. If the file names no ULID, the spool's `ulid` applies."""
+    number, _, worker_ulid = path.read_text().strip().partition(" ")
     if not number.isdecimal():
         return None
-    source = f"{own or ulid}-{path.stem}"
-    with contextlib.suppress(FileNotFoundError):  # reserved for a segment that has not appeared yet
+    source = f"{worker_ulid or ulid}-{path.stem}"
+    with contextlib.suppress(FileNotFoundError):  # the number may be reserved for a segment that does not exist yet
         if int(path.with_name(f"{path.stem}.next").stat().st_mtime) == int(number):
             return SegmentId(source, int(number) - 1)
     return SegmentId(source, int(number))

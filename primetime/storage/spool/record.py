@@ -1,7 +1,7 @@
-"""The spool's record format (docs/architecture.md, "Spool"): one committed group, a header line and its event lines.
+"""The spool's record format. A record is one group commit: a header line, then one line per event.
 
-`parse` judges the bytes at one place of a segment; the tail decides what that means for a segment that is still
-being written and for one that is finished.
+`parse` classifies the bytes at one offset of a segment. The segment reader decides what the result means, which depends
+on whether the segment is still being written.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import re
 from typing import NamedTuple
 from zlib import crc32
 
-# P2 has a number more: how many of its events are unverified
+# A P2 header has one more field than P1: the number of unverified events.
 _HEADER = re.compile(
     rb"P(?:1|(2)) ([1-9][0-9]{0,9}) ([1-9][0-9]{0,11}) ([1-9][0-9]{0,9}) ([0-9]{1,15}) "
     rb"(?(1)([1-9][0-9]{0,9}) )([0-9a-f]{8})\n"
@@ -21,25 +21,25 @@ _CRC_AND_NEWLINE = 9
 
 
 class Record(NamedTuple):
-    """One committed group. Offsets are absolute in the segment."""
+    """One group commit. Offsets are relative to the start of the segment."""
 
     offset: int
     payload_at: int
     end: int
     received_ms: int
-    events: list[bytes]  # read whole, all of them as one text, a line each
-    crc: int = 0  # as its header says, which is right
-    whole: int = 0  # how many events such a text has
-    unverified: int = 0  # how many of the events, the last ones, came without a valid token
+    events: list[bytes]  # one item per event; if parsed with `whole`, a single item with one line per event
+    crc: int = 0  # from the header, already checked
+    whole: int = 0  # if parsed with `whole`, the number of events; otherwise 0
+    unverified: int = 0  # number of events, at the end of the record, that had no valid token
 
     @property
     def number(self) -> int:
-        """How many events it has."""
+        """The number of events."""
         return self.whole or len(self.events)
 
-    def has_verified(self, place: int) -> bool:
-        """Whether the event at that place came with a valid token, or to a collector that marks none."""
-        return place < len(self.events) - self.unverified
+    def has_verified(self, index: int) -> bool:
+        """Return whether the event at `index` had a valid token, or came from a collector that marks no events."""
+        return index < len(self.events) - self.unverified
 
 
 class Trailer(NamedTuple):
@@ -51,23 +51,24 @@ class Trailer(NamedTuple):
     end: int
 
 
-class Broken(NamedTuple):
-    """Bytes that are no record: corruption in a finished segment, perhaps a write under way in an open one."""
+class Malformed(NamedTuple):
+    """Bytes that are not a record: corruption in a finished segment, possibly a write in progress in an open one."""
 
     reason: str
 
 
-class Cut(NamedTuple):
-    """The written bytes end before the record does. Of a readable header: where its events begin, and their number."""
+class Truncated(NamedTuple):
+    """The written bytes end before the record does. The fields are set if the header is readable."""
 
     payload_at: int = 0
     events: int = 0
 
 
-def parse(buffer: bytes, at: int, base: int, seq: int, whole: bool = False) -> Record | Trailer | Broken | Cut:
-    """What stands at `buffer[at]`, which is at `base + at` in its segment. `whole`: its events are not taken apart.
+def parse(buffer: bytes, at: int, base: int, seq: int, whole: bool = False) -> Record | Trailer | Malformed | Truncated:
+    """Parse the item at `buffer[at]`, which is at offset `base + at` of its segment.
 
-    `buffer` holds no zero bytes (not yet written); `seq` is the number that the next record must have.
+    `buffer` must contain no zero bytes (unwritten space). `seq` is the sequence number that the record must have. With
+    `unsplit`, the payload is not split into events.
     """
     header = _HEADER.match(buffer, at)
     if header is None:
@@ -76,34 +77,37 @@ def parse(buffer: bytes, at: int, base: int, seq: int, whole: bool = False) -> R
     payload_at = header.end()
     end = payload_at + int(size)
     if int(number) != seq:
-        return Broken(f"record {int(number)} where {seq} belongs")
+        return Malformed(f"record {int(number)} where {seq} belongs")
     if end > len(buffer):
-        return Cut(base + payload_at, int(count))
+        return Truncated(base + payload_at, int(count))
     crc, view = int(checksum, 16), memoryview(buffer)
     if crc32(view[payload_at:end], crc32(view[at : payload_at - _CRC_AND_NEWLINE])) != crc:
-        return Broken("wrong checksum")
-    if whole:  # its checksum is right, so it has as many as its header says
+        return Malformed("wrong checksum")
+    if whole:  # the checksum matches, so the header's event count can be trusted
         return Record(
             base + at, base + payload_at, base + end, int(received_ms), [buffer[payload_at : end - 1]], crc, int(count)
         )
     events = buffer[payload_at:end].split(b"\n")
     if events.pop() or len(events) != int(count):
-        return Broken(f"{len(events)} events where the header says {int(count)}")
+        return Malformed(f"{len(events)} events where the header says {int(count)}")
     if int(unverified) > len(events):
-        return Broken(f"{int(unverified)} unverified events of {len(events)}")
+        return Malformed(f"{int(unverified)} unverified events of {len(events)}")
     return Record(base + at, base + payload_at, base + end, int(received_ms), events, crc, unverified=int(unverified))
 
 
-def later_record(written: bytes, seq: int) -> bool:
-    """Whether a whole record with a number above `seq` stands anywhere in `written`, or a line that ends a segment with
-    as many: then record `seq` had been on disk, for its writer goes on only when it is."""
+def has_later_record(written: bytes, seq: int) -> bool:
+    """Return whether `written` proves that record `seq` was once on disk.
+
+    The proof is a complete record with a higher number, or a trailer that counts at least `seq` records: a writer
+    continues only after the previous record is on disk.
+    """
     for header in _HEADER.finditer(written):
         if int(header[2]) > seq and isinstance(parse(written, header.start(), 0, int(header[2])), Record):
             return True
     return any(int(trailer[1]) >= seq for trailer in _TRAILER.finditer(written))
 
 
-def _not_a_header(buffer: bytes, at: int, base: int) -> Trailer | Broken | Cut:
+def _not_a_header(buffer: bytes, at: int, base: int) -> Trailer | Malformed | Truncated:
     trailer = _TRAILER.match(buffer, at)
     if trailer:
         return Trailer(int(trailer[1]), int(trailer[2]), int(trailer[3]), base + trailer.end())
@@ -113,29 +117,29 @@ def _not_a_header(buffer: bytes, at: int, base: int) -> Trailer | Broken | Cut:
         and len(line) < LINE_MAX
         and any(kind.startswith(line[:3]) for kind in (b"P1 ", b"P2 ", b"E1 "))
     ):
-        return Cut()
-    return Broken("neither a record nor the end of a segment")
+        return Truncated()
+    return Malformed("neither a record nor the end of a segment")
 
 
-class Head(NamedTuple):
-    """What a record's header says of it."""
+class Header(NamedTuple):
+    """The fields of a record header."""
 
-    bytes: int  # of the record, this line included
+    bytes: int  # size of the record, including the header line
     payload_bytes: int
     events: int
     received_ms: int
     crc: int
 
 
-def head(line: bytes) -> Head | None:
-    """The header that `line` begins with; None when there is none (yet)."""
-    found = _HEADER.match(line)
-    if found is None:
+def head(line: bytes) -> Header | None:
+    """Parse the header at the start of `line`. Return None if there is no complete header."""
+    match = _HEADER.match(line)
+    if match is None:
         return None
-    payload = int(found[3])
-    return Head(found.end() + payload, payload, int(found[4]), int(found[5]), int(found[7], 16))
+    payload = int(match[3])
+    return Header(match.end() + payload, payload, int(match[4]), int(match[5]), int(match[7], 16))
 
 
 def ends(line: bytes) -> bool:
-    """Whether a trailer begins here, perhaps not yet whole: no event comes any more."""
+    """Return whether `line` starts with a trailer, possibly incomplete. No events follow a trailer."""
     return line.startswith(b"E1 ")

@@ -1,8 +1,7 @@
-"""Reads one segment of the spool from a position to its end, also while it is being written.
+"""Reads one spool segment from an offset to its end, even while the segment is being written.
 
-Used by each sink, which has a position of its own, and by the warden, which looks for where a dead writer stopped.
-An open segment is only ever waited for: whether its last bytes are a torn tail or corruption is judged once nobody
-can write to it any more.
+In an open segment, the reader waits at incomplete or invalid bytes. It decides between a torn tail and corruption only
+after the segment has lost its writer.
 """
 
 from __future__ import annotations
@@ -12,14 +11,14 @@ import time
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from primetime.storage.spool.record import Broken, Cut, Record, Trailer, later_record, parse
+from primetime.storage.spool.record import Malformed, Record, Trailer, Truncated, has_later_record, parse
 
-UNREADABLE_S = 10.0  # a volume's hiccup ends within that; a bad block never does
+UNREADABLE_S = 10.0  # a transient volume error ends within this time; a bad block does not
 
-_CHUNK_MIN = 16 * 1024  # an idle segment is looked at many times a second
-_CHUNK_MAX = 256 * 1024  # more does not stay in the processor's cache
-_COUNTED_FROM = 1 << 20  # more than a collector commits at once in most bursts
-_MOST_BYTES = 16 << 20  # of one reading: a lane keeps several copies of it, and an event may have 256 KB
+_CHUNK_MIN = 16 * 1024  # small, because an idle segment is polled many times a second
+_CHUNK_MAX = 256 * 1024  # larger chunks do not fit in the CPU cache
+_COUNT_LINES_FROM = 1 << 20  # larger than one group commit in most bursts
+_MAX_READ_BYTES = 16 << 20  # per read: a lane holds several copies, and one event may be 256 KB
 
 
 @dataclass(frozen=True)
@@ -29,12 +28,12 @@ class Live:
 
 @dataclass(frozen=True)
 class Sealed:
-    """Its writer finished it: it must end with its `E1` line."""
+    """The writer finished the segment, so it must end with an `E1` trailer."""
 
 
 @dataclass(frozen=True)
 class Closed:
-    """Its writer is dead; the sidecar says that at least `bytes` are valid."""
+    """The writer is dead. The sidecar guarantees that at least `bytes` bytes are valid."""
 
     bytes: int = 0
 
@@ -43,17 +42,17 @@ State = Live | Sealed | Closed
 
 
 class Fault(NamedTuple):
-    """Where a segment stops to be readable, and why."""
+    """The offset at which a segment becomes unreadable, and the reason."""
 
     offset: int
     reason: str
 
 
-class Tail:
-    """A position in a segment. `read` until `finished` or `fault`; then nothing more will come.
+class SegmentReader:
+    """A cursor in a segment. Call `read` until `finished` or `fault` is set.
 
-    What the disk does not give for `patience_s` is a fault of the segment like any other. `whole`: records' events are
-    not taken apart.
+    I/O errors that last for `error_timeout_s` become a fault of the segment. With `unsplit`, records are not split into
+    events.
     """
 
     def __init__(
@@ -67,55 +66,55 @@ class Tail:
         whole: bool = False,
     ) -> None:
         self.offset, self.records, self.events = offset, records, events
-        self._patience_s, self._unreadable_since = patience_s, float("inf")
+        self._error_timeout_s, self._unreadable_since = patience_s, float("inf")
         self.finished = False
         self.fault: Fault | None = None
         self._fd, self._whole = fd, whole
-        self._from_start = offset == 0  # and never read while live: then its own verdict is the last word
+        self._from_start = offset == 0  # and never read while live: only then is its verdict final
         self._buffer, self._base, self._at = b"", offset, 0
         self._chunk = _CHUNK_MIN
-        self._judging = False
+        self._is_final = False
 
     @property
     def ended(self) -> bool:
-        """Nothing more will come from this segment."""
+        """Whether the reader will return no more records."""
         return self.finished or self.fault is not None
 
-    def read(self, state: State, most: int) -> list[Record]:
-        """The next records, up to the one with which there are `most` events or 16 MB.
+    def read(self, state: State, max_events: int) -> list[Record]:
+        """Return the next records, stopping after the one that reaches `max_events` events or 16 MB.
 
-        `state` was observed before the call.
+        `state` must have been observed before the call.
         """
         records: list[Record] = []
         try:
-            self._read(state, most, records)
+            self._read(state, max_events, records)
             self._unreadable_since = float("inf")
         except OSError as error:
             now = time.monotonic()
             self._unreadable_since = min(self._unreadable_since, now)
-            if now >= self._unreadable_since + self._patience_s:
+            if now >= self._unreadable_since + self._error_timeout_s:
                 self.fault = Fault(self.offset, f"cannot be read: {error.strerror}")
         return records
 
-    def _read(self, state: State, most: int, records: list[Record]) -> None:
-        """Adds to `records`, each of which counts as read, whatever happens behind it."""
-        count, until = 0, self.offset + _MOST_BYTES
-        self._settle(state)
-        while count < most and self.offset < until and not self.ended:
+    def _read(self, state: State, max_events: int, records: list[Record]) -> None:
+        """Append to `records`. An appended record counts as read, even if a later read raises."""
+        count, until = 0, self.offset + _MAX_READ_BYTES
+        self._update_state(state)
+        while count < max_events and self.offset < until and not self.ended:
             item = parse(self._buffer, self._at, self._base, self.records + 1, self._whole)
             if isinstance(item, Record):
                 records.append(item)
                 count += item.number
                 self._advance(item)
-            elif isinstance(item, Cut) and not self._is_overlong(item) and self._fill():
+            elif isinstance(item, Truncated) and not self._is_overlong(item) and self._fill():
                 continue
-            elif self._judging:
-                self._judge(item, state)
+            elif self._is_final:
+                self._finish(item, state)
             else:
                 break
 
     def skip_to(self, state: State, offset: int) -> Record | None:
-        """Walk on to `offset`; the record it lies inside, if it is not between two."""
+        """Advance to `offset`. Return the record that contains it, or None at a boundary or if it is not reached."""
         while self.offset < offset:
             records = self.read(state, 1)
             if not records:
@@ -124,20 +123,20 @@ class Tail:
                 return records[0]
         return None
 
-    def _settle(self, state: State) -> None:
-        """Forget what was read while the writer could still take it back (after a failed write it does)."""
+    def _update_state(self, state: State) -> None:
+        """Once the segment is final, drop buffered bytes: the writer may have rolled them back after a failed write."""
         live = isinstance(state, Live)
-        if not live and not self._judging:
-            self._judging = True
+        if not live and not self._is_final:
+            self._is_final = True
             self._buffer, self._base, self._at = b"", self.offset, 0
         self._from_start = self._from_start and not live
 
-    def _is_overlong(self, item: Cut) -> bool:
-        """Whether a wrong header wants more than the record has. Only looked at when it wants a lot: it takes time."""
-        return len(self._buffer) - self._at > _COUNTED_FROM and self._has_all_lines(item)
+    def _is_overlong(self, item: Truncated) -> bool:
+        """Return whether a damaged header claims more bytes than its record has. Slow, so only for large records."""
+        return len(self._buffer) - self._at > _COUNT_LINES_FROM and self._has_all_lines(item)
 
-    def _has_all_lines(self, item: Cut) -> bool:
-        """Whether all lines of a cut record are there. A cut takes at least the last newline."""
+    def _has_all_lines(self, item: Truncated) -> bool:
+        """Return whether all lines of a truncated record are present. A real truncation loses the last newline."""
         return item.events > 0 and self._buffer.count(b"\n", item.payload_at - self._base) >= item.events
 
     def _advance(self, record: Record) -> None:
@@ -147,7 +146,7 @@ class Tail:
         self.events += record.number
 
     def _fill(self) -> bool:
-        """Read on; False when there is nothing written behind what is known."""
+        """Read another chunk into the buffer. Return False if nothing more has been written."""
         data = os.pread(self._fd, self._chunk, self._base + len(self._buffer))
         full = len(data) == self._chunk
         unwritten = data.find(0)
@@ -159,67 +158,73 @@ class Tail:
         self._at = 0
         return bool(data)
 
-    def _judge(self, item: Trailer | Broken | Cut, state: State) -> None:
-        """The verdict on a place where no further record is, in a segment that nobody writes to."""
-        reason = self._objection(item, state)
+    def _finish(self, item: Trailer | Malformed | Truncated, state: State) -> None:
+        """Set `finished` or `fault` at the end of the records of a segment that has no writer."""
+        reason = self._fault_reason(item, state)
         if reason is None:
             self.finished = True
         elif self._from_start:
             self.fault = Fault(self.offset, reason)
         else:
-            self._read_again(state, reason)
+            self._verify_from_start(state, reason)
 
-    def _objection(self, item: Trailer | Broken | Cut, state: State) -> str | None:
-        if isinstance(item, Broken):
+    def _fault_reason(self, item: Trailer | Malformed | Truncated, state: State) -> str | None:
+        if isinstance(item, Malformed):
             return item.reason
         if isinstance(item, Trailer):
-            return self._trailer_objection(item, state)
+            return self._trailer_fault_reason(item, state)
         if self._has_all_lines(item):
             return "shorter than its header says"
         if not isinstance(state, Closed):
             return "a sealed segment without its last line"
-        if self._had_been_whole():
+        if self._was_acknowledged():
             return "data after bytes that were never written"
         if self.offset < state.bytes:
             return f"closed at {state.bytes} bytes, valid to {self.offset} only"
         return None  # a torn tail
 
-    def _had_been_whole(self) -> bool:
-        """Whether the record that stands here in part was acknowledged: a later one could only come after it."""
+    def _was_acknowledged(self) -> bool:
+        """Return whether the partial record at this offset was acknowledged, which a later record proves."""
         end = _written_end(self._fd, self.offset)
-        return end > self.offset and later_record(os.pread(self._fd, end - self.offset, self.offset), self.records + 1)
+        return end > self.offset and has_later_record(
+            os.pread(self._fd, end - self.offset, self.offset), self.records + 1
+        )
 
-    def _trailer_objection(self, item: Trailer, state: State) -> str | None:
-        said, found = (item.records, item.events, item.bytes), (self.records, self.events, self.offset)
-        if said != found:
-            return "its last line says {} records, {} events, {} bytes; found {}, {}, {}".format(*said, *found)
+    def _trailer_fault_reason(self, item: Trailer, state: State) -> str | None:
+        declared, actual = (item.records, item.events, item.bytes), (self.records, self.events, self.offset)
+        if declared != actual:
+            return "its last line says {} records, {} events, {} bytes; found {}, {}, {}".format(*declared, *actual)
         if isinstance(state, Sealed) and _written_end(self._fd, item.end) > item.end:
             return "data after its last line"
-        return None  # a writer that dies before it cuts the file there may leave a record that it took back
+        return None  # a writer that dies before truncating the file may leave a rolled-back record here
 
-    def _read_again(self, state: State, reason: str) -> None:
-        """This position was taken over, or read while live: only a reading from the start can tell.
+    def _verify_from_start(self, state: State, reason: str) -> None:
+        """Decide by reading from the start, because this offset was resumed from or reached while the segment was live.
 
-        A segment that is whole, and ends at or before the position, is one whose writer (or a power cut) took back
-        what it had never acknowledged. But a position that counts fewer records or events than are there is wrong.
+        If the segment is intact and ends at or before the offset, its writer (or a power cut) rolled back data that was
+        never acknowledged. But a cursor that counts fewer records or events than the segment has is wrong.
         """
-        again = Tail(self._fd, patience_s=0)
-        while not again.ended:
-            again.read(state, 100_000)
-        if again.fault:
-            self.fault = again.fault
-        elif again.offset <= self.offset and self._counts_all_of(again):
+        reread = SegmentReader(self._fd, patience_s=0)
+        while not reread.ended:
+            reread.read(state, 100_000)
+        if reread.fault:
+            self.fault = reread.fault
+        elif reread.offset <= self.offset and self._has_consistent_counts(reread):
             self.finished = True
         else:
             self.fault = Fault(self.offset, f"no record begins at this position ({reason})")
 
-    def _counts_all_of(self, again: Tail) -> bool:
-        mine, there = (self.records, self.events), (again.records, again.events)
-        return mine == there if again.offset == self.offset else mine[0] >= there[0] and mine[1] >= there[1]
+    def _has_consistent_counts(self, reread: SegmentReader) -> bool:
+        own_counts, reread_counts = (self.records, self.events), (reread.records, reread.events)
+        return (
+            own_counts == reread_counts
+            if reread.offset == self.offset
+            else own_counts[0] >= reread_counts[0] and own_counts[1] >= reread_counts[1]
+        )
 
 
 def _written_end(fd: int, offset: int) -> int:
-    """Where the last bytes behind `offset` end that are not zeros (reserved, not yet written)."""
+    """Return the end of the last non-zero bytes after `offset`. Zeros are preallocated, unwritten space."""
     end = offset
     while data := os.pread(fd, _CHUNK_MAX, offset):
         offset += len(data)

@@ -1,8 +1,8 @@
-"""One source read in order, segment after segment, as moves from one position to the next.
+"""Reads one source in order, across its segments, as moves from one position to the next.
 
-Used by sinks with a position of their own. A position is `<segment number>:<offset>`; the offset may lie inside a
-record, at an event's first byte, so that a batch need not be as large as the collector's largest group. A finished
-segment's position is the next one's start.
+A position is `<segment number>:<offset>`. The offset may be inside a record, at the first byte of an event, so a batch
+can be smaller than the collector's largest group commit. The position after a finished segment is the start of the next
+one.
 """
 
 from __future__ import annotations
@@ -16,23 +16,24 @@ from dataclasses import dataclass, field, replace
 
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.record import Record
-from primetime.storage.spool.segment_reader import State, Tail
+from primetime.storage.spool.segment_reader import SegmentReader, State
 
-SETTLE_S = 5.0  # two generations of a worker may make their segments in the other order
+SETTLE_S = 5.0  # an old and a new process of one worker may create their segments out of order
 QUARTER_MS = 15 * 60 * 1000
 POSITION = re.compile(r"([1-9][0-9]{0,9}):([0-9]{1,12})")
 
 
-class NotAPosition(Exception):
-    """No sink has written this: somebody else did, or it was damaged."""
+class InvalidPosition(Exception):
+    """A stored position that no sink can have written: it was edited or damaged."""
 
 
 @dataclass(frozen=True)
 class Move:
-    """From a position to the next, with the events in between, all received in one quarter of an hour.
+    """The events between two positions, all received in the same quarter of an hour.
 
-    `unverified` came without a valid token, `events` are the others. Of a feed of whole records, `events` are texts of
-    many, a line each, `whole` in all. A `gap` says that segments were gone: what was in them is not counted.
+    `unverified` holds the events without a valid token, and `events` the others. If the reader does not split records,
+    each item of `events` has one line per event, and `unsplit_count` is the total number of events. `gap` means that
+    segments were missing, and their events are not counted.
     """
 
     start: str
@@ -48,115 +49,115 @@ class Move:
         return self.whole or len(self.events) + len(self.unverified)
 
 
-class Feed:
-    """A source, from a position that is `` when there is none yet.
+class SourceReader:
+    """Reads a source from a position. An empty position means the start.
 
-    `whole`: records as they stand, which takes half the time, and moves that may have more events than asked for.
+    With `unsplit`, records are not split into events. That halves the time, but a move may exceed the requested size.
     """
 
     def __init__(
         self, spool: Spool, source: str, position: str, settle_s: float = SETTLE_S, *, whole: bool = False
     ) -> None:
         self._spool, self._source, self._settle_s, self._whole = spool, source, settle_s, whole
-        self._tail: Tail | None = None
+        self._reader: SegmentReader | None = None
         self._fd = -1
         self.go(position)
 
     def go(self, position: str) -> None:
-        """Read on from `position`, whatever was read."""
+        """Continue from `position`, and discard anything read ahead."""
         self.close()
         matched = POSITION.fullmatch(position or "1:0")
         if matched is None:
-            raise NotAPosition(f"{position!r} is not a segment's number and an offset")
+            raise InvalidPosition(f"{position!r} is not a segment's number and an offset")
         self.position = position
         self.number, self._offset = int(matched[1]), int(matched[2])
         self._missing_since: float | None = None
 
     def moved(self, move: Move) -> None:
-        """The sink has applied `move`."""
+        """Advance past `move`, which the sink has applied."""
         if move.end.partition(":")[0] == str(self.number):
             self.position = move.end
         else:
             self.go(move.end)
 
-    def next(self, kinds: Mapping[int, Kind], most: int) -> Move | None:
-        """The next move, of up to `most` events; `kinds` are the source's segments as scanned just now, by number."""
+    def next(self, kinds: Mapping[int, Kind], max_events: int) -> Move | None:
+        """Return the next move of up to `max_events` events. `kinds` is a fresh scan of the source, by number."""
         segment = SegmentId(self._source, self.number)
         kind = kinds.get(self.number)
         if kind is None:
-            return self._over_a_gap(kinds, segment)
+            return self._skip_gap(kinds, segment)
         self._missing_since = None
         try:
             state = self._spool.state(segment, kind)
-            tail = self._tail or self._open(segment)
-        except FileNotFoundError:  # hidden by a renaming, or gone: the next look will tell
+            reader = self._reader or self._open(segment)
+        except FileNotFoundError:  # being renamed, or gone: the next scan shows which
             return None
-        except OSError:  # HBase's lane says so, and keeps it
+        except OSError:  # the HBase lane reports the error and retains the segment
             return Move(self.position, f"{self.number + 1}:0", gap=True)
-        if not self._placed and not self._place(tail, segment, state):
+        if not self._is_positioned and not self._advance_to_position(reader, segment, state):
             return None
-        queued = sum(record.number for record in self._queue) - self._taken
-        if queued < most:  # after a move that is not full, a lane rests
-            self._queue.extend(tail.read(state, most - queued))
-        move = self._take(most)
-        if tail.ended and not self._queue:
+        queued = sum(record.number for record in self._queue) - self._consumed
+        if queued < max_events:  # fill the move, because a lane pauses after a partial one
+            self._queue.extend(reader.read(state, max_events - queued))
+        move = self._build_move(max_events)
+        if reader.ended and not self._queue:
             return replace(move, end=f"{self.number + 1}:0")
         return move if move.count else None
 
     def close(self) -> None:
         if self._fd >= 0:
             os.close(self._fd)
-        self._tail, self._fd, self._placed = None, -1, False
+        self._reader, self._fd, self._is_positioned = None, -1, False
         self._queue: deque[Record] = deque()
-        self._taken = 0  # events of the queue's first record
+        self._consumed = 0  # events already consumed from the first queued record
 
-    def _open(self, segment: SegmentId) -> Tail:
+    def _open(self, segment: SegmentId) -> SegmentReader:
         self._fd = self._spool.open(segment)
-        self._tail = Tail(self._fd, whole=self._whole)
-        return self._tail
+        self._reader = SegmentReader(self._fd, whole=self._whole)
+        return self._reader
 
-    def _place(self, tail: Tail, segment: SegmentId, state: State) -> bool:
-        """Whether `tail` has come to the position, or to the end of what will ever be there."""
-        begun = tail.skip_to(state, self._offset)
-        at = tail.offset
-        if begun:
-            self._queue.append(begun)
-            at = begun.payload_at
+    def _advance_to_position(self, reader: SegmentReader, segment: SegmentId, state: State) -> bool:
+        """Advance `reader` to the position. Return whether it got there, or to the final end of the segment."""
+        partial_record = reader.skip_to(state, self._offset)
+        at = reader.offset
+        if partial_record:
+            self._queue.append(partial_record)
+            at = partial_record.payload_at
             while at < self._offset:
-                at += len(begun.events[self._taken]) + 1
-                self._taken += 1
+                at += len(partial_record.events[self._consumed]) + 1
+                self._consumed += 1
         if at > self._offset:
             position = self.position
             self.close()
-            raise NotAPosition(f"{position!r} is inside an event of {segment}")
-        self._placed = at == self._offset or tail.ended
-        return self._placed
+            raise InvalidPosition(f"{position!r} is inside an event of {segment}")
+        self._is_positioned = at == self._offset or reader.ended
+        return self._is_positioned
 
-    def _take(self, most: int) -> Move:
-        """To the place behind up to `most` events of one quarter from the queue."""
+    def _build_move(self, max_events: int) -> Move:
+        """Build a move from up to `max_events` queued events of the same quarter of an hour."""
         events, unverified = list[bytes](), list[bytes]()
         count = 0
         quarter = self._queue[0].received_ms // QUARTER_MS if self._queue else 0
-        while self._queue and count < most and self._queue[0].received_ms // QUARTER_MS == quarter:
+        while self._queue and count < max_events and self._queue[0].received_ms // QUARTER_MS == quarter:
             record = self._queue[0]
-            part = record.events[self._taken : self._taken + most - count]
+            part = record.events[self._consumed : self._consumed + max_events - count]
             if record.unverified:
-                verified = max(0, len(record.events) - record.unverified - self._taken)
+                verified = max(0, len(record.events) - record.unverified - self._consumed)
                 events += part[:verified]
                 unverified += part[verified:]
             else:
                 events += part
             count += record.whole or len(part)
-            self._taken += len(part)
-            self._offset = record.payload_at + sum(map(len, record.events[: self._taken])) + self._taken
-            if self._taken == len(record.events):
+            self._consumed += len(part)
+            self._offset = record.payload_at + sum(map(len, record.events[: self._consumed])) + self._consumed
+            if self._consumed == len(record.events):
                 self._queue.popleft()
-                self._taken = 0
+                self._consumed = 0
         whole = count if self._whole else 0
         return Move(self.position, f"{self.number}:{self._offset}", events, quarter, whole=whole, unverified=unverified)
 
-    def _over_a_gap(self, kinds: Mapping[int, Kind], segment: SegmentId) -> Move | None:
-        """Past segments that are gone, once it is certain that they will not appear."""
+    def _skip_gap(self, kinds: Mapping[int, Kind], segment: SegmentId) -> Move | None:
+        """Return a move past missing segments, once it is certain that they will not appear."""
         later = min((number for number in kinds if number > self.number), default=None)
         if later is None or self._spool.exists(segment):
             self._missing_since = None

@@ -1,6 +1,6 @@
-"""Dead letters: events that cannot be stored, kept with the reason, so many a source and no more.
+"""Dead letters: events that cannot be stored, saved with the reason, up to a limit per source.
 
-Written by the HBase sink; read, and put through again, by `primetime ledger deadletters`.
+`primetime ledger deadletters` lists and replays them.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from primetime.storage.hbase import Cell, Hbase
 from primetime.storage.spool.directory import SegmentId
 
 TABLE = "deadletters"
-MOST = 10_000  # a source, when nobody says otherwise
-REPLAYED = b"replayed"  # the cell of a letter that was stored after all: it takes no more room
-UNVERIFIED = b"unverified"  # of one that came without a valid token
-_PLACE = struct.Struct(">QQI")
+MAX_PER_SOURCE = 10_000  # the default limit
+REPLAYED = b"replayed"  # cell of a letter that was stored by a replay: it no longer counts against the limit
+UNVERIFIED = b"unverified"  # cell of a letter whose event had no valid token
+_ORIGIN = struct.Struct(">QQI")
 
 
 @dataclass(frozen=True)
 class DeadLetter:
-    """An unfit event: its segment, the offset of its record there, its index in the record."""
+    """An invalid event, with its segment, the offset of its record and its index in the record."""
 
     segment: SegmentId
     offset: int
@@ -32,8 +32,8 @@ class DeadLetter:
     verified: bool = True
 
     def row(self) -> bytes:
-        """source · 0x00 · segment number · offset · index: the same place is the same row."""
-        return _start(self.segment.source) + _PLACE.pack(self.segment.number, self.offset, self.index)
+        """Return the row key: source · 0x00 · segment number · offset · index. A retry writes the same row."""
+        return _start(self.segment.source) + _ORIGIN.pack(self.segment.number, self.offset, self.index)
 
     def cells(self) -> list[Cell]:
         texts = {b"reason": self.reason.encode(), b"event": self.event, b"received_ms": b"%d" % self.received_ms}
@@ -42,55 +42,55 @@ class DeadLetter:
 
 
 class DeadLetters:
-    """The dead letter table of the sources that one sink reads."""
+    """The dead letter table, for the sources that one sink reads."""
 
-    def __init__(self, hbase: Hbase, most: int = MOST) -> None:
-        self._hbase, self._most = hbase, most
+    def __init__(self, hbase: Hbase, most: int = MAX_PER_SOURCE) -> None:
+        self._hbase, self._limit = hbase, most
         self._stored: dict[str, set[bytes]] = {}  # rows by source
-        self._taken: dict[str, int] = {}  # how many of them take room
+        self._used: dict[str, int] = {}  # rows that count against the limit, by source
 
     def store(self, letters: Sequence[DeadLetter]) -> list[DeadLetter]:
-        """Store letters; those for which their source had no room. May be called again after HbaseUnavailable."""
+        """Store letters, and return those over their source's limit. Safe to retry after HbaseUnavailable."""
         admitted: dict[bytes, list[Cell]] = {}
         refused = []
-        room = {source: self._room(source) for source in {letter.segment.source for letter in letters}}
+        remaining = {source: self._remaining(source) for source in {letter.segment.source for letter in letters}}
         for letter in letters:
             source, row = letter.segment.source, letter.row()
-            if row not in self._of(source):
-                if room[source] <= 0:
+            if row not in self._stored_rows(source):
+                if remaining[source] <= 0:
                     refused.append(letter)
                     continue
-                room[source] -= 1
+                remaining[source] -= 1
             admitted[row] = letter.cells()
         if admitted:
             self._hbase.put(TABLE, admitted)
-        for row in admitted.keys() - set().union(*(self._stored[source] for source in room)):
+        for row in admitted.keys() - set().union(*(self._stored[source] for source in remaining)):
             self._stored[_source(row)].add(row)
-            self._taken[_source(row)] += 1
+            self._used[_source(row)] += 1
         return refused
 
-    def _room(self, source: str) -> int:
-        self._of(source)
-        return self._most - self._taken[source]
+    def _remaining(self, source: str) -> int:
+        self._stored_rows(source)
+        return self._limit - self._used[source]
 
-    def _of(self, source: str) -> set[bytes]:
-        """The rows that a source has already."""
+    def _stored_rows(self, source: str) -> set[bytes]:
+        """Return the stored row keys of a source, loading them on first use."""
         if source not in self._stored:
             cells = list(self._hbase.scan(TABLE, *rows_of(source), prefix=b"re", keys_only=True))
             rows = {row for row, name, *_ in cells if name == b"reason"}
-            self._taken[source] = len(rows - {row for row, name, *_ in cells if name == REPLAYED})
+            self._used[source] = len(rows - {row for row, name, *_ in cells if name == REPLAYED})
             self._stored[source] = rows
         return self._stored[source]
 
 
 def place(row: bytes) -> tuple[SegmentId, int, int]:
-    """(segment, offset, index) of a letter's row."""
-    number, offset, index = _PLACE.unpack(row[-_PLACE.size :])
+    """Split a letter's row key into (segment, offset, index)."""
+    number, offset, index = _ORIGIN.unpack(row[-_ORIGIN.size :])
     return SegmentId(_source(row), number), offset, index
 
 
 def rows_of(source: str) -> tuple[bytes, bytes]:
-    """Where a source's letters begin and end."""
+    """Return the (start, stop) row keys of a source's letters."""
     start = _start(source)
     return start, start[:-1] + b"\1"
 
@@ -100,4 +100,4 @@ def _start(source: str) -> bytes:
 
 
 def _source(row: bytes) -> str:
-    return row[: -_PLACE.size - 1].decode()
+    return row[: -_ORIGIN.size - 1].decode()

@@ -1,9 +1,9 @@
-"""Reading a show back: what was stored, in the order of the show.
+"""Reads the stored events of a show, ordered by their position in the show.
 
-A show is spread over 64 slices of the `events` table, so a range of it is 64 scans, put in order second by second. Four
-run at a time, over a window of seconds, so that HBase reads while events are taken apart here; 64 at once would each
-hold a page in the gateway's heap. Events fall into slices evenly, so the cells of the first slice say how many seconds
-make a window. Memory holds one window, which is WINDOW_EVENTS or one second of the show, whatever is more.
+A show is spread over 64 slices of the `events` table, so reading a range takes 64 scans, which are merged second by
+second. Four scans run at a time over a window of seconds, so that HBase reads while this process parses. With 64 at
+once, each would hold a page in the gateway's heap. Events are spread evenly, so the first slice is enough to size a
+window. Memory holds one window: WINDOW_EVENTS events or one second of the show, whichever is larger.
 """
 
 from __future__ import annotations
@@ -27,10 +27,10 @@ from primetime.storage.hbase.key_values import KeyValues
 from primetime.storage.hbase.paging import Paging
 
 WINDOW_EVENTS = 200_000
-SAMPLE = WINDOW_EVENTS // SALTS * 3 // 4  # events of the first slice in a window; a quarter less than would fit
+SAMPLE = WINDOW_EVENTS // SALTS * 3 // 4  # events of the first slice per window, with a margin of one quarter
 READERS = 4
-AT_ONCE = 1000  # events that become Python objects together
-PATIENCE_S = 60.0  # longer than a dead RegionServer's regions need to come up elsewhere
+DECODE_CHUNK = 1000  # events converted to Python objects at a time
+RETRY_TIMEOUT_S = 60.0  # longer than the reassignment of a dead RegionServer's regions
 _CLOCK = re.compile(r"(?:(\d+):(?=\d\d:))?(\d+):([0-5]\d)")
 _TIME = re.compile(r"(\d+)([smh])")
 _UNIT_MS = {"s": 1000, "m": 60_000, "h": 3_600_000}
@@ -39,7 +39,10 @@ T = TypeVar("T")
 
 
 def position(text: str) -> int:
-    """A position in ms: `0:10` or `75:00` (m:ss), `1:02:03` (h:mm:ss), `10s`, `3m`, `2h`. UsageError otherwise."""
+    """Parse a position into ms: `0:10` or `75:00` (m:ss), `1:02:03` (h:mm:ss), `10s`, `3m`, `2h`.
+
+    Raises UsageError for other text, and for positions beyond 24 hours.
+    """
     if match := _CLOCK.fullmatch(text):
         hours, minutes, seconds = (int(part or 0) for part in match.groups())
         pos_ms = (hours * 3600 + minutes * 60 + seconds) * 1000
@@ -52,11 +55,11 @@ def position(text: str) -> int:
     return pos_ms
 
 
-def patiently(question: Callable[[], T], until: float, progress: Callable[[str], None] = lambda text: None) -> T:
-    """Ask HBase until it answers; HbaseUnavailable when it does not until CLOCK_MONOTONIC second `until`."""
+def patiently(request: Callable[[], T], until: float, progress: Callable[[str], None] = lambda text: None) -> T:
+    """Retry `request` while HBase is unavailable. Raises HbaseUnavailable after the monotonic time `until`."""
     while True:
         try:
-            return question()
+            return request()
         except HbaseUnavailable as error:
             if time.monotonic() > until:
                 raise
@@ -65,24 +68,24 @@ def patiently(question: Callable[[], T], until: float, progress: Callable[[str],
 
 
 def events(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: int | None) -> Iterator[bytes]:
-    """The bytes of every stored event from `from_ms` (inclusive) to `to_ms` (exclusive; None: the end of the show)."""
+    """Yield every stored event from `from_ms` (inclusive) to `to_ms` (exclusive; None is the end of the show)."""
     return _fields(hbase_factory, show, from_ms, to_ms, KeyValues.values)
 
 
 def event_lines(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_ms: int | None) -> Iterator[bytes]:
-    """The same events in blocks of many, each event followed by a newline."""
-    return _fields(hbase_factory, show, from_ms, to_ms, lambda found, part: [found.lines(part)])
+    """Like `events`, but yields blocks of many events, each event followed by a newline."""
+    return _fields(hbase_factory, show, from_ms, to_ms, lambda cells, part: [cells.lines(part)])
 
 
 def received_events(
     hbase_factory: Callable[[], Hbase], show: str, from_ms: int = 0, to_ms: int | None = None
 ) -> Iterator[tuple[bytes, int]]:
-    """(bytes, epoch milliseconds at which a collector had it) of the same events.
+    """Like `events`, but yields (event, epoch milliseconds at which a collector received it).
 
-    Ordered by position, then id, then digest; of a conflict (one id, other bytes) both come out. HbaseUnavailable when
-    HBase does not answer for PATIENCE_S.
+    Events are ordered by position, then id, then digest. Conflicting events (same id, different bytes) are all
+    returned. Raises HbaseUnavailable if HBase does not respond for RETRY_TIMEOUT_S.
     """
-    return _fields(hbase_factory, show, from_ms, to_ms, lambda found, part: [cell[2:] for cell in found.cells(part)])
+    return _fields(hbase_factory, show, from_ms, to_ms, lambda cells, part: [cell[2:] for cell in cells.cells(part)])
 
 
 def _fields(
@@ -90,45 +93,45 @@ def _fields(
     show: str,
     from_ms: int,
     to_ms: int | None,
-    wanted: Callable[[KeyValues, slice], list[T]],
+    extract: Callable[[KeyValues, slice], list[T]],
 ) -> Iterator[T]:
     end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
     second, stop, name = from_ms // 1000, -(-end_ms // 1000), show.encode()
     readers = [hbase_factory()]
     readers += [readers[0].another() for _ in range(READERS - 1)]
 
-    def ask(question: Callable[[], Any]) -> Any:
-        return patiently(question, time.monotonic() + PATIENCE_S)
+    def with_retries(request: Callable[[], Any]) -> Any:
+        return patiently(request, time.monotonic() + RETRY_TIMEOUT_S)
 
     try:
         while second < stop:
-            window = ask(partial(_window, readers[0], name, second, stop))
-            while (placed := ask(partial(_read, readers, name, window))) is None:
+            window = with_retries(partial(_window, readers[0], name, second, stop))
+            while (result := with_retries(partial(_read, readers, name, window))) is None:
                 window = window[: max(1, len(window) // 8)]
-            found, pos_ms = placed
-            first, last = (bisect_left(pos_ms, each) for each in (from_ms, end_ms))
-            for at in range(first, last, AT_ONCE):
-                yield from wanted(found, slice(at, min(at + AT_ONCE, last)))
+            cells, pos_ms = result
+            first, last = (bisect_left(pos_ms, bound_ms) for bound_ms in (from_ms, end_ms))
+            for at in range(first, last, DECODE_CHUNK):
+                yield from extract(cells, slice(at, min(at + DECODE_CHUNK, last)))
             second = window.stop
-            del placed, found  # before the next window is read
+            del result, cells  # free the memory before reading the next window
     finally:
         for hbase in readers:
             hbase.close()
 
 
 def _window(hbase: Hbase, show: bytes, second: int, stop: int) -> range:
-    """The seconds from `second` on that have about WINDOW_EVENTS events, by those of the first slice."""
-    left = SAMPLE
+    """Return the seconds from `second` on that hold about WINDOW_EVENTS events, estimated from the first slice."""
+    remaining = SAMPLE
     for page in hbase.pages("events", row_prefix(0, show, second), row_prefix(0, show, stop)):
-        if left < len(page):
-            [(row, *_)] = page.cells(slice(left, left + 1))
+        if remaining < len(page):
+            [(row, *_)] = page.cells(slice(remaining, remaining + 1))
             return range(second, max(second + 1, split_row_key(row)[2]))
-        left -= len(page)
+        remaining -= len(page)
     return range(second, stop)
 
 
 def _read(readers: Sequence[Hbase], show: bytes, window: range) -> tuple[KeyValues, Sequence[int]] | None:
-    """The events of some seconds in order, and their positions. None if they are too many, unless it is one second."""
+    """Return a window's events in order, and their positions. Return None if a window of several seconds is too big."""
 
     def are_too_many(pos_ms: Sequence[int]) -> bool:
         return len(pos_ms) > WINDOW_EVENTS and len(window) > 1
@@ -144,27 +147,27 @@ def _read(readers: Sequence[Hbase], show: bytes, window: range) -> tuple[KeyValu
         return pages, pos_ms
 
     data, all_ms = io.BytesIO(), array("Q")
-    asking = [partial(read, hbase, Paging()) for hbase in readers]
+    scans = [partial(read, hbase, Paging()) for hbase in readers]
     with side_by_side(readers) as pool:
-        asked = deque(pool.submit(ask, slice_) for slice_, ask in enumerate(asking))
-        for next_slice, ask in zip(range(len(asking), SALTS + len(asking)), cycle(asking), strict=False):
-            pages, pos_ms = asked.popleft().result()
+        futures = deque(pool.submit(scan, slice_) for slice_, scan in enumerate(scans))
+        for next_slice, scan in zip(range(len(scans), SALTS + len(scans)), cycle(scans), strict=False):
+            pages, pos_ms = futures.popleft().result()
             all_ms.fromlist(pos_ms)
             if are_too_many(all_ms):
                 return None
             if next_slice < SALTS:
-                asked.append(pool.submit(ask, next_slice))
+                futures.append(pool.submit(scan, next_slice))
             data.writelines(pages)
-    found = KeyValues(data.getvalue())
-    return found, found.sort(all_ms)
+    cells = KeyValues(data.getvalue())
+    return cells, cells.sort(all_ms)
 
 
 def _positions(page: KeyValues) -> list[int]:
-    found = positions(page.lines())
-    return found if len(found) == len(page) else [_pos_ms(event, row) for row, _, event, _ in page.cells()]
+    parsed = positions(page.lines())
+    return parsed if len(parsed) == len(page) else [_pos_ms(event, row) for row, _, event, _ in page.cells()]
 
 
 def _pos_ms(event: bytes, row: bytes) -> int:
-    """What cannot be read, say a thousand brackets deep, still comes out, at the start of its second."""
+    """Return an event's position. An unparsable event (nested too deeply, say) sorts at the start of its second."""
     selected = select(event)
     return split_row_key(row)[2] * 1000 if isinstance(selected, Unfit) else int(selected["pos_ms"])

@@ -1,7 +1,7 @@
-"""Viewers who were forgotten: HBase has the list, and no sink stores an event of theirs that comes again.
+"""The list of forgotten viewers, stored in HBase. No sink stores a later or repeated event of such a viewer.
 
-The list has hashes, so it names nobody. Lanes of HBase read it and write it to a file for the other lanes of their
-shipper, which may have no way to HBase. While nobody was forgotten, an event costs nothing more.
+The list holds only hashes, so it identifies nobody. HBase lanes read it and copy it to a file for the shipper's other
+lanes, which may have no access to HBase. An empty list adds no cost per event.
 """
 
 from __future__ import annotations
@@ -19,23 +19,23 @@ from primetime.storage.classify import Unfit, select
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 
 TABLE = "forgotten"
-SALT = b"salt"  # a row of its own: the name of the topology, so that a store that is made anew has the same hashes
-VIEWER = b"viewer:"  # what other rows begin with, before the hash
-READ_S, LOOK_S = 20.0, 1.0  # how often lanes of HBase read the table, and others look at the file
-KNOWN_S = READ_S + LOOK_S + 10  # after which every lane that works knows a new entry
+SALT = b"salt"  # row that holds the topology's name, so that a recreated store produces the same hashes
+VIEWER = b"viewer:"  # prefix of all other row keys, followed by the hash
+TABLE_POLL_S, FILE_POLL_S = 20.0, 1.0  # HBase lanes poll the table, other lanes poll the file
+KNOWN_S = TABLE_POLL_S + FILE_POLL_S + 10  # time until every healthy lane has a new entry
 
 
-class _Sent(msgspec.Struct, gc=False):
+class _UserField(msgspec.Struct, gc=False):
     user: Any = None
 
 
-_sent = msgspec.json.Decoder(_Sent).decode
+_decode_user = msgspec.json.Decoder(_UserField).decode
 
 
 def viewer_of(event: bytes) -> str | None:
-    """Whose event it is, as PostgreSQL reads it: a number as its digits."""
+    """Return the event's user as PostgreSQL reads it: a number becomes its digits."""
     try:
-        user = _sent(event).user
+        user = _decode_user(event).user
     except (msgspec.MsgspecError, RecursionError):
         selected = select(event)
         user = None if isinstance(selected, Unfit) else selected.get("user")
@@ -44,32 +44,32 @@ def viewer_of(event: bytes) -> str | None:
 
 @dataclass(frozen=True)
 class Forgotten:
-    """The list as it was read."""
+    """A snapshot of the list."""
 
     salt: bytes = b""
     hashes: frozenset[bytes] = frozenset()
 
     def hash(self, viewer: str) -> bytes:
-        """As lane.viewer_hash of PostgreSQL."""
+        """Hash a viewer in the same way as `lane.viewer_hash` in PostgreSQL."""
         return sha256(self.salt + viewer.encode(errors="replace")).digest()
 
     def places(self, events: Sequence[bytes]) -> set[int]:
-        """Which events, counted from 0, are of forgotten viewers."""
+        """Return the indexes of the events that belong to forgotten viewers."""
         if not self.hashes:
             return set()
         viewers = map(viewer_of, events)
         return {
-            place for place, viewer in enumerate(viewers) if viewer is not None and self.hash(viewer) in self.hashes
+            index for index, viewer in enumerate(viewers) if viewer is not None and self.hash(viewer) in self.hashes
         }
 
     def without(self, events: list[bytes]) -> list[bytes]:
-        """The events of others."""
-        gone = self.places(events)
-        return [event for place, event in enumerate(events) if place not in gone] if gone else events
+        """Return the events that do not belong to forgotten viewers."""
+        excluded = self.places(events)
+        return [event for index, event in enumerate(events) if index not in excluded] if excluded else events
 
 
 def read(hbase: Hbase) -> Forgotten:
-    """The list of a store; HbaseUnavailable also when there is no such table yet."""
+    """Read the list. Raises HbaseUnavailable also if the table does not exist yet."""
     salt, hashes = b"", set[bytes]()
     for row, _, value, _ in hbase.scan(TABLE, b"", b""):
         if row == SALT:
@@ -80,7 +80,7 @@ def read(hbase: Hbase) -> Forgotten:
 
 
 def add(hbase: Hbase, topology: str, viewer: str) -> Forgotten:
-    """Put a viewer on the list; the list. Lanes know it KNOWN_S later."""
+    """Add a viewer and return the new list. Lanes have it after KNOWN_S."""
     before = read(hbase)
     now_ms = time.time_ns() // 1_000_000
     salted = before if before.salt else Forgotten(topology.encode())
@@ -90,7 +90,7 @@ def add(hbase: Hbase, topology: str, viewer: str) -> Forgotten:
 
 
 def read_if_any(hbase: Hbase) -> Forgotten:
-    """The same; nobody when the store was made before there was such a list."""
+    """Like `read`, but returns an empty list on HbaseUnavailable: an older store has no such table."""
     try:
         return read(hbase)
     except HbaseUnavailable:

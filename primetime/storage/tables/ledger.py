@@ -1,6 +1,7 @@
-"""The ledger: one row per segment, with the HBase position and what was read, stored and dead-lettered up to there.
+"""The ledger: one row per segment, with the HBase sink's position and its counts up to that position.
 
-Written by the HBase sink after the events themselves; read by it on start, and by whoever asks what is missing.
+The sink writes a row after the events themselves, and resumes from it after a restart. The rows also show which events
+are missing.
 """
 
 from __future__ import annotations
@@ -15,19 +16,21 @@ from primetime.storage.spool.directory import SegmentId
 TABLE = "ledger"
 OPEN, DONE, CORRUPT, GATED, LOST = "open", "done", "corrupt", "gated", "lost"
 
-LOOK_BACK = 100_000  # a worker's numbers: eleven days of a segment every ten seconds, read in a second or two
+LOOK_BACK = 100_000  # segment numbers per worker: 11 days at one per 10 s, scanned in a second or two
 
 _COUNTERS = ("bytes", "records", "read", "stored", "dead", "gated", "crc", "forgotten")
 
 
 @dataclass(frozen=True)
 class Row:
-    """A segment's row. Counts are cumulative for the segment, so writing a row again changes nothing.
+    """A segment's ledger row. Counts are cumulative for the segment, so writing a row is idempotent.
 
-    `bytes`, `records` and `read` are the position; `dead` counts unfit events, `gated` those of them that found no
-    room among the dead letters, `forgotten` events of viewers who were, which are stored nowhere; `crc` is of the
-    checksums of all records before the position, and tells this segment from another one of its name; `notes` are
-    further cells (why it is corrupt, that Redis was not waited for).
+    - `bytes`, `records`, `read`: the position.
+    - `dead`: invalid events. `gated` counts those that exceeded the dead letter limit.
+    - `forgotten`: events of forgotten viewers, which are stored nowhere.
+    - `crc`: checksum over the checksums of all records before the position. It distinguishes this segment from another
+      with the same name.
+    - `notes`: other cells, such as why the segment is corrupt or that Redis was not waited for.
     """
 
     state: str = OPEN
@@ -47,7 +50,7 @@ class Row:
         return replace(self, notes={**self.notes, **notes})
 
     def texts(self) -> dict[str, str]:
-        """Every cell as text."""
+        """Return all cells as text."""
         texts = {name: str(getattr(self, name)) for name in _COUNTERS if name != "forgotten" or self.forgotten}
         texts |= {f"read:{show}": str(count) for show, count in self.read_by_show.items()}
         texts |= {f"stored:{show}": str(count) for show, count in self.stored_by_show.items()}
@@ -55,7 +58,7 @@ class Row:
 
 
 def from_texts(texts: Mapping[str, str]) -> Row:
-    """The row whose cells these are."""
+    """Build a row from its cells."""
     shows: dict[str, dict[str, int]] = {"read": {}, "stored": {}}
     notes = {}
     for name, text in texts.items():
@@ -75,7 +78,7 @@ def from_texts(texts: Mapping[str, str]) -> Row:
 
 
 def readable(texts: Mapping[str, str]) -> Row:
-    """`from_texts`; a row with a number that is none is corrupt and says so, in its note `unreadable` too."""
+    """Like `from_texts`, but a non-numeric count gives a corrupt row with the notes `reason` and `unreadable`."""
     try:
         return from_texts(texts)
     except ValueError:
@@ -85,7 +88,7 @@ def readable(texts: Mapping[str, str]) -> Row:
 
 
 def everything(hbase: Hbase) -> dict[SegmentId, Row]:
-    """Every row there is, for whoever asks what is missing."""
+    """Read all rows of the ledger."""
     texts: dict[SegmentId, dict[str, str]] = {}
     for row, qualifier, value, _ in hbase.scan(TABLE, b"", b""):
         source, _, number = row.decode().rpartition("-")
@@ -94,15 +97,15 @@ def everything(hbase: Hbase) -> dict[SegmentId, Row]:
 
 
 class Ledger:
-    """The ledger table, and the times of its cells: newer writes win even when the clock was set back."""
+    """The ledger table. Tracks cell timestamps, so that newer writes win even if the clock was set back."""
 
     def __init__(self, hbase: Hbase) -> None:
         self._hbase = hbase
-        self.lost: dict[SegmentId, int] = {}  # lost segments, or the first of a run of them → how many these are
+        self.lost: dict[SegmentId, int] = {}  # first segment of a run of lost segments → length of the run
         self._written_ms: dict[SegmentId, int] = {}
 
     def load(self, source: str, first: int, last: int) -> dict[int, Row]:
-        """The rows of a source's segments `first` to `last`, by number."""
+        """Return the rows of a source's segments `first` to `last`, by number."""
         start, stop = str(SegmentId(source, first)), str(SegmentId(source, last)) + "\0"
         texts: dict[int, dict[str, str]] = {}
         for row, qualifier, value, time_ms in self._hbase.scan(TABLE, start.encode(), stop.encode()):
@@ -113,28 +116,28 @@ class Ledger:
         return {number: readable(cells) for number, cells in texts.items()}
 
     def write(self, rows: Mapping[SegmentId, Row]) -> None:
-        """Write rows, each whole or not at all: HBase puts a row atomically. After HbaseUnavailable: again."""
+        """Write rows, each atomically. Safe to retry after HbaseUnavailable."""
         cells = {str(segment).encode(): self._cells(segment, row) for segment, row in rows.items()}
         self._hbase.put(TABLE, cells)
-        self._note_losses(rows)
+        self._track_losses(rows)
 
-    def learn_losses(self, source: str, last: int) -> None:
-        """What is lost of a source's latest numbers, up to `last`: from then on `lost` follows what is written."""
+    def load_losses(self, source: str, last: int) -> None:
+        """Load the lost segments among a source's latest numbers up to `last`. Later writes keep `lost` current."""
         start, stop = str(SegmentId(source, max(1, last - LOOK_BACK))), str(SegmentId(source, last)) + "\0"
         states = list(self._hbase.scan(TABLE, start.encode(), stop.encode(), prefix=b"state"))
         for row, _, state, _ in states:
             if state.decode() == LOST:
                 number = int(row[-10:])
-                self._note_losses({SegmentId(source, number): self.load(source, number, number)[number]})
+                self._track_losses({SegmentId(source, number): self.load(source, number, number)[number]})
 
-    def _note_losses(self, rows: Mapping[SegmentId, Row]) -> None:
+    def _track_losses(self, rows: Mapping[SegmentId, Row]) -> None:
         for segment, row in rows.items():
             self.lost.pop(segment, None)
             if row.state == LOST:
                 self.lost[segment] = int(row.notes.get("last", segment.number)) - segment.number + 1
 
     def forget(self, segment: SegmentId) -> None:
-        """The segment is gone from the spool: nothing will be written to its row."""
+        """Drop the timestamp of a segment that has left the spool: its row will not be written again."""
         self._written_ms.pop(segment, None)
 
     def _cells(self, segment: SegmentId, row: Row) -> list[Cell]:

@@ -1,4 +1,4 @@
-"""Audiences and suggestions as a topology declares them, and the settings of the programs that work with them."""
+"""Audiences and suggestions as a topology declares them, and the audience agent's configuration."""
 
 from __future__ import annotations
 
@@ -7,29 +7,30 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
 
-SIMILAR, FRIENDS = "similar", "friends"  # what suggestions are made from
+SIMILAR, FRIENDS = "similar", "friends"  # sources of suggestions
 
 
 @dataclass(frozen=True)
 class Shows:
-    """Some shows: the newest one (`this`), the `last` ones before it, or `named`."""
+    """A selection of shows: the newest (`this`), the `last` N before it, or those `named`."""
 
     this: bool = False
     last: int = 0
     named: tuple[str, ...] = ()
 
     def of(self, newest_first: list[str]) -> list[str]:
-        """Those of them that there are."""
+        """Return the selected shows among `newest_first`."""
         if self.this:
             return newest_first[:1]
-        return newest_first[1 : 1 + self.last] if self.last else [each for each in newest_first if each in self.named]
+        return newest_first[1 : 1 + self.last] if self.last else [show for show in newest_first if show in self.named]
 
 
 @dataclass(frozen=True)
 class Audience:
-    """Viewers who did one of `did` (anything, when it is empty) in `at_least` of `within`, and in none of `without`.
+    """Viewers with an event of a type in `did` in `at_least` shows of `within`, and in no show of `without`.
 
-    `within` left out means all shows. Or whom a query names: `sql` has its text, which gives one column, `viewer`.
+    An empty `did` means any type, and no `within` means all shows. Alternatively, `sql` is a query that returns the
+    audience in one column, `viewer`.
     """
 
     did: tuple[str, ...] = ()
@@ -41,7 +42,7 @@ class Audience:
 
 @dataclass(frozen=True)
 class Suggestions:
-    """What viewers are told of: things that events of a type name. `item` is the way to the name within `data`."""
+    """Suggests items that are named in events of one type. `item` is the path to the name within `data`."""
 
     type: str
     item: tuple[str, ...]
@@ -51,20 +52,20 @@ class Suggestions:
 
 @dataclass(frozen=True)
 class Config:
-    """/etc/primetime/warehouse/audience.json, written by roles/warehouse."""
+    """The contents of /etc/primetime/warehouse/audience.json, written by roles/warehouse."""
 
-    database: str  # how PostgreSQL is reached as the owner of the tables
-    parquet: Path  # the folder of the shows' files
+    database: str  # PostgreSQL connection string for the owner of the tables
+    parquet: Path  # directory of the shows' Parquet files
     threads: int = 2
     memory_mb: int = 512
-    quiet_s: int = 900  # a show without new events for so long is over
-    spark: Path | None = None  # the folder of PySpark, where that computes instead of DuckDB
+    quiet_s: int = 900  # a show is over after this long without new events
+    spark: Path | None = None  # PySpark's directory, if Spark is used instead of DuckDB
     audiences: dict[str, Audience] = field(default_factory=dict)
     suggestions: Suggestions | None = None
 
 
 def load(path: Path) -> Config:
-    """The file's settings; PrimetimeError when it is not there or not as declared here."""
+    """Read the file. Raises PrimetimeError if it is missing or does not match Config."""
     import msgspec  # imported late: topologies are read without it
 
     try:

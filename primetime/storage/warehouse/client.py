@@ -12,13 +12,13 @@ from psycopg.pq import Format
 
 from primetime.storage.classify import Unfit, select
 
-PIECE_BYTES = 8 << 20  # of events in one call: PostgreSQL needs several times that for them, and takes 1 GB at most
+PIECE_BYTES = 8 << 20  # per call: PostgreSQL needs several times as much memory, and accepts at most 1 GB
 Connection = psycopg.Connection[Any]
 
 
 @dataclass(frozen=True)
 class Login:
-    """Where PostgreSQL is, and who logs in. The password is read each time: a new one needs no restart."""
+    """PostgreSQL's address and credentials. The password is read at each login, so a new one needs no restart."""
 
     host: str
     port: int
@@ -26,7 +26,7 @@ class Login:
     password: Callable[[], str]
 
     def connect(self) -> Connection:
-        """A connection that commits each statement; an OperationalError also when there is no password."""
+        """Return an autocommit connection. Raises OperationalError also if the password cannot be read."""
         try:
             password = self.password().rstrip("\n")
         except OSError as error:
@@ -39,7 +39,7 @@ class Login:
             dbname="warehouse",
             autocommit=True,
             connect_timeout=5,
-            tcp_user_timeout=30_000,  # ms; a host that is gone answers nothing
+            tcp_user_timeout=30_000,  # ms; detects a host that has disappeared
             keepalives_idle=10,
             application_name="primetime-shipper",
         )
@@ -47,7 +47,7 @@ class Login:
 
 @dataclass(frozen=True, slots=True)
 class Lines:
-    """Events as PostgreSQL's type text. They are UTF-8 already, so no copy is made."""
+    """Events to send as PostgreSQL's type `text`. They are already UTF-8, so they are not copied."""
 
     text: bytes
 
@@ -63,46 +63,46 @@ psycopg.adapters.register_dumper(Lines, _AsText)
 
 
 def pieces(texts: list[bytes]) -> list[bytes]:
-    """Texts of events, joined to pieces of at most PIECE_BYTES or one text. UnicodeDecodeError when one is no text."""
-    found, first, size = [], 0, 0
+    """Join texts into pieces of at most PIECE_BYTES, or of one larger text. Raises UnicodeDecodeError if not UTF-8."""
+    joined, first, size = [], 0, 0
     for index, text in enumerate(texts):
         if size + len(text) > PIECE_BYTES and index > first:
-            found.append(b"\n".join(texts[first:index]))
+            joined.append(b"\n".join(texts[first:index]))
             first, size = index, 0
         size += len(text)
-    found += [b"\n".join(texts[first:])] if texts else []
-    for piece in found:
+    joined += [b"\n".join(texts[first:])] if texts else []
+    for piece in joined:
         if not piece.isascii():
             piece.decode()
-    return found
+    return joined
 
 
 class Stored(NamedTuple):
-    """How many events were not there before, and how many PostgreSQL refused."""
+    """The number of new events, and the number that PostgreSQL rejected."""
 
     new: int
     refused: int
 
 
 def store(connection: Connection, source: str, piece: bytes) -> Stored:
-    """Store events, a line each; those that cannot be rows are set aside. Again, it changes nothing."""
+    """Store events, one per line, and set aside those that cannot be rows. Idempotent."""
     new, refused, reasons = fetch_row(connection, "SELECT * FROM lane.take(%s, %b)", source, Lines(piece))
     set_aside(connection, refused or (), reasons or ())
     return Stored(new, len(refused or ()))
 
 
 def set_aside(connection: Connection, refused: Sequence[str], reasons: Sequence[str]) -> None:
-    """Keep events that PostgreSQL refuses as bytes, but for dead letters, which HBase does not store either."""
+    """Store events that PostgreSQL rejected as raw bytes. Skips dead letters, which are not events in HBase either."""
     for text, reason in zip(refused, reasons, strict=True):
         event = text.encode()
         selected = select(event)
         if isinstance(selected, Unfit):
             continue
         viewer = selected.get("user")
-        known = isinstance(viewer, str) and "\0" not in viewer  # PostgreSQL has no text with a NUL
-        values = selected["show"], selected["id"], viewer if known else None, event, reason
+        is_storable = isinstance(viewer, str) and "\0" not in viewer  # PostgreSQL's text cannot contain NUL
+        values = selected["show"], selected["id"], viewer if is_storable else None, event, reason
         fetch_row(connection, "SELECT lane.set_aside(%s, %s, %s, %b, %s)", *values)
 
 
-def fetch_row(connection: Connection, question: Any, *values: object) -> Any:
-    return connection.execute(question, values).fetchone()
+def fetch_row(connection: Connection, query: Any, *values: object) -> Any:
+    return connection.execute(query, values).fetchone()

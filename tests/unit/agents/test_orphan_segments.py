@@ -12,7 +12,7 @@ import pytest
 
 from primetime.agents.shipper.orphan_segments import Warden
 from primetime.core.errors import PrimetimeError
-from primetime.storage.spool.directory import Kind, SegmentId, Spool, only_shipper
+from primetime.storage.spool.directory import Kind, SegmentId, Spool, exclusive_lock
 from primetime.storage.spool.segment_reader import Closed
 from tests.support.shipping import SPOOL, Writer, event, record
 
@@ -102,15 +102,15 @@ def test_a_segment_s_sidecar_is_not_an_orphan(tmp_path: Path) -> None:
 
 
 def test_a_spool_has_one_shipper(tmp_path: Path) -> None:
-    with only_shipper(tmp_path), pytest.raises(PrimetimeError, match="another shipper"), only_shipper(tmp_path, 0):
+    with exclusive_lock(tmp_path), pytest.raises(PrimetimeError, match="another shipper"), exclusive_lock(tmp_path, 0):
         pass
 
 
 def test_a_shipper_waits_for_one_that_is_ending(tmp_path: Path) -> None:
     ended: list[str] = []
     with contextlib.ExitStack() as other:
-        other.enter_context(only_shipper(tmp_path))
+        other.enter_context(exclusive_lock(tmp_path))
         other.callback(ended.append, "the other")
         threading.Timer(0.1, other.pop_all().close).start()
-    with only_shipper(tmp_path, 20):
+    with exclusive_lock(tmp_path, 20):
         assert ended == ["the other"]

@@ -10,7 +10,7 @@ from primetime.agents.shipper import segment_cleanup
 from primetime.agents.shipper.segment_cleanup import Awaited, Retirement
 from primetime.storage.spool import segment_reader
 from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_reader import Sealed, Tail
+from primetime.storage.spool.segment_reader import Sealed, SegmentReader
 from primetime.storage.tables.ledger import DONE, Ledger, Row
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 
@@ -82,7 +82,7 @@ def test_a_disk_that_does_not_answer_is_given_up_after_ten_seconds(
 ) -> None:
     sealed = Writer(tmp_path).write(event(1)).seal()
     with sealed.open("rb") as file:
-        tail = Tail(file.fileno())
+        tail = SegmentReader(file.fileno())
 
         def failing(fd: int, length: int, offset: int) -> bytes:
             raise OSError(5, "Input/output error")

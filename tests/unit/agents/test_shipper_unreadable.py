@@ -14,7 +14,7 @@ from primetime.agents.shipper.orphan_segments import Warden
 from primetime.agents.shipper.spool_survey import survey
 from primetime.storage.spool import segment_reader
 from primetime.storage.spool.directory import Spool
-from primetime.storage.spool.segment_stream import Feed
+from primetime.storage.spool.segment_stream import SourceReader
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 from tests.unit.agents.test_orphan_segments import patrol
 from tests.unit.agents.test_shipper_hbase import FIRST, SECOND, THIRD, ship, sink
@@ -35,7 +35,7 @@ def bad_block(monkeypatch: pytest.MonkeyPatch) -> Bad:
         return pread(fd, min(length, at - offset), offset)
 
     monkeypatch.setattr(os, "pread", failing)
-    monkeypatch.setattr(segment_reader.Tail.__init__, "__kwdefaults__", {"patience_s": 0, "whole": False})
+    monkeypatch.setattr(segment_reader.SegmentReader.__init__, "__kwdefaults__", {"patience_s": 0, "whole": False})
     return broken.__setitem__
 
 
@@ -61,7 +61,7 @@ def test_all_other_segments_and_the_part_before_the_bad_block_are_stored(tmp_pat
 
 
 def test_a_short_disk_error_is_retried(tmp_path: Path, bad_block: Bad, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(segment_reader.Tail.__init__, "__kwdefaults__", {"patience_s": 60, "whole": False})
+    monkeypatch.setattr(segment_reader.SegmentReader.__init__, "__kwdefaults__", {"patience_s": 60, "whole": False})
     bad_block(SECOND, scene(tmp_path) + 10)
     hbase = MemoryHbase()
     shipper = sink(tmp_path, hbase)
@@ -93,7 +93,7 @@ def test_a_segment_that_cannot_be_opened_is_kept_and_the_others_are_stored(
 def test_redis_counts_what_comes_after_it(tmp_path: Path, bad_block: Bad) -> None:
     bad_block(SECOND, scene(tmp_path) + 10)
     spool, found = Spool(tmp_path), list[bytes]()
-    feed = Feed(spool, f"{SPOOL}-w00", "")
+    feed = SourceReader(spool, f"{SPOOL}-w00", "")
     while move := feed.next({segment.number: kind for segment, kind in spool.scan().items()}, 10):
         found += move.events
         feed.moved(move)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from primetime.core.event import digest, qualifier, row_key, unverified
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.record import Record
-from primetime.storage.tables.batch import TOGETHER, Batch
+from primetime.storage.tables.batch import CHUNK_EVENTS, Batch
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, event
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)
@@ -13,8 +13,8 @@ BAD = b'{"id":"nonsense"}'
 
 
 def test_every_event_is_in_its_row_or_a_dead_letter_that_names_its_place() -> None:
-    events = [event(number, pos_ms=number * 100) for number in range(3 * TOGETHER + 7)]
-    unfit = [0, TOGETHER + 1, len(events) - 1]
+    events = [event(number, pos_ms=number * 100) for number in range(3 * CHUNK_EVENTS + 7)]
+    unfit = [0, CHUNK_EVENTS + 1, len(events) - 1]
     for index in unfit:
         events[index] = BAD
     batch = Batch()
@@ -50,11 +50,11 @@ def test_an_unverified_event_is_a_cell_beside_the_verified_one_whichever_comes_f
 
 
 def test_of_a_large_record_exactly_the_last_events_are_unverified() -> None:
-    events = [event(number, pos_ms=0) for number in range(2 * TOGETHER + 50)]
+    events = [event(number, pos_ms=0) for number in range(2 * CHUNK_EVENTS + 50)]
     events[5] = events[-5] = BAD
     batch = Batch()
-    batch.add(SEGMENT, [Record(0, 40, 4000, RECEIVED_MS, events, unverified=TOGETHER + 7)])
-    verified = len(events) - TOGETHER - 7
+    batch.add(SEGMENT, [Record(0, 40, 4000, RECEIVED_MS, events, unverified=CHUNK_EVENTS + 7)])
+    verified = len(events) - CHUNK_EVENTS - 7
     found = {name for row in batch.rows.values() for name, _, _ in row}
     digests = [digest(each) for each in events[:verified]] + [unverified(digest(each)) for each in events[verified:]]
     assert found == {each[7:33] + own for each, own in zip(events, digests, strict=True) if each != BAD}

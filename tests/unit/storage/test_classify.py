@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.event import ulid
 from primetime.storage import classify
-from primetime.storage.classify import Placed, Unfit, kind, places, select
+from primetime.storage.classify import RowFields, Unfit, kind, places, select
 
 ID = ulid(1_700_000_000_000, 1)
 
@@ -84,7 +84,7 @@ def test_an_event_without_a_type_is_of_type_unknown(more: str) -> None:
 def test_among_many_an_unfit_event_is_not_overlooked(event: bytes) -> None:
     assert select(text()) == {"id": ID, "show": "quiz", "pos_ms": 12}
     assert places([text(), text(pos_ms="0")]) == (
-        [Placed(ID, "quiz", 12), Placed(ID, "quiz", 0)],
+        [RowFields(ID, "quiz", 12), RowFields(ID, "quiz", 0)],
         2 * ID.encode(),
         ("quiz", 0),
     )
@@ -95,4 +95,4 @@ def test_events_of_a_show_that_is_new_are_looked_at_one_by_one() -> None:
     classify._seen.clear()
     assert places([text()]) is None
     select(text())
-    assert places([text()]).events == [Placed(ID, "quiz", 12)]
+    assert places([text()]).events == [RowFields(ID, "quiz", 12)]

@@ -144,7 +144,7 @@ def test_a_failure_half_way_loses_and_repeats_nothing() -> None:
 
 
 def test_an_hbase_that_stays_unavailable_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(show_events, "PATIENCE_S", 0.0)
+    monkeypatch.setattr(show_events, "RETRY_TIMEOUT_S", 0.0)
     hbase = hbase_with(event(1, 0))
     hbase.failures = 1_000
     with pytest.raises(HbaseUnavailable):

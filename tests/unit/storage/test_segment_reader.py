@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.storage.spool.segment_reader import Closed, Fault, Live, Sealed, State, Tail
+from primetime.storage.spool.segment_reader import Closed, Fault, Live, Sealed, SegmentReader, State
 from tests.support.shipping import RECEIVED_MS, Writer, event, record
 
 GROUPS = [[event(1)], [event(2), event(3)], [event(4, more=',"data":{"long":"' + "x" * 50 + '"}'), event(5)]]
@@ -26,9 +26,9 @@ def segment(tmp_path: Path) -> Iterator[Path]:
     yield path
 
 
-def whole(path: Path, state: State, tail: Tail | None = None) -> tuple[list[bytes], Tail]:
+def whole(path: Path, state: State, tail: SegmentReader | None = None) -> tuple[list[bytes], SegmentReader]:
     """Everything a segment yields now, and the tail that read it."""
-    tail = tail or Tail(os.open(path, os.O_RDONLY))
+    tail = tail or SegmentReader(os.open(path, os.O_RDONLY))
     events = []
     while records := tail.read(state, 1):
         events += [event for record in records for event in record.events]
@@ -46,7 +46,7 @@ def test_an_incomplete_last_event_is_ignored(segment: Path, reserved: int) -> No
 
 def test_a_segment_that_is_being_written_yields_each_event_once_it_is_there_whole(segment: Path) -> None:
     segment.write_bytes(bytes(len(SEGMENT)))
-    tail = Tail(os.open(segment, os.O_RDONLY))
+    tail = SegmentReader(os.open(segment, os.O_RDONLY))
     seen: list[bytes] = []
     with segment.open("r+b") as file:
         for size in range(len(SEGMENT) + 1):
@@ -120,8 +120,8 @@ def test_a_sealed_segment_s_fault_is_named(segment: Path, content: bytes, fault:
 
 def test_records_of_large_events_are_read_some_at_a_time(segment: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     segment.write_bytes(SEGMENT)
-    monkeypatch.setattr("primetime.storage.spool.segment_reader._MOST_BYTES", ENDS[1] + 1)
-    tail = Tail(os.open(segment, os.O_RDONLY))
+    monkeypatch.setattr("primetime.storage.spool.segment_reader._MAX_READ_BYTES", ENDS[1] + 1)
+    tail = SegmentReader(os.open(segment, os.O_RDONLY))
     assert [len(tail.read(Closed(), 100)) for _ in range(3)] == [2, 1, 0]
 
 
@@ -172,14 +172,14 @@ def test_less_than_its_sidecar_says_is_corruption(segment: Path) -> None:
 
 def test_reading_continues_at_a_position(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    events, tail = whole(segment, Sealed(), Tail(os.open(segment, os.O_RDONLY), ENDS[2], 2, 3))
+    events, tail = whole(segment, Sealed(), SegmentReader(os.open(segment, os.O_RDONLY), ENDS[2], 2, 3))
     assert (events, tail.finished, tail.events) == (EVENTS[3:], True, 5)
 
 
 def test_data_truncated_by_the_writer_before_sealing_is_no_corruption(tmp_path: Path) -> None:
     unacknowledged = record(2, [event(2)])
     writer = Writer(tmp_path, reserve=4096).write(event(1)).append(unacknowledged)
-    tail = Tail(os.open(writer.path, os.O_RDONLY))
+    tail = SegmentReader(os.open(writer.path, os.O_RDONLY))
     assert whole(writer.path, Live(), tail)[0] == [event(1), event(2)]
     sealed = writer.take_back(unacknowledged).seal()
     assert whole(sealed, Sealed(), tail)[0] == []
@@ -189,7 +189,7 @@ def test_data_truncated_by_the_writer_before_sealing_is_no_corruption(tmp_path: 
 def test_truncated_data_that_was_already_buffered_is_not_an_event(tmp_path: Path) -> None:
     unacknowledged = record(2, [event(2)])
     writer = Writer(tmp_path, reserve=4096).write(event(1)).append(unacknowledged)
-    tail = Tail(os.open(writer.path, os.O_RDONLY))
+    tail = SegmentReader(os.open(writer.path, os.O_RDONLY))
     assert [found.events for found in tail.read(Live(), 1)] == [[event(1)]]
     sealed = writer.take_back(unacknowledged).seal()
     assert whole(sealed, Sealed(), tail)[0] == []
@@ -198,13 +198,13 @@ def test_truncated_data_that_was_already_buffered_is_not_an_event(tmp_path: Path
 
 def test_a_position_behind_the_end_of_a_sealed_segment_is_finished(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    tail = whole(segment, Sealed(), Tail(os.open(segment, os.O_RDONLY), len(SEALED) + 500, 7, 9))[1]
+    tail = whole(segment, Sealed(), SegmentReader(os.open(segment, os.O_RDONLY), len(SEALED) + 500, 7, 9))[1]
     assert tail.finished
 
 
 def test_a_position_inside_a_record_is_a_fault_not_a_loss(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    tail = whole(segment, Sealed(), Tail(os.open(segment, os.O_RDONLY), ENDS[1] + 5, 1, 1))[1]
+    tail = whole(segment, Sealed(), SegmentReader(os.open(segment, os.O_RDONLY), ENDS[1] + 5, 1, 1))[1]
     assert tail.fault
     assert "no record begins at this position" in tail.fault.reason
 
@@ -217,13 +217,13 @@ def test_a_record_larger_than_what_is_read_at_once_comes_whole(segment: Path) ->
 
 def test_a_read_stops_with_the_record_that_makes_it_enough(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    records = Tail(os.open(segment, os.O_RDONLY)).read(Sealed(), 2)
+    records = SegmentReader(os.open(segment, os.O_RDONLY)).read(Sealed(), 2)
     assert [len(record.events) for record in records] == [1, 2]
 
 
 def test_a_record_knows_when_it_was_received_and_where_it_stands(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    records = Tail(os.open(segment, os.O_RDONLY)).read(Sealed(), 9)
+    records = SegmentReader(os.open(segment, os.O_RDONLY)).read(Sealed(), 9)
     assert [(found.offset, found.end, found.received_ms) for found in records] == [
         (start, end, RECEIVED_MS) for start, end in pairwise(ENDS)
     ]
@@ -231,6 +231,6 @@ def test_a_record_knows_when_it_was_received_and_where_it_stands(segment: Path) 
 
 def test_a_record_knows_which_of_its_events_came_without_a_valid_token(segment: Path) -> None:
     segment.write_bytes(SEALED)
-    records = Tail(os.open(segment, os.O_RDONLY)).read(Sealed(), 9)
+    records = SegmentReader(os.open(segment, os.O_RDONLY)).read(Sealed(), 9)
     verified = [[record.has_verified(place) for place in range(len(record.events))] for record in records]
     assert verified == [[True], [True, False], [False, False]]

@@ -41,7 +41,7 @@ def client(server: RedisServer) -> Iterator[redis.Redis]:
 
 def as_shipper(client: redis.Redis) -> redis.Redis:
     """A client of the same server that may do what the shipper may, and no more."""
-    if isinstance(client, Cut):
+    if isinstance(client, Truncated):
         return client
     where = client.connection_pool.connection_kwargs
     return connect(
@@ -94,7 +94,7 @@ def test_events_that_hbase_does_not_store_are_not_counted(tmp_path: Path, client
     assert counts(client) == {f"count:{SHOW}": {"0:answer": "1"}, f"total:{SHOW}": "1"}
 
 
-class Cut(redis.Redis):
+class Truncated(redis.Redis):
     """A client whose script call number `at` is cut short: before Redis has it, or before the answer is there."""
 
     at = 0
@@ -111,8 +111,8 @@ class Cut(redis.Redis):
         return answer
 
 
-def cut(server: RedisServer, at: int, answer_lost: bool, failure: type[Exception]) -> Cut:
-    client = Cut(
+def cut(server: RedisServer, at: int, answer_lost: bool, failure: type[Exception]) -> Truncated:
+    client = Truncated(
         unix_socket_path=str(server.socket), decode_responses=True, credential_provider=server.login("shipper")
     )
     client.at, client.answer_lost, client.failure = at, answer_lost, failure

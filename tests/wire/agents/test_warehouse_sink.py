@@ -144,7 +144,7 @@ def test_many_odd_events_do_not_delay_the_others(tmp_path: Path, server: Postgre
     assert [len(found) for found in ids(server).values()] == [1000, 1000]
 
 
-class Cut(WarehouseSink):
+class Truncated(WarehouseSink):
     """A sink whose call number `at` is cut short: before PostgreSQL has committed it, or before the answer is there."""
 
     at = 0
@@ -176,7 +176,7 @@ def test_each_event_is_stored_once_after_an_interruption_at_any_batch(
     writer.seal()
     for at in range(1, 5):
         server.empty()
-        sink = Cut(Spool(tmp_path), login(server), batch_events=3)
+        sink = Truncated(Spool(tmp_path), login(server), batch_events=3)
         sink.at, sink.answer_lost, sink.failure = at, answer_lost, failure
         with pytest.raises(failure):
             while True:
