@@ -1,4 +1,4 @@
-"""How a program of ours tells Prometheus its figures. By the standard library alone: hosts run this very file."""
+"""Serves an agent's metrics to Prometheus. Uses only the standard library, because hosts also run this file alone."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 
-PATIENCE_S = 4.0  # with one who asks: less than Prometheus has
+CLIENT_TIMEOUT_S = 4.0  # for a client's socket: shorter than Prometheus' scrape timeout
 
 
 class Threaded(ThreadingTCPServer):
-    """A thread for each connection; none holds up the end of the program."""
+    """A server with one daemon thread per connection, so that no connection delays the exit."""
 
     allow_reuse_address = True
     daemon_threads = True
 
 
 class Teller(Threaded):
-    """Answers GET /metrics with what `rendered` returns, in Prometheus' text format, and 404 to all else."""
+    """Serves the result of `rendered` at GET /metrics in Prometheus' text format, and 404 for other paths."""
 
     def __init__(self, address: tuple[str, int], rendered: Callable[[], str]) -> None:
         super().__init__(address, _Answer)
@@ -26,7 +26,7 @@ class Teller(Threaded):
 
 class _Answer(BaseHTTPRequestHandler):
     server: Teller
-    timeout = PATIENCE_S
+    timeout = CLIENT_TIMEOUT_S
 
     def do_GET(self) -> None:
         if self.path != "/metrics":
@@ -40,4 +40,4 @@ class _Answer(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, format: str, *arguments: object) -> None:
-        """Who asked and when is nobody's business."""
+        """Disable the access log."""

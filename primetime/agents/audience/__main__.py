@@ -1,4 +1,4 @@
-"""`python -m primetime.agents.audience VERB`: the programs of the warehouse's host, for its units and for ours."""
+"""Entry point of the warehouse host's commands: `python -m primetime.agents.audience COMMAND`."""
 
 from __future__ import annotations
 
@@ -17,24 +17,26 @@ from primetime.storage.warehouse.audiences import Config, load
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="primetime.agents.audience", description="Audiences and suggestions.")
-    verbs = parser.add_subparsers(dest="verb", required=True)
-    settle = verbs.add_parser("settle", help="write shows' files, and the tables that are made of them")
+    commands = parser.add_subparsers(dest="verb", required=True)
+    settle = commands.add_parser("settle", help="write the shows' files and recompute the derived tables")
     settle.add_argument("shows", nargs="*", help="default: those that are over, if anything is new")
-    settle.add_argument("--json", action="store_true", help="end standard output with what was done")
-    settle.add_argument("--remove", action="append", metavar="SHOW", default=[], help="remove its file for good")
-    export = verbs.add_parser("export", help="a show's events, to standard output")
+    settle.add_argument("--json", action="store_true", help="print the result as JSON")
+    settle.add_argument(
+        "--remove", action="append", metavar="SHOW", default=[], help="delete this show's file permanently"
+    )
+    export = commands.add_parser("export", help="write a show's events to standard output")
     export.add_argument("show")
     export.add_argument("--format", choices=FORMATS, default=FORMATS[0])
-    ask = verbs.add_parser("ask", help="a question in SQL about all shows that were settled, answered as CSV")
+    ask = commands.add_parser("ask", help="run an SQL query on all settled shows and print CSV")
     ask.add_argument("sql", help="one SELECT of `events`")
-    forget = verbs.add_parser("forget", help="remove the viewer whose name comes by standard input")
-    for reads in (settle, export, ask, forget):
-        reads.add_argument("--config", type=Path, default=Path("/etc/primetime/warehouse/audience.json"))
-    serve = verbs.add_parser("serve", help="answer the app's servers")
-    serve.add_argument("--database", required=True, help="how PostgreSQL is reached")
+    forget = commands.add_parser("forget", help="remove the viewer named on standard input")
+    for subparser in (settle, export, ask, forget):
+        subparser.add_argument("--config", type=Path, default=Path("/etc/primetime/warehouse/audience.json"))
+    serve = commands.add_parser("serve", help="serve viewer lookups over HTTP")
+    serve.add_argument("--database", required=True, help="PostgreSQL connection string")
     serve.add_argument("--address", required=True)
     serve.add_argument("--port", type=int, required=True)
-    serve.add_argument("--token", type=Path, required=True, help="the file that has it")
+    serve.add_argument("--token", type=Path, required=True, help="the file with the bearer token")
     serve.add_argument("--workers", type=int, default=2)
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
@@ -59,21 +61,21 @@ def main() -> int:
 
 
 def _settle(options: argparse.Namespace, config: Config) -> int:
-    """3 when an audience's query failed."""
-    import psycopg  # imported late: files are read without it
+    """Run `settle`. Return 3 if an audience's query failed."""
+    import psycopg  # imported late: reading files does not need it
 
     from primetime.agents.audience.settle import settle
 
     try:
-        done = settle(config, options.shows or ([] if options.remove else None), logging.info, options.remove)
+        result = settle(config, options.shows or ([] if options.remove else None), logging.info, options.remove)
     except psycopg.OperationalError as error:
-        said = str(error).strip().splitlines()[-1]
-        raise PrimetimeError(f"PostgreSQL: {said}: nothing has changed, run this again when it answers") from error
-    for audience, why in done.wrong.items():
-        logging.error("audience %s has the viewers that it had before: %s", audience, why)
+        reason = str(error).strip().splitlines()[-1]
+        raise PrimetimeError(f"PostgreSQL: {reason}: nothing has changed, run this again when it answers") from error
+    for audience, failure in result.wrong.items():
+        logging.error("audience %s has the viewers that it had before: %s", audience, failure)
     if options.json:
-        print(msgspec.json.encode(done).decode())
-    return 3 if done.wrong else 0
+        print(msgspec.json.encode(result).decode())
+    return 3 if result.wrong else 0
 
 
 def _serve(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""A viewer, removed from the shows' files and from all that was computed of them."""
+"""Removes a viewer from the shows' files and from all derived tables."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import psycopg
 
 from primetime.agents.audience import parquet
 from primetime.agents.audience.rollups import literal
-from primetime.agents.audience.settle import LOCK, duck_of, work_of
+from primetime.agents.audience.settle import LOCK, connect_duckdb, scratch_dir
 from primetime.storage.warehouse.audiences import Config
 
 if TYPE_CHECKING:
@@ -21,10 +21,10 @@ TABLES = ("viewer_shows", "viewer_items", "audience_members", "suggestions", "an
 
 
 def forget(config: Config, viewer: str) -> int:
-    """How many events the files had. A run that settles shows is waited for: it may have read them before."""
+    """Return the number of events removed from the files. Waits for a running `settle`, which may have read them."""
     with closing(psycopg.connect(config.database, autocommit=True)) as postgres:
         postgres.execute("SELECT pg_advisory_lock(hashtext(%s))", [LOCK])
-        with work_of(config.parquet) as work, duck_of(config, work) as duck:
+        with scratch_dir(config.parquet) as work, connect_duckdb(config, work) as duck:
             files = [parquet.file_of(config.parquet, show) for show in parquet.shows(config.parquet)]
             removed = sum(_rewrite(duck, file, viewer) for file in files)
         with postgres.transaction():
@@ -35,17 +35,17 @@ def forget(config: Config, viewer: str) -> int:
 
 
 def _rewrite(duck: DuckDBPyConnection, file: Path, viewer: str) -> int:
-    """Put a file without the viewer's events in its place, if it has any; how many it had."""
-    place = f"read_parquet({literal(str(file))}, hive_partitioning = false)"
-    had = duck.execute(f"SELECT count(*) FROM {place} WHERE viewer = ?", [viewer]).fetchone()
-    if not had or not had[0]:
+    """Rewrite a file without the viewer's events, if it has any. Return their number."""
+    source = f"read_parquet({literal(str(file))}, hive_partitioning = false)"
+    row = duck.execute(f"SELECT count(*) FROM {source} WHERE viewer = ?", [viewer]).fetchone()
+    if not row or not row[0]:
         return 0
     new = file.with_name(f".{file.name}.new")
     duck.execute(
-        f"COPY (SELECT * FROM {place} WHERE viewer IS DISTINCT FROM {literal(viewer)} ORDER BY id) "
+        f"COPY (SELECT * FROM {source} WHERE viewer IS DISTINCT FROM {literal(viewer)} ORDER BY id) "
         f"TO {literal(str(new))} (FORMAT parquet, COMPRESSION zstd)"
     )
     with new.open("rb") as written:
         os.fsync(written.fileno())
     new.rename(file)
-    return int(had[0])
+    return int(row[0])

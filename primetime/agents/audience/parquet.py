@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
     from psycopg import Connection
 
-# As PostgreSQL writes CSV: NULL is nothing at all, an empty text stands in quotes.
+# PostgreSQL's CSV format: NULL is an empty field, and an empty string is quoted.
 CSV = (
     "auto_detect = false, header = false, delim = ',', quote = '\"', escape = '\"', "
     "nullstr = '', allow_quoted_nulls = false"
@@ -28,32 +28,32 @@ def file_of(folder: Path, show: str) -> Path:
 
 
 def shows(folder: Path) -> list[str]:
-    """The shows that have a file."""
+    """Return the shows that have a file."""
     return sorted(path.parent.name.removeprefix("show_id=") for path in folder.glob("show_id=*/events.parquet"))
 
 
 def bring(postgres: Connection[Any], query: str, into: Path) -> None:
-    """The rows of a query as a CSV file."""
+    """Write the rows of a query to a CSV file."""
     with into.open("wb") as file, postgres.cursor().copy(f"COPY ({query}) TO STDOUT (FORMAT csv)") as rows:
         for block in rows:
             file.write(block)
 
 
 def write(duck: DuckDBPyConnection, postgres: Connection[Any], show: str, folder: Path, work: Path) -> int:
-    """Write a show's file from PostgreSQL; how many events it has. An old one stays until the new one is whole."""
-    arriving, target = work / "events.csv", file_of(folder, show)
+    """Export a show from PostgreSQL, and return its number of events. The old file is replaced atomically."""
+    csv_file, target = work / "events.csv", file_of(folder, show)
     bring(
         postgres,
         f"SELECT {', '.join(COLUMNS)} FROM events WHERE show_id = {literal(show)}",
-        arriving,
+        csv_file,
     )
     target.parent.mkdir(parents=True, exist_ok=True)
     new = target.with_name(".events.parquet.new")
     copied = duck.execute(
-        f"COPY (SELECT * FROM read_csv({literal(str(arriving))}, {CSV}, columns = {COLUMNS}) ORDER BY id) "
+        f"COPY (SELECT * FROM read_csv({literal(str(csv_file))}, {CSV}, columns = {COLUMNS}) ORDER BY id) "
         f"TO {literal(str(new))} (FORMAT parquet, COMPRESSION zstd)"
     ).fetchall()
-    arriving.unlink()
+    csv_file.unlink()
     if not (events := int(copied[0][0])):
         new.unlink()
         raise PrimetimeError(f"PostgreSQL has no events of {show}: its file stays as it is")
@@ -64,7 +64,7 @@ def write(duck: DuckDBPyConnection, postgres: Connection[Any], show: str, folder
 
 
 def view(folder: Path) -> str:
-    """`events` as PostgreSQL has them, of every show that has a file."""
+    """Return the SQL for a view `events` over all shows' files, with the same columns as in PostgreSQL."""
     return (
         f"CREATE VIEW events AS SELECT show_id, id, pos_ms, viewer, type, CAST(data AS JSON) AS data FROM read_parquet("
         f"{literal(str(folder / 'show_id=*' / 'events.parquet'))}, hive_partitioning = true, "
@@ -72,27 +72,27 @@ def view(folder: Path) -> str:
     )
 
 
-def text_at(way: Sequence[str]) -> str:
-    """SQL for the text at a path in `data`. DuckDB's `->` reads names like $a and /a as paths."""
-    escaped = (name.replace("\\", "\\\\").replace('"', '\\"') for name in way)
+def text_at(keys: Sequence[str]) -> str:
+    """Return SQL for the text at a path in `data`. Avoids DuckDB's `->`, which reads names like $a and /a as paths."""
+    escaped = (name.replace("\\", "\\\\").replace('"', '\\"') for name in keys)
     path = "$" + "".join(f'."{name}"' for name in escaped)
     return f"json_extract_string(data, {literal(path)})"
 
 
-def by_time(duck: DuckDBPyConnection, folder: Path) -> list[str]:
-    """The shows that have a file, the newest first: by the time in the id of their middle event."""
+def shows_newest_first(duck: DuckDBPyConnection, folder: Path) -> list[str]:
+    """Return the shows that have a file, newest first, by the timestamp in the id of their median event."""
     middle = {}
     for show in shows(folder):
-        place = f"read_parquet({literal(str(file_of(folder, show)))})"
-        found = duck.execute(
-            f"SELECT id FROM {place} ORDER BY id LIMIT 1 OFFSET (SELECT count(*) // 2 FROM {place})"
+        source = f"read_parquet({literal(str(file_of(folder, show)))})"
+        row = duck.execute(
+            f"SELECT id FROM {source} ORDER BY id LIMIT 1 OFFSET (SELECT count(*) // 2 FROM {source})"
         ).fetchone()
-        middle[show] = found[0] if found else ""
+        middle[show] = row[0] if row else ""
     return sorted(middle, key=lambda show: (middle[show], show), reverse=True)
 
 
 def confine(duck: DuckDBPyConnection, folder: Path) -> None:
-    """From here on queries of people run: they may read the shows' files and write nothing outside of that folder."""
+    """Restrict DuckDB's file access to `folder`, irreversibly. Call before running user-supplied queries."""
     duck.execute(f"SET allowed_directories = [{literal(str(folder))}]")
     duck.execute("SET enable_external_access = false")
     duck.execute("SET lock_configuration = true")

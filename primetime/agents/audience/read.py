@@ -1,4 +1,4 @@
-"""The shows' files for others: one as it is or as CSV, and questions about all of them."""
+"""Read access to the shows' files: exports one as Parquet or CSV, and runs SQL queries on all of them."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
 
 FORMATS = ("parquet", "csv")
-ROWS = 10_000  # at a time
+ROWS = 10_000  # fetched at a time
 
 
 def export(config: Config, show: str, format_: str, out: IO[bytes]) -> None:
-    """Write a show's events, by id. PrimetimeError when the show was never settled."""
+    """Write a show's events, ordered by id. Raises PrimetimeError if the show was never settled."""
     file = parquet.file_of(config.parquet, show)
     if show not in parquet.shows(config.parquet):
-        there = ", ".join(parquet.shows(config.parquet)) or "none"
-        raise PrimetimeError(f"{show} has no file yet: settle it first; there are files of {there}")
+        available = ", ".join(parquet.shows(config.parquet)) or "none"
+        raise PrimetimeError(f"{show} has no file yet: settle it first; there are files of {available}")
     if format_ == "parquet":
         with file.open("rb") as events:
             shutil.copyfileobj(events, out)
@@ -34,15 +34,15 @@ def export(config: Config, show: str, format_: str, out: IO[bytes]) -> None:
 
 
 def ask(config: Config, sql: str, out: IO[bytes]) -> None:
-    """Write the answer to a question as CSV with a header: `events` has every show that was settled.
+    """Run a query and write the result as CSV with a header. The view `events` has every settled show.
 
-    PrimetimeError when it is not one SELECT, or DuckDB refuses it.
+    Raises PrimetimeError if `sql` is not a single SELECT, or DuckDB rejects it.
     """
-    import duckdb  # imported late: what serves answers does without it
+    import duckdb  # imported late: the HTTP server does not need it
 
     with closing(duckdb.connect(config={"threads": config.threads, "memory_limit": f"{config.memory_mb}MB"})) as duck:
         try:
-            if [each.type for each in duck.extract_statements(sql)] != [duckdb.StatementType.SELECT]:
+            if [statement.type for statement in duck.extract_statements(sql)] != [duckdb.StatementType.SELECT]:
                 raise PrimetimeError("this is not one SELECT: the shows' files are only read")
             if parquet.shows(config.parquet):
                 duck.execute(parquet.view(config.parquet))
@@ -52,11 +52,11 @@ def ask(config: Config, sql: str, out: IO[bytes]) -> None:
             raise PrimetimeError(str(error).strip()) from error
 
 
-def _write(answer: DuckDBPyConnection, out: IO[bytes]) -> None:
+def _write(result: DuckDBPyConnection, out: IO[bytes]) -> None:
     text = io.TextIOWrapper(out, encoding="utf-8", newline="", write_through=False)
     rows = csv.writer(text, lineterminator="\n")
-    rows.writerow([column for column, *_ in answer.description or ()])
-    while some := answer.fetchmany(ROWS):
-        rows.writerows(some)
+    rows.writerow([column for column, *_ in result.description or ()])
+    while batch := result.fetchmany(ROWS):
+        rows.writerows(batch)
     text.flush()
     text.detach()

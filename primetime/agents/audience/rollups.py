@@ -1,8 +1,7 @@
-"""What is computed from the shows' events, as SQL that DuckDB, Spark and PostgreSQL give the same rows for.
+"""The SQL for the tables derived from events. It must give the same rows in DuckDB, Spark and PostgreSQL.
 
-tests/long/test_spark.py and bench/audience compare them, so nothing here may be of one dialect alone.
-
-Statements are run in order and each makes the table that it is named after. They read `events` and `friends`.
+Tests and benchmarks compare the engines, so use no syntax that is specific to one of them. The statements run in order,
+and each produces the table that it is named after. They read `events` and `friends`.
 """
 
 from __future__ import annotations
@@ -11,9 +10,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Suggestions
 
-MOST_ITEMS = 100  # of a viewer that count, the newest ones: pairs of them grow with the square
-NEAREST = 20  # items that go with an item
-BEST = 10  # of each source; the first gets so many points, the last one
+MAX_ITEMS = 100  # newest items per viewer that are used: the number of pairs grows quadratically
+NEAREST = 20  # similar items retained per item
+BEST = 10  # candidates per source; the first gets this many points, the last gets one
 
 EVERYBODY = {
     "did": """
@@ -33,12 +32,12 @@ EVERYBODY = {
 
 
 def literal(text: str) -> str:
-    """Text as SQL reads it, whatever it holds."""
+    """Quote any text as an SQL string literal."""
     return "'" + text.replace("'", "''") + "'"
 
 
 def members(audience: Audience, newest_first: list[str]) -> str:
-    """The query that gives a declared audience's viewers, for the shows that there are."""
+    """Return the query for a declared audience's viewers, given the existing shows."""
     did = f"WHERE {_one_of('type', audience.did)}" if audience.did else ""
     within = _one_of("show_id", audience.within.of(newest_first) if audience.within else newest_first)
     without = _one_of("show_id", audience.without.of(newest_first) if audience.without else [])
@@ -53,34 +52,34 @@ def _one_of(column: str, values: Iterable[str]) -> str:
     return f"{column} IN ({listed})" if (listed := ", ".join(map(literal, values))) else "false"
 
 
-def arrows(way: Sequence[str]) -> str:
-    """The text that a way leads to within `data`, as PostgreSQL reads it."""
-    *inner, last = map(literal, way)
+def arrows(keys: Sequence[str]) -> str:
+    """Return PostgreSQL's expression for the text at a path in `data`."""
+    *inner, last = map(literal, keys)
     return f"data{''.join(f'->{name}' for name in inner)}->>{last}"
 
 
-def items(wanted: Suggestions, text_at: Callable[[Sequence[str]], str] = arrows) -> dict[str, str]:
-    """The statement of `viewer_items`: who had which item since when. `text_at`: how the engine reads JSON."""
+def items(spec: Suggestions, text_at: Callable[[Sequence[str]], str] = arrows) -> dict[str, str]:
+    """Return the statement for `viewer_items`: each viewer's first event per item. `text_at` is engine-specific."""
     return {
         "viewer_items": f"""
         SELECT viewer, item, min(id) AS first_id
-        FROM (SELECT viewer, {text_at(wanted.item)} AS item, id FROM events WHERE type = {literal(wanted.type)}) AS had
+        FROM (SELECT viewer, {text_at(spec.item)} AS item, id FROM events WHERE type = {literal(spec.type)}) AS had
         WHERE viewer <> '' AND item <> '' GROUP BY viewer, item"""
     }
 
 
-def suggestions(wanted: Suggestions) -> Iterator[tuple[str, str]]:
-    """(table, statement) from `viewer_items` to `suggested`: a viewer's best items that they have not had, and why."""
+def suggestions(spec: Suggestions) -> Iterator[tuple[str, str]]:
+    """Yield (table, statement) from `viewer_items` to `suggested`: each viewer's best new items, with the reason."""
     yield (
         "had",
         f"""
         SELECT viewer, item FROM (
             SELECT viewer, item, row_number() OVER (PARTITION BY viewer ORDER BY first_id DESC, item) AS place
             FROM viewer_items) AS placed
-        WHERE place <= {MOST_ITEMS}""",
+        WHERE place <= {MAX_ITEMS}""",
     )
     yield "popular", "SELECT item, count(*) AS viewers FROM had GROUP BY item"
-    # whole numbers: sums of fractions depend on their order
+    # Scores are integers, because sums of floats depend on their order.
     yield (
         "near",
         f"""
@@ -98,13 +97,13 @@ def suggestions(wanted: Suggestions) -> Iterator[tuple[str, str]]:
         WHERE place <= {NEAREST}""",
     )
     sources = []
-    if SIMILAR in wanted.sources:
+    if SIMILAR in spec.sources:
         sources.append("SELECT viewer, item, 0 AS friends, place FROM by_past")
         goes_with = (
             "SELECT h.viewer, n.other AS item, sum(n.likeness) AS score FROM had AS h JOIN near AS n ON n.item = h.item"
         )
         yield "by_past", _best(f"{goes_with} GROUP BY h.viewer, n.other")
-    if FRIENDS in wanted.sources:
+    if FRIENDS in spec.sources:
         sources.append("SELECT viewer, item, score AS friends, place FROM by_friends")
         theirs = "SELECT f.viewer, h.item, count(*) AS score FROM friends AS f JOIN had AS h ON h.viewer = f.friend"
         yield "by_friends", _best(f"{theirs} GROUP BY f.viewer, h.item")
@@ -115,7 +114,7 @@ def suggestions(wanted: Suggestions) -> Iterator[tuple[str, str]]:
             SELECT viewer, item, CAST(max(friends) AS integer) AS friends, CAST(row_number() OVER (
                 PARTITION BY viewer ORDER BY sum({BEST} + 1 - place) DESC, max(friends) DESC, item) AS integer) AS place
             FROM ({" UNION ALL ".join(sources)}) AS found GROUP BY viewer, item) AS placed
-        WHERE place <= {wanted.keep:d}""",
+        WHERE place <= {spec.keep:d}""",
     )
     yield (
         "suggested",
@@ -129,7 +128,7 @@ def suggestions(wanted: Suggestions) -> Iterator[tuple[str, str]]:
 
 
 def _best(scored: str) -> str:
-    """A viewer's best items of a source, less those that they have had."""
+    """Return the query for each viewer's best items from one source, excluding items that the viewer has had."""
     return f"""
         SELECT viewer, item, score, place FROM (
             SELECT s.viewer, s.item, s.score,

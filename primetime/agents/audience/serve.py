@@ -1,7 +1,7 @@
-"""`GET /viewers/VIEWER`: a viewer's audiences and suggestions, for the app's servers.
+"""Serves `GET /viewers/VIEWER`, a viewer's audiences and suggestions, to the app's servers.
 
-httptools reads the first request of a connection; the next ones mostly differ from it in the viewer alone. uvicorn took
-twice the CPU for each, asyncio's own loop a quarter more.
+httptools parses the first request of a connection. Later requests usually differ only in the viewer, and then skip the
+parser. uvicorn takes twice the CPU per request, and asyncio's own loop a quarter more than uvloop.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ import uvloop
 from primetime.agents.audience.lookup import Lookup
 
 PREFIX = b"/viewers/"
-PLAIN = re.compile(rb"GET /viewers/([\w.~-]+) HTTP/1\.1\r\n")  # a request's first line that needs no parser
-LONGEST = 16_384  # bytes of a request
-MOST_WAITING, MOST_UNREAD = 1000, 1 << 20  # requests, and bytes of answers, of one connection
+PLAIN = re.compile(rb"GET /viewers/([\w.~-]+) HTTP/1\.1\r\n")  # a request line for the fast path
+MAX_REQUEST_BYTES = 16_384
+MAX_QUEUED, MAX_UNSENT_BYTES = 1000, 1 << 20  # per connection: queued requests, unsent bytes
 IDLE_S = 75.0
-LEAVE_S = 2.0  # for answers that are on their way when it stops
+SHUTDOWN_S = 2.0  # time for responses in progress at shutdown
 REASONS = {
     200: "OK",
     400: "Bad Request",
@@ -40,74 +40,76 @@ REASONS = {
     431: "Request Header Fields Too Large",
     503: "Service Unavailable",
 }
-WORDS = {
+ERROR_MESSAGES = {
     400: "write a viewer behind /viewers/, percent-encoded UTF-8",
     401: "send Authorization: Bearer and the token of the role warehouse",
     404: "there is GET /viewers/VIEWER and GET /live",
     405: "only GET is for here",
-    431: f"a request has at most {LONGEST} bytes",
+    431: f"a request has at most {MAX_REQUEST_BYTES} bytes",
     503: "PostgreSQL does not answer: ask again",
 }
 
 
-def answer(status: int, body: bytes = b"") -> bytes:
-    """A whole response; a status other than 200 has its sentence as body."""
-    body = body or json.dumps({"error": WORDS[status]}).encode()
-    more = {401: "WWW-Authenticate: Bearer\r\n", 405: "Allow: GET\r\n", 503: "Retry-After: 1\r\n"}.get(status, "")
-    head = f"HTTP/1.1 {status} {REASONS[status]}\r\nContent-Type: application/json\r\nCache-Control: no-store\r\n{more}"
+def build_response(status: int, body: bytes = b"") -> bytes:
+    """Build a complete response. Without `body`, the body is the status's error message."""
+    body = body or json.dumps({"error": ERROR_MESSAGES[status]}).encode()
+    extra = {401: "WWW-Authenticate: Bearer\r\n", 405: "Allow: GET\r\n", 503: "Retry-After: 1\r\n"}.get(status, "")
+    head = (
+        f"HTTP/1.1 {status} {REASONS[status]}\r\nContent-Type: application/json\r\nCache-Control: no-store\r\n{extra}"
+    )
     return b"%sContent-Length: %d\r\n\r\n%s" % (head.encode(), len(body), body)
 
 
-FOUND = answer(200, b"{}").partition(b"Content-Length")[0]  # what each answer begins with
+OK_PREFIX = build_response(200, b"{}").partition(b"Content-Length")[0]  # the common start of all 200 responses
 
 
 def missing(viewer: bytes) -> bytes:
-    """The answer for a viewer of whom nothing is known."""
+    """Return the JSON for an unknown viewer."""
     return json.dumps({"viewer": viewer.decode(), "audiences": [], "suggestions": []}, ensure_ascii=False).encode()
 
 
 class Connection(asyncio.Protocol):
-    """One client's connection. Requests are answered in their order, each when the one before has its answer."""
+    """One client connection. Pipelined requests are handled in order, one at a time."""
 
-    everyone: ClassVar[set[Connection]] = set()
+    instances: ClassVar[set[Connection]] = set()
 
     def __init__(self, lookup: Lookup, token: bytes) -> None:
         self._lookup, self._authorization = lookup, b"Bearer " + token
         self._parser = httptools.HttpRequestParser(self)
         self._url, self._allowed, self._bytes = b"", False, 0
-        self._ended, self._is_open = 0, False  # requests whose end the last bytes had; whether they began another
-        # Of the last request that had the token: most clients send the same each time.
+        self._ended, self._is_open = 0, False  # requests completed by the last chunk; whether another has begun
+        # Headers of the last authorized request: most clients send the same ones every time.
         self._headers: bytes | None = None
-        self._requests: deque[tuple[bytes, bytes, bool, bool]] = deque()  # method, path, has the token, stays open
+        self._requests: deque[tuple[bytes, bytes, bool, bool]] = deque()  # method, path, is authorized, keep-alive
         self.is_busy = False
-        self.heard = time.monotonic()
+        self.last_read_s = time.monotonic()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's is none by its class
-        self.everyone.add(self)
+        self._transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
+        self.instances.add(self)
 
     def connection_lost(self, error: Exception | None) -> None:
-        self.everyone.discard(self)
+        self.instances.discard(self)
 
     def data_received(self, data: bytes) -> None:
-        self.heard = time.monotonic()
+        self.last_read_s = time.monotonic()
         plain = None if self._is_open else PLAIN.match(data)
         if plain and not self.is_busy and data[plain.end() :] == self._headers:
-            self.is_busy = self._stays = True
-            self._lookup.ask(plain[1], self._tell)
+            self.is_busy = self._keep_alive = True
+            self._lookup.ask(plain[1], self._on_lookup)
             return
-        if self._bytes > LONGEST:
-            self._end(431)
+        if self._bytes > MAX_REQUEST_BYTES:
+            self._reject(431)
             return
-        if len(self._requests) > MOST_WAITING or self._transport.get_write_buffer_size() > MOST_UNREAD:
-            self._transport.abort()  # it asks and does not listen
+        if len(self._requests) > MAX_QUEUED or self._transport.get_write_buffer_size() > MAX_UNSENT_BYTES:
+            self._transport.abort()  # the client sends requests without reading responses
             return
         self._bytes += len(data)
         self._ended = 0
         try:
             self._parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade):
-            self._end(400)
+            self._reject(400)
         if plain and self._ended == 1 and not self._is_open and self._allowed and self._parser.should_keep_alive():
             self._headers = data[plain.end() :]
 
@@ -128,52 +130,52 @@ class Connection(asyncio.Protocol):
         if self.is_busy:
             self._requests.append(request)
         else:
-            self._answer(*request)
+            self._handle(*request)
 
-    def _answer(self, method: bytes, url: bytes, allowed: bool, stays: bool) -> None:
-        self.is_busy, self._stays = True, stays
+    def _handle(self, method: bytes, url: bytes, allowed: bool, keep_alive: bool) -> None:
+        self.is_busy, self._keep_alive = True, keep_alive
         path = url.partition(b"?")[0] if b"?" in url else url
-        if allowed and method == b"GET" and path.startswith(PREFIX) and (viewer := name(path[len(PREFIX) :])):
-            self._lookup.ask(viewer, self._tell)
+        if allowed and method == b"GET" and path.startswith(PREFIX) and (viewer := decode_viewer(path[len(PREFIX) :])):
+            self._lookup.ask(viewer, self._on_lookup)
         elif path == b"/live" and method == b"GET":
-            self._say(answer(200, b'{"live": true}'))
+            self._send(build_response(200, b'{"live": true}'))
         elif not allowed:
-            self._say(answer(401))
+            self._send(build_response(401))
         elif not path.startswith(PREFIX):
-            self._say(answer(404))
+            self._send(build_response(404))
         else:
-            self._say(answer(400 if method == b"GET" else 405))
+            self._send(build_response(400 if method == b"GET" else 405))
 
-    def _tell(self, found: bytes | None) -> None:
-        if found is None:
-            self._say(answer(503))
+    def _on_lookup(self, body: bytes | None) -> None:
+        if body is None:
+            self._send(build_response(503))
         else:
-            self._say(b"%sContent-Length: %d\r\n\r\n%b" % (FOUND, len(found), found))
+            self._send(b"%sContent-Length: %d\r\n\r\n%b" % (OK_PREFIX, len(body), body))
 
-    def _say(self, response: bytes) -> None:
+    def _send(self, response: bytes) -> None:
         if self._transport.is_closing():
             return
         self._transport.write(response)
-        if not self._stays:
+        if not self._keep_alive:
             self._transport.close()
-        elif self._requests:  # not from here: a thousand requests would be as deep
-            asyncio.get_running_loop().call_soon(self._answer, *self._requests.popleft())
+        elif self._requests:  # not a direct call: a thousand queued requests would recurse too deeply
+            asyncio.get_running_loop().call_soon(self._handle, *self._requests.popleft())
         else:
             self.is_busy = False
 
-    def _end(self, status: int) -> None:
-        """Answer what cannot be read, and close: nobody knows where the next request would begin."""
+    def _reject(self, status: int) -> None:
+        """Reject an unparsable request and close, because the start of the next request is unknown."""
         if not self._transport.is_closing():
-            self._transport.write(answer(status))
+            self._transport.write(build_response(status))
             self._transport.close()
 
     def close_idle(self, now: float) -> None:
-        if now - self.heard > IDLE_S:
+        if now - self.last_read_s > IDLE_S:
             self._transport.abort()
 
 
-def name(path: bytes) -> bytes:
-    """The viewer that the end of a path names; empty when it is none that PostgreSQL could hold."""
+def decode_viewer(path: bytes) -> bytes:
+    """Decode the viewer from the end of a path. Return empty bytes if PostgreSQL could not store the name."""
     if path.isascii() and b"%" not in path:
         return path
     viewer = unquote_to_bytes(path)
@@ -196,16 +198,16 @@ async def _serve(database: str, address: str, port: int, token: bytes) -> None:
         try:
             await asyncio.wait_for(stop.wait(), IDLE_S / 5)
         except TimeoutError:
-            for connection in list(Connection.everyone):
+            for connection in list(Connection.instances):
                 connection.close_idle(time.monotonic())
     server.close()
-    until = time.monotonic() + LEAVE_S
-    while any(each.is_busy for each in Connection.everyone) and time.monotonic() < until:
+    until = time.monotonic() + SHUTDOWN_S
+    while any(client.is_busy for client in Connection.instances) and time.monotonic() < until:
         await asyncio.sleep(0.01)
 
 
 def serve(database: str, address: str, port: int, token: Path, workers: int) -> int:
-    """Answer until SIGTERM, by `workers` processes that share the port; 1 when one of them ended by itself."""
+    """Serve until SIGTERM with `workers` processes that share the port. Return 1 if one of them exits by itself."""
     secret = token.read_text().strip().encode()
     children = []
     for _ in range(workers):

@@ -1,6 +1,6 @@
-"""The job after a show: its Parquet file, everybody's past, audiences and suggestions, from all shows that have a file.
+"""The job after a show: writes its Parquet file, then recomputes history, audiences and suggestions from all files.
 
-It may be cut short anywhere and run again: files and tables take their places when they are whole.
+The job may be interrupted anywhere and run again, because files and tables are replaced atomically.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from primetime.storage.warehouse.audiences import Config
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
 
-LOCK = "primetime settle"  # of PostgreSQL: one settles at a time
+LOCK = "primetime settle"  # PostgreSQL advisory lock: one run at a time
 READERS = ("reader", "app")
-QUERY_S = 600.0  # of an audience's own query
+QUERY_S = 600.0  # timeout of an audience's custom query
 LISTS = """
     SELECT viewer, to_json(list(json_merge_patch(json_object('item', item), json_object(
         'friends', nullif(friends, 0), 'goes_with', goes_with)) ORDER BY place)) AS items
@@ -42,9 +42,9 @@ ANSWERS = """
 
 @dataclass
 class Settled:
-    """What a run made. `wrong`: audience → why its query failed; it has the viewers that it had before."""
+    """The result of a run. `wrong` maps an audience to its query's error; it retains its previous viewers."""
 
-    shows: dict[str, int] = field(default_factory=dict)  # written anew → events
+    shows: dict[str, int] = field(default_factory=dict)  # rewritten show → number of events
     rows: dict[str, int] = field(default_factory=dict)  # table → rows
     audiences: dict[str, int] = field(default_factory=dict)
     wrong: dict[str, str] = field(default_factory=dict)
@@ -56,44 +56,44 @@ def settle(
     say: Progress = lambda _: None,
     removed: Sequence[str] = (),
 ) -> Settled:
-    """Write the files of `shows` (None: those that are over), and all tables from all files, when anything is new.
+    """Write the files of `shows` (None: those that are due, if any), and rebuild all tables from all files.
 
-    The files of `removed` shows go first, and with them what the tables had of these.
+    The files of `removed` shows are deleted first, so their rows disappear from the tables.
 
-    PrimetimeError when another run is at it.
+    Raises PrimetimeError if another run is in progress.
     """
-    done = Settled()
+    result = Settled()
     with closing(psycopg.connect(config.database, autocommit=True)) as postgres:
         locked = postgres.execute("SELECT pg_try_advisory_lock(hashtext(%s))", [LOCK]).fetchone()
         if not (locked and locked[0]):
             raise PrimetimeError("another run is settling shows: wait until it has ended, then run this again")
-        due.look(postgres)
+        due.record_changes(postgres)
         if shows is None:
             shows = due.shows(postgres, config.quiet_s)
-            if not shows and not due.is_declared_anew(postgres, config):
-                return done
+            if not shows and not due.has_new_declaration(postgres, config):
+                return result
         due.check(postgres, shows)
-        with work_of(config.parquet) as work:
+        with scratch_dir(config.parquet) as work:
             for show in removed:
                 shutil.rmtree(parquet.file_of(config.parquet, show).parent, ignore_errors=True)
             for show in shows:
                 say(f"writing the file of {show}")
-                with duck_of(config, work) as duck:
-                    done.shows[show] = parquet.write(duck, postgres, show, config.parquet, work)
-            with duck_of(config, work) as duck, postgres.transaction():
+                with connect_duckdb(config, work) as duck:
+                    result.shows[show] = parquet.write(duck, postgres, show, config.parquet, work)
+            with connect_duckdb(config, work) as duck, postgres.transaction():
                 swap.begin(postgres)
                 if parquet.shows(config.parquet):
-                    _tables(config, postgres, duck, work, done, say)
+                    _build_tables(config, postgres, duck, work, result, say)
                 swap.finish(postgres, READERS)
-                due.note(postgres, config, done.shows, removed)
-    return done
+                due.record_files(postgres, config, result.shows, removed)
+    return result
 
 
 @contextmanager
-def work_of(folder: Path) -> Iterator[Path]:
-    """A folder for what passes between the engines, and for what does not fit into memory."""
+def scratch_dir(folder: Path) -> Iterator[Path]:
+    """Yield a temporary directory for files passed between the engines, and for data that exceeds memory."""
     work = folder / ".work"
-    shutil.rmtree(work, ignore_errors=True)  # of a run that was killed: the lock says that it is no more
+    shutil.rmtree(work, ignore_errors=True)  # left by a killed run: the lock proves that it has ended
     work.mkdir(parents=True)
     try:
         yield work
@@ -102,8 +102,8 @@ def work_of(folder: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def duck_of(config: Config, work: Path) -> Iterator[DuckDBPyConnection]:
-    import duckdb  # imported late: what serves answers does without it
+def connect_duckdb(config: Config, work: Path) -> Iterator[DuckDBPyConnection]:
+    import duckdb  # imported late: the HTTP server does not need it
 
     settings: dict[str, Any] = {
         "threads": config.threads,
@@ -115,15 +115,15 @@ def duck_of(config: Config, work: Path) -> Iterator[DuckDBPyConnection]:
         yield connection
 
 
-def _tables(
+def _build_tables(
     config: Config,
     postgres: psycopg.Connection[Any],
     duck: DuckDBPyConnection,
     work: Path,
-    done: Settled,
+    result: Settled,
     say: Progress,
 ) -> None:
-    newest_first = parquet.by_time(duck, config.parquet)
+    newest_first = parquet.shows_newest_first(duck, config.parquet)
     parquet.bring(postgres, "SELECT viewer, friend FROM friends", work / "friends.csv")
     duck.execute(parquet.view(config.parquet))
     duck.execute(
@@ -143,15 +143,15 @@ def _tables(
     parquet.confine(duck, config.parquet)
     for number, (name, audience) in enumerate(config.audiences.items()):
         say(f"looking for audience {name}")
-        _members(postgres, duck, name, audience.sql or f"SELECT viewer FROM audience_{number}", done)
+        _insert_members(postgres, duck, name, audience.sql or f"SELECT viewer FROM audience_{number}", result)
     duck.execute(f"CREATE VIEW answers AS {ANSWERS}")
     for table, query in _published(bool(config.suggestions)):
         say(f"bringing {table} into PostgreSQL")
-        done.rows[table] = swap.fill(postgres, duck, table, query, work)
+        result.rows[table] = swap.fill(postgres, duck, table, query, work)
 
 
 def _steps(config: Config, newest_first: list[str]) -> Iterator[tuple[str, str]]:
-    """(table, query) of what is computed of all events, in order."""
+    """Yield (table, query) for the tables computed from all events, in order."""
     yield from rollups.EVERYBODY.items()
     if config.suggestions:
         yield from rollups.items(config.suggestions, spark.text_at if config.spark else parquet.text_at).items()
@@ -161,25 +161,29 @@ def _steps(config: Config, newest_first: list[str]) -> Iterator[tuple[str, str]]
             yield f"audience_{number}", rollups.members(audience, newest_first)
 
 
-def _members(postgres: psycopg.Connection[Any], duck: DuckDBPyConnection, name: str, sql: str, done: Settled) -> None:
-    """Find an audience's viewers; when its query fails, those that it had before."""
+def _insert_members(
+    postgres: psycopg.Connection[Any], duck: DuckDBPyConnection, name: str, sql: str, result: Settled
+) -> None:
+    """Insert an audience's viewers. If its query fails, insert its previous viewers."""
     try:
-        with _limit(duck):
-            duck.execute(f"INSERT INTO audience_members SELECT {literal(name)}, viewer FROM ({_named(duck, sql)}) AS a")
+        with _query_timeout(duck):
+            duck.execute(
+                f"INSERT INTO audience_members SELECT {literal(name)}, viewer FROM ({_custom_query(duck, sql)}) AS a"
+            )
     except Exception as error:
-        done.wrong[name] = str(error).strip().partition("\n\n")[0]
+        result.wrong[name] = str(error).strip().partition("\n\n")[0]
         before = postgres.execute("SELECT viewer FROM public.audience_members WHERE audience = %s", [name]).fetchall()
         if before:
             duck.executemany("INSERT INTO audience_members VALUES (?, ?)", [(name, viewer) for (viewer,) in before])
     counted = duck.execute("SELECT count(*) FROM audience_members WHERE audience = ?", [name]).fetchone()
-    done.audiences[name] = counted[0] if counted else 0
+    result.audiences[name] = counted[0] if counted else 0
 
 
-def _named(duck: DuckDBPyConnection, sql: str) -> str:
-    """The query for whom one of people's own queries names; ValueError when that is not one SELECT of viewers."""
+def _custom_query(duck: DuckDBPyConnection, sql: str) -> str:
+    """Run a custom query, and return a query for its viewers. Raises ValueError unless it is one SELECT of viewers."""
     import duckdb
 
-    if [each.type for each in duck.extract_statements(sql)] != [duckdb.StatementType.SELECT]:
+    if [statement.type for statement in duck.extract_statements(sql)] != [duckdb.StatementType.SELECT]:
         raise ValueError("this is not one SELECT: write one that gives a column viewer")
     duck.execute(f"CREATE OR REPLACE TEMP TABLE named AS\n{sql}")
     columns = [str(column) for column, *_ in duck.execute("DESCRIBE named").fetchall()]
@@ -189,8 +193,8 @@ def _named(duck: DuckDBPyConnection, sql: str) -> str:
 
 
 @contextmanager
-def _limit(duck: DuckDBPyConnection) -> Iterator[None]:
-    """End what runs in the block after QUERY_S: one query without an end would keep all tables as they were."""
+def _query_timeout(duck: DuckDBPyConnection) -> Iterator[None]:
+    """Interrupt DuckDB after QUERY_S: one endless query would block the update of all tables."""
     timer = Timer(QUERY_S, duck.interrupt)
     timer.start()
     try:
@@ -200,7 +204,7 @@ def _limit(duck: DuckDBPyConnection) -> Iterator[None]:
 
 
 def _published(suggests: bool) -> Iterator[tuple[str, str]]:
-    """(table, query) of what PostgreSQL gets, in the order of its key, which its indexes are quicker with."""
+    """Yield (table, query) for the tables copied to PostgreSQL, sorted by key so that indexing is faster."""
     yield "viewer_shows", "SELECT viewer, show_id, events, votes, first_ms, last_ms FROM viewer_shows ORDER BY ALL"
     yield "seconds", "SELECT show_id, second, type, events, viewers FROM seconds ORDER BY ALL"
     yield "audience_members", "SELECT audience, viewer FROM audience_members ORDER BY ALL"

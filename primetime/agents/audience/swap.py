@@ -1,4 +1,4 @@
-"""New tables for old ones, all at once: who reads sees those of one show or of the next, never half of them."""
+"""Replaces all derived tables in one transaction, so readers never see a mix of old and new ones."""
 
 from __future__ import annotations
 
@@ -16,50 +16,50 @@ from primetime.core.errors import PrimetimeError
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection
 
-# Made with columns and keys by templates/warehouse/schema; each new table is like the old one.
+# Defined in templates/warehouse/schema. Each new table copies the columns and keys of the old one.
 TABLES = ("viewer_shows", "viewer_items", "seconds", "audience_members", "suggestions", "answers")
-MAKING = "settling"  # the schema that new tables are made in; no other transaction ever sees it
-TRY_S, WAIT_S, PATIENCE_S = 0.2, 0.5, 600.0  # new readers wait behind who waits for a table: so never for long
+STAGING_SCHEMA = "settling"  # holds the new tables; never visible to other transactions
+TRY_S, WAIT_S, LOCK_TIMEOUT_S = 0.2, 0.5, 600.0  # short attempts: new readers queue behind a waiting lock
 
 
 def begin(postgres: psycopg.Connection[Any]) -> None:
-    """Make the new tables, empty. A transaction that does not reach its end leaves nothing of them."""
-    postgres.execute(f"CREATE SCHEMA {MAKING}")
+    """Create the new tables, empty. A rollback leaves nothing behind."""
+    postgres.execute(f"CREATE SCHEMA {STAGING_SCHEMA}")
     for table in TABLES:
-        postgres.execute(f"CREATE TABLE {MAKING}.{table} (LIKE public.{table} INCLUDING ALL)")
+        postgres.execute(f"CREATE TABLE {STAGING_SCHEMA}.{table} (LIKE public.{table} INCLUDING ALL)")
 
 
 def fill(postgres: psycopg.Connection[Any], duck: DuckDBPyConnection, table: str, query: str, work: Path) -> int:
-    """Put the rows of DuckDB's query into a new table; how many there are."""
-    passing = work / f"{table}.csv"
-    duck.execute(f"COPY ({query}) TO {literal(str(passing))} (FORMAT csv, HEADER false)")
-    with passing.open("rb") as file, postgres.cursor() as cursor:
-        with cursor.copy(f"COPY {MAKING}.{table} FROM STDIN (FORMAT csv, FREEZE)") as rows:
+    """Copy the rows of a DuckDB query into a new table, and return their number."""
+    csv_file = work / f"{table}.csv"
+    duck.execute(f"COPY ({query}) TO {literal(str(csv_file))} (FORMAT csv, HEADER false)")
+    with csv_file.open("rb") as file, postgres.cursor() as cursor:
+        with cursor.copy(f"COPY {STAGING_SCHEMA}.{table} FROM STDIN (FORMAT csv, FREEZE)") as rows:
             while block := file.read(BLOCK):
                 rows.write(block)
         added = cursor.rowcount
-    passing.unlink()
+    csv_file.unlink()
     return added
 
 
-def finish(postgres: psycopg.Connection[Any], readers: Iterable[str], patience_s: float = PATIENCE_S) -> None:
-    """Put the new tables in the old ones' places; the transaction's end makes it so.
+def finish(postgres: psycopg.Connection[Any], readers: Iterable[str], timeout_s: float = LOCK_TIMEOUT_S) -> None:
+    """Replace the old tables with the new ones. This takes effect when the transaction commits.
 
-    PrimetimeError when somebody reads one of the old ones for longer than `patience_s`.
+    Raises PrimetimeError if readers block the old tables for longer than `timeout_s`.
     """
     for table in TABLES:
-        postgres.execute(f"ANALYZE {MAKING}.{table}")
-    postgres.execute(f"GRANT SELECT ON ALL TABLES IN SCHEMA {MAKING} TO {', '.join(readers)}")
-    _lock(postgres, patience_s)
+        postgres.execute(f"ANALYZE {STAGING_SCHEMA}.{table}")
+    postgres.execute(f"GRANT SELECT ON ALL TABLES IN SCHEMA {STAGING_SCHEMA} TO {', '.join(readers)}")
+    _lock(postgres, timeout_s)
     for table in TABLES:
         postgres.execute(f"DROP TABLE public.{table}")
-        postgres.execute(f"ALTER TABLE {MAKING}.{table} SET SCHEMA public")
-    postgres.execute(f"DROP SCHEMA {MAKING}")
+        postgres.execute(f"ALTER TABLE {STAGING_SCHEMA}.{table} SET SCHEMA public")
+    postgres.execute(f"DROP SCHEMA {STAGING_SCHEMA}")
 
 
-def _lock(postgres: psycopg.Connection[Any], patience_s: float) -> None:
-    """Have the old tables for this transaction alone. Each try is short, and between them others read."""
-    until = time.monotonic() + patience_s
+def _lock(postgres: psycopg.Connection[Any], timeout_s: float) -> None:
+    """Lock the old tables exclusively. Each attempt is short, and readers proceed between attempts."""
+    until = time.monotonic() + timeout_s
     while True:
         try:
             with postgres.transaction():
@@ -69,7 +69,7 @@ def _lock(postgres: psycopg.Connection[Any], patience_s: float) -> None:
         except psycopg.errors.LockNotAvailable as error:
             if time.monotonic() > until:
                 raise PrimetimeError(
-                    f"queries on {', '.join(TABLES)} have run for {patience_s / 60:.0f} minutes, so the old tables "
+                    f"queries on {', '.join(TABLES)} have run for {timeout_s / 60:.0f} minutes, so the old tables "
                     "stayed: end them (SELECT pid, query FROM pg_stat_activity), then settle again"
                 ) from error
         time.sleep(WAIT_S)

@@ -1,12 +1,14 @@
-"""The guard of a collector on EC2: no scaling in takes an instance whose spool is not shipped.
+"""The guard of a collector on EC2: prevents scale-in from terminating an instance before its spool is shipped.
 
-While anything has waited in the spool for too long the instance is protected from scale-in; when it has to go it
-leaves the balancer, its collector drains, and the terminate hook is completed when all of it is shipped. Run as
-`python -m primetime.agents.guard` on the instance. It keeps nothing: what it does next follows from what it sees,
-so it may die at any moment.
+While a segment has waited too long, the instance is protected from scale-in. When the instance must terminate, the
+guard deregisters it from the load balancer, drains the collector, and completes the lifecycle hook once everything is
+shipped. The guard stores no state: it derives each action from what it observes, so it may die at any moment. It also
+adopts the spool volumes of instances in its zone that died without draining (primetime.storage.spool.adoption).
 
-It takes over the spools of instances in its zone that died without that: their volumes, until they are shipped.
+Run as `python -m primetime.agents.guard` on the instance.
 
-decision: what to do (pure); member: the instance as EC2 sees it; adoption: others' spools; show_freeze: its group in
-shows; tags: marks for other guards and operators; lifecycle_hook: the pause before its end; agent: the loop.
+- agent: the control loop.
+- decision: the pure function from state to actions.
+- member: the EC2 calls for this instance.
+- show_freeze: suspends the group's instance replacement during shows.
 """

@@ -1,4 +1,4 @@
-"""`python -m primetime.agents.guard`, with the places that its options name: what primetime-guard.service runs."""
+"""Entry point of primetime-guard.service: `python -m primetime.agents.guard`."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 from threading import Event
 
-from primetime.agents.guard.agent import Agent, Places
-from primetime.agents.guard.decision import SENT_ON_S
+from primetime.agents.guard.agent import Agent, HostPaths
+from primetime.agents.guard.decision import CONNECTION_TAIL_S
 from primetime.agents.guard.member import Member
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
@@ -23,16 +23,16 @@ WAIT_S = 10.0
 
 
 def _region(metadata: Metadata, stop: Event) -> str:
-    """This instance's; a machine that is none waits here, and says so once."""
-    told = False
+    """Return this instance's region. Off EC2, log the error once and retry until stopped."""
+    logged = False
     while not stop.is_set():
         try:
             if region := metadata.get("placement/region"):
                 return region.strip()
         except PrimetimeError as error:
-            if not told:
+            if not logged:
                 logging.info("waiting: %s", error)
-            told = True
+            logged = True
         stop.wait(WAIT_S)
     raise SystemExit(0)
 
@@ -44,10 +44,12 @@ def main() -> int:
     parser.add_argument("--spool", type=Path, required=True, help="the collector's spool")
     parser.add_argument("--draining", type=Path, required=True, help="the file that makes the collector drain")
     parser.add_argument("--status", type=Path, required=True, help="the shipper's status")
-    parser.add_argument("--wanted", type=Path, required=True, help="where this host is asked to take spools over")
-    parser.add_argument("--results", type=Path, required=True, help="where it says what became of them")
-    parser.add_argument("--logged", type=Path, help="touched while the store of logs has all of this host's")
-    parser.add_argument("--sent-on", type=float, default=SENT_ON_S, help="seconds that a balancer still sends")
+    parser.add_argument("--wanted", type=Path, required=True, help="the folder of requests to adopt a spool")
+    parser.add_argument("--results", type=Path, required=True, help="the folder of their results")
+    parser.add_argument("--logged", type=Path, help="a file that is touched while all logs are delivered")
+    parser.add_argument(
+        "--sent-on", type=float, default=CONNECTION_TAIL_S, help="seconds of traffic after deregistration"
+    )
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
     stop = Event()
@@ -58,9 +60,9 @@ def main() -> int:
         region = _region(metadata, stop)
         member = Member(metadata, AutoScalingDriver(region=region), BalancingDriver(region=region))
         disks = VolumesDriver(region=region)
-        desk = Folders(options.wanted, options.results)
-        places = Places(options.spool, options.draining, options.status, desk, options.logged)
-        Agent(places, member, lambda: disks.volumes, sent_on_s=options.sent_on).run(stop)
+        channel = Folders(options.wanted, options.results)
+        paths = HostPaths(options.spool, options.draining, options.status, channel, options.logged)
+        Agent(paths, member, lambda: disks.volumes, connection_tail_s=options.sent_on).run(stop)
     except PrimetimeError as error:
         print(error, file=sys.stderr)
         return error.exit_code

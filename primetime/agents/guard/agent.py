@@ -1,4 +1,4 @@
-"""The guard's loop: look, decide, do; whatever fails is tried again at the next look."""
+"""The guard's control loop: observe, decide, act. A failed step is retried at the next poll."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 
-from primetime.agents.guard.decision import FLOWS_S, SENT_ON_S, Action, Seen, decide
+from primetime.agents.guard.decision import CONNECTION_TAIL_S, LATE_AFTER_S, Action, InstanceState, decide
 from primetime.agents.guard.member import Member
 from primetime.agents.guard.show_freeze import Quiet
 from primetime.core.errors import PrimetimeError
@@ -23,179 +23,181 @@ from primetime.storage.spool.directory import Spool
 
 log = logging.getLogger("guard")
 
-LOOK_EVERY_S = 2.0
-LOGGED_S = 3.0  # the sender of logs says every second or two that nothing waits
+POLL_INTERVAL_S = 2.0
+LOGGED_S = 3.0  # the log forwarder touches its file every second or two while it has no backlog
 
 
 @dataclass(frozen=True)
-class Places:
-    """Where things are on this host."""
+class HostPaths:
+    """The files and directories that the guard uses on this host."""
 
     spool: Path
-    draining: Path  # while this file is there, the collector drains
-    status: Path  # the shipper's
-    desk: AdoptionChannel  # where this host is asked to take spools over
-    logged: Path | None = None  # touched while the store has all that this host has logged
+    draining: Path  # the collector drains while this file exists
+    status: Path  # the shipper's status file
+    desk: AdoptionChannel  # requests to this host to adopt spools
+    logged: Path | None = None  # touched while all of this host's logs are delivered
 
 
-class Since:
-    """For how long something has been so."""
+class Stopwatch:
+    """Measures how long a condition has been continuously true."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
-        self._began: float | None = None
+        self._started: float | None = None
 
     @property
-    def is_so(self) -> bool:
-        """As it was last told."""
-        return self._began is not None
+    def is_running(self) -> bool:
+        """The condition's value at the last update."""
+        return self._started is not None
 
-    def told(self, so: bool) -> float:
-        """Seconds; 0 when it is not so, or only now."""
-        if not so:
-            self._began = None
+    def update(self, condition: bool) -> float:
+        """Record the condition's value, and return the seconds for which it has been true (0 if it is false)."""
+        if not condition:
+            self._started = None
             return 0.0
-        if self._began is None:
-            self._began = self._clock()
-        return self._clock() - self._began
+        if self._started is None:
+            self._started = self._clock()
+        return self._clock() - self._started
 
 
 class Agent:
-    """One instance's guard."""
+    """The guard of one instance."""
 
     def __init__(
         self,
-        places: Places,
+        paths: HostPaths,
         member: Member,
         volumes: Callable[[], Volumes],
         clock: Callable[[], float] = time.monotonic,
-        sent_on_s: float = SENT_ON_S,
+        connection_tail_s: float = CONNECTION_TAIL_S,
     ) -> None:
-        self._sent_on_s = sent_on_s
-        self._places, self._member, self._volumes, self._clock = places, member, volumes, clock
+        self._connection_tail_s = connection_tail_s
+        self._paths, self._member, self._volumes, self._clock = paths, member, volumes, clock
         self._adoption: Adoption | None = None
-        self._quiet: Quiet | None = None
+        self._freeze: Quiet | None = None
         self._protected: bool | None = None
-        self._calm, self._timely, self._going, self._draining, self._left = (Since(clock) for _ in range(5))
-        self._lying: dict[str, float] = {}  # segment that waits → when it was first seen
-        self._heard = float("-inf")  # when the hook last heard of it
-        self._known = self.done = False
-        self._troubles: dict[str, str] = {}
-        self._told: Action | None = None
+        self._no_backlog, self._on_time, self._terminating, self._draining, self._deregistered = (
+            Stopwatch(clock) for _ in range(5)
+        )
+        self._first_seen: dict[str, float] = {}  # unshipped segment → when it was first seen
+        self._heartbeat_s = float("-inf")  # time of the last heartbeat
+        self._has_group = self.done = False
+        self._last_errors: dict[str, str] = {}
+        self._last_logged: Action | None = None
 
     def run(self, stop: Event) -> None:
         while not stop.is_set():
             self.step()
-            stop.wait(LOOK_EVERY_S)
+            stop.wait(POLL_INTERVAL_S)
 
     def step(self) -> list[Action]:
-        """One look, and what follows from it; what was done."""
+        """Observe once, carry out the resulting actions, and return them."""
         done: list[Action] = []
-        with self._trying_again("itself"):
-            for action in decide(self.look()):
+        with self._logging_errors("instance"):
+            for action in decide(self.observe()):
                 self._do(action)
                 done.append(action)
         if self._adoption:
-            with self._trying_again("others"):
-                self._adoption.step(self._going.is_so)
-        if self._quiet:
-            with self._trying_again("its group"):
-                self._quiet.step()
+            with self._logging_errors("adoption"):
+                self._adoption.step(self._terminating.is_running)
+        if self._freeze:
+            with self._logging_errors("freeze"):
+                self._freeze.step()
         return done
 
     @contextlib.contextmanager
-    def _trying_again(self, what: str) -> Iterator[None]:
-        """A failure is told once, and forgotten when it has not come again."""
-        trouble = ""
+    def _logging_errors(self, task: str) -> Iterator[None]:
+        """Suppress errors of `task`. Log each error once, unless it recurs after a success."""
+        message = ""
         try:
             yield
         except (PrimetimeError, OSError) as error:
-            trouble = str(error)
-        if trouble and trouble != self._troubles.get(what):
-            log.error("trying again: %s", trouble)
-        self._troubles[what] = trouble
+            message = str(error)
+        if message and message != self._last_errors.get(task):
+            log.error("retrying: %s", message)
+        self._last_errors[task] = message
 
-    def look(self) -> Seen:
-        """The world now."""
-        if not self._known:
-            self._get_to_know()
+    def observe(self) -> InstanceState:
+        """Return the current state of the instance."""
+        if not self._has_group:
+            self._load_group()
         own = self._segments()
-        left, adopting = own - self._kept(), self._adoption is not None and self._adoption.is_busy()
-        waiting, late = bool(left) or adopting, self._is_late(left) or adopting
-        going, draining = self._member.is_going(), self._places.draining.exists()
-        going_s = self._going.told(going)
-        balanced = going and not draining and self._is_balanced()
-        return Seen(
-            waiting=waiting,
-            late=late,
-            empty=not own,
-            calm_s=self._calm.told(not waiting),
-            timely_s=self._timely.told(not late),
-            protected=self._protected,
-            going=going,
-            ending=going and self._member.is_ending(),
-            going_s=going_s,
-            balanced=balanced,
-            left_s=self._left.told(going and not balanced),
-            sent_on_s=self._sent_on_s if going and self._has_balancer() else 0.0,
-            taken_back=going and self._member.is_taken_back(),
-            draining=draining,
-            draining_s=self._draining.told(draining),
-            logged=not going or self._is_logged(),
-            silent_s=self._clock() - self._heard,
+        unshipped, adopting = own - self._unshippable(), self._adoption is not None and self._adoption.is_busy()
+        has_backlog, late = bool(unshipped) or adopting, self._is_late(unshipped) or adopting
+        terminating, draining = self._member.is_terminating(), self._paths.draining.exists()
+        terminating_s = self._terminating.update(terminating)
+        registered = terminating and not draining and self._is_registered()
+        return InstanceState(
+            has_backlog=has_backlog,
+            is_late=late,
+            is_empty=not own,
+            no_backlog_s=self._no_backlog.update(not has_backlog),
+            on_time_s=self._on_time.update(not late),
+            is_protected=self._protected,
+            is_terminating=terminating,
+            is_terminated_by_group=terminating and self._member.is_terminated_by_group(),
+            terminating_s=terminating_s,
+            is_registered=registered,
+            deregistered_s=self._deregistered.update(terminating and not registered),
+            connection_tail_s=self._connection_tail_s if terminating and self._has_balancer() else 0.0,
+            is_interrupted=terminating and self._member.is_interrupted(),
+            is_draining=draining,
+            draining_s=self._draining.update(draining),
+            has_flushed_logs=not terminating or self._has_flushed_logs(),
+            since_heartbeat_s=self._clock() - self._heartbeat_s,
         )
 
-    def _get_to_know(self) -> None:
-        """Its group, once it has one."""
+    def _load_group(self) -> None:
+        """Load the instance's Auto Scaling group, once it is in one."""
         member = self._member.found()
         if member is None:
             return
         tags = self._member.tags()
         if {OWNER, NAME} <= tags.keys():
-            self._adoption = Adoption(member.id, member.zone, tags, self._volumes, self._places.desk, self._clock)
-        self._quiet = self._member.quiet(self._clock)
-        self._known, self._protected = True, member.protected
+            self._adoption = Adoption(member.id, member.zone, tags, self._volumes, self._paths.desk, self._clock)
+        self._freeze = self._member.show_freeze(self._clock)
+        self._has_group, self._protected = True, member.protected
 
-    def _is_balanced(self) -> bool:
-        """True also when nobody can say."""
+    def _is_registered(self) -> bool:
+        """Return whether a load balancer still targets the instance. Assumes so if the call fails."""
         try:
             return self._member.is_balanced()
         except PrimetimeError as error:
-            log.error("trying again: %s", error)
+            log.error("retrying: %s", error)
             return True
 
     def _has_balancer(self) -> bool:
-        """True also when nobody can say."""
+        """Return whether the group has a load balancer. Assumes so if the call fails."""
         try:
             return self._member.has_balancer()
         except PrimetimeError:
             return True
 
     def _segments(self) -> set[str]:
-        """What lies in its own spool."""
-        if not self._places.spool.is_dir():
+        """Return the segments in this instance's own spool."""
+        if not self._paths.spool.is_dir():
             return set()
-        return {str(segment) for segment in Spool(self._places.spool).scan()}
+        return {str(segment) for segment in Spool(self._paths.spool).scan()}
 
-    def _is_logged(self) -> bool:
-        """True also where nobody sends logs."""
+    def _has_flushed_logs(self) -> bool:
+        """Return whether all logs are delivered. True also on a host that forwards no logs."""
         try:
-            return not self._places.logged or time.time() < self._places.logged.stat().st_mtime + LOGGED_S
+            return not self._paths.logged or time.time() < self._paths.logged.stat().st_mtime + LOGGED_S
         except FileNotFoundError:
             return True
 
     def _is_late(self, segments: set[str]) -> bool:
-        """Whether one of them has lain for longer than FLOWS_S: while phones send, one is always there."""
+        """Return whether a segment has waited LATE_AFTER_S. Under traffic, some younger segment always exists."""
         now = self._clock()
-        self._lying = {each: self._lying.get(each, now) for each in segments}
-        return any(now - since >= FLOWS_S for since in self._lying.values())
+        self._first_seen = {segment: self._first_seen.get(segment, now) for segment in segments}
+        return any(now - since >= LATE_AFTER_S for since in self._first_seen.values())
 
-    def _kept(self) -> set[str]:
-        """What the shipper has said it cannot ship."""
+    def _unshippable(self) -> set[str]:
+        """Return the segments that the shipper reports as unshippable."""
         try:
-            return set(json.loads(self._places.status.read_text())["sinks"]["hbase"]["kept"])
+            return set(json.loads(self._paths.status.read_text())["sinks"]["hbase"]["kept"])
         except (OSError, ValueError, KeyError, TypeError):
-            return set()  # nobody has said so
+            return set()  # no usable status
 
     def _do(self, action: Action) -> None:
         if action in (Action.PROTECT, Action.RELEASE):
@@ -204,25 +206,25 @@ class Agent:
         elif action is Action.LEAVE:
             self._member.leave()
         elif action is Action.DRAIN:
-            self._places.draining.touch()
+            self._paths.draining.touch()
         elif action is Action.HEARTBEAT:
-            with contextlib.suppress(NotThere):  # the pause has not begun
+            with contextlib.suppress(NotThere):  # the lifecycle action has not started
                 self._member.heartbeat()
-            self._heard = self._clock()
+            self._heartbeat_s = self._clock()
         elif action is Action.MARK:
             self._mark()
         elif not self.done:
             with contextlib.suppress(NotThere):
                 self._member.complete()
                 self.done = True
-        if action not in (self._told, Action.HEARTBEAT):
+        if action not in (self._last_logged, Action.HEARTBEAT):
             log.info("%s", action.value)
-            self._told = action
+            self._last_logged = action
 
     def _mark(self) -> None:
-        """Who comes after it looks into a spool without a mark: it must hold nobody."""
+        """Tag the volume as shipped. A failure must not delay termination: another guard inspects untagged volumes."""
         try:
             if self._adoption and not self.done:
                 self._adoption.mark_own()
         except PrimetimeError as error:
-            log.error("its volume is not marked as shipped, another guard will look into it: %s", error)
+            log.error("cannot tag the spool volume as shipped, so another guard will inspect it: %s", error)

@@ -1,70 +1,74 @@
-"""From what the guard sees to what it does next: a pure function."""
+"""The guard's decision: a pure function from the instance's state to the next actions."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
 
-HEARTBEAT_S = 60.0  # the hook's time begins anew: a fifth of what the hook gives
-FLOWS_S = 30.0  # so long a segment may lie there while all is well: three times the age at which it is sealed
-CALM_S = 60.0  # so long nothing has lain for longer before protection ends: it must not flap
-EMPTY_S = 3.0  # so long it is empty when nothing more can come: longer than the collector's own deadline of 2 s
-LEAVE_S = 90.0  # the longest that the balancer is waited for: it must not hold what is left of a spot's two minutes
-LOGS_S = 20.0  # the longest that what it has logged may hold an instance: nothing of it is an event
-SENT_ON_S = 130.0  # so long a network balancer sends new connections to a target that it has let go
+HEARTBEAT_S = 60.0  # a fifth of the lifecycle hook's timeout, which each heartbeat resets
+LATE_AFTER_S = 30.0  # three times the age at which a segment is sealed
+RELEASE_AFTER_S = 60.0  # time without a late segment before protection ends, so that it does not flap
+EMPTY_S = 3.0  # time that a draining spool must stay empty: longer than the collector's own deadline of 2 s
+DEREGISTER_TIMEOUT_S = 90.0  # deregistration must not use up the two minutes of a spot interruption
+LOG_FLUSH_TIMEOUT_S = 20.0  # the longest that undelivered logs delay termination: they contain no events
+CONNECTION_TAIL_S = 130.0  # a network load balancer sends new connections for this long after deregistration
 
 
 class Action(Enum):
-    """One call, or one file. Each may be done twice."""
+    """An idempotent step: one API call or one file write. The value is its log message."""
 
-    PROTECT = "protect it from scaling in"
-    RELEASE = "let scaling in choose it"
-    LEAVE = "take it out of the balancer"
+    PROTECT = "protect the instance from scale-in"
+    RELEASE = "remove the scale-in protection"
+    LEAVE = "deregister from the load balancer"
     DRAIN = "tell the collector to drain"
-    HEARTBEAT = "ask the hook for more time"
-    MARK = "say that nothing is left in its spool"
-    COMPLETE = "complete the hook"
+    HEARTBEAT = "send a heartbeat to the lifecycle hook"
+    MARK = "tag the spool volume as shipped"
+    COMPLETE = "complete the lifecycle hook"
 
 
 @dataclass(frozen=True)
-class Seen:
-    """The world at one moment. Times are seconds."""
+class InstanceState:
+    """Observed state of this EC2 instance. Durations are in seconds."""
 
-    waiting: bool  # something in the spool, or in one that it has taken over, can be shipped, and is not yet
-    late: bool = False  # it has waited for longer than FLOWS_S: whoever goes now is held for nobody knows how long
-    empty: bool = False  # its own spool has no segment at all
-    calm_s: float = 0.0  # how long nothing has waited
-    timely_s: float = 0.0  # how long nothing has been late
-    protected: bool | None = None  # as last told to EC2; None: not known
-    going: bool = False  # its group wants it gone, or a spot market does
-    ending: bool = False  # its group does: it will not come back
-    going_s: float = 0.0
-    balanced: bool = False  # a balancer has not let it go yet
-    left_s: float = float("inf")  # since it has; the guard that finds it so begins to count
-    sent_on_s: float = SENT_ON_S  # how long it still sends; 0 where no balancer does
-    taken_back: bool = False  # a spot market ends it in two minutes, whatever its group says
-    draining: bool = False  # the collector is told to refuse
+    has_backlog: bool  # its own or an adopted spool has shippable events that are not shipped yet
+    is_late: bool = False  # a segment has waited LATE_AFTER_S, so draining may take very long
+    is_empty: bool = False  # its own spool has no segments at all
+    no_backlog_s: float = 0.0  # time since there was last a backlog
+    on_time_s: float = 0.0  # time since a segment was last late
+    is_protected: bool | None = None  # from scale-in, as last set; None if unknown
+    is_terminating: bool = False  # by its Auto Scaling group or by a spot interruption
+    is_terminated_by_group: bool = False  # so the instance will not come back
+    terminating_s: float = 0.0
+    is_registered: bool = False  # as a target of the load balancer
+    deregistered_s: float = float("inf")  # counted from when this guard first observed it
+    connection_tail_s: float = CONNECTION_TAIL_S  # 0 without a load balancer
+    is_interrupted: bool = False  # a spot interruption ends it in two minutes, regardless of its group
+    is_draining: bool = False  # the collector has been told to reject events
     draining_s: float = 0.0
-    logged: bool = True  # the store of logs has what it has logged, or there is none
-    silent_s: float = 0.0  # since the hook last heard of it
+    has_flushed_logs: bool = True  # true also if it forwards no logs
+    since_heartbeat_s: float = 0.0
 
 
-def decide(seen: Seen) -> list[Action]:
-    """What to do now, in order."""
-    if not seen.going:
-        if seen.late and seen.protected is not True:
+def decide(state: InstanceState) -> list[Action]:
+    """Return the next actions, in order."""
+    if not state.is_terminating:
+        if state.is_late and state.is_protected is not True:
             return [Action.PROTECT]
-        if not seen.late and seen.timely_s >= CALM_S and seen.protected is not False:
+        if not state.is_late and state.on_time_s >= RELEASE_AFTER_S and state.is_protected is not False:
             return [Action.RELEASE]
         return []
-    alive = [Action.HEARTBEAT] if seen.silent_s >= HEARTBEAT_S else []
-    if seen.balanced and seen.going_s < LEAVE_S:
-        return [Action.LEAVE, *alive]
-    if not seen.draining and seen.left_s < seen.sent_on_s and not (seen.taken_back and seen.going_s >= LEAVE_S):
-        return alive  # phones that still come are served
-    if not seen.draining:
-        return [Action.DRAIN, *alive]
-    empty_s = min(seen.calm_s, seen.draining_s)
-    if not seen.waiting and empty_s >= (EMPTY_S if seen.logged else EMPTY_S + LOGS_S):
-        return [*([Action.MARK] if seen.ending and seen.empty else []), Action.COMPLETE]
-    return alive
+    heartbeat = [Action.HEARTBEAT] if state.since_heartbeat_s >= HEARTBEAT_S else []
+    if state.is_registered and state.terminating_s < DEREGISTER_TIMEOUT_S:
+        return [Action.LEAVE, *heartbeat]
+    if (
+        not state.is_draining
+        and state.deregistered_s < state.connection_tail_s
+        and not (state.is_interrupted and state.terminating_s >= DEREGISTER_TIMEOUT_S)
+    ):
+        return heartbeat  # serve the connections that still arrive
+    if not state.is_draining:
+        return [Action.DRAIN, *heartbeat]
+    empty_s = min(state.no_backlog_s, state.draining_s)
+    if not state.has_backlog and empty_s >= (EMPTY_S if state.has_flushed_logs else EMPTY_S + LOG_FLUSH_TIMEOUT_S):
+        return [*([Action.MARK] if state.is_terminated_by_group and state.is_empty else []), Action.COMPLETE]
+    return heartbeat

@@ -1,4 +1,4 @@
-"""An instance as its group, its balancer and its metadata see it."""
+"""The calls to Auto Scaling, the load balancer and the metadata service for this instance."""
 
 from __future__ import annotations
 
@@ -10,11 +10,15 @@ from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.drivers.aws.load_balancer import BalancingDriver
 from primetime.drivers.aws.metadata import Metadata
 
-_SENT_TO = {"initial", "healthy", "unhealthy"}  # a balancer sends to unhealthy targets when it has no others
+_RECEIVING_STATES = {
+    "initial",
+    "healthy",
+    "unhealthy",
+}  # a load balancer uses unhealthy targets when it has no healthy ones
 
 
 class Member:
-    """This instance. Every call may be made again."""
+    """This instance as a member of its Auto Scaling group."""
 
     def __init__(self, metadata: Metadata, scaling: AutoScalingDriver, balancing: BalancingDriver) -> None:
         self._metadata, self._scaling, self._balancing = metadata, scaling, balancing
@@ -22,31 +26,31 @@ class Member:
         self._group: str | None = None
         self._targets: tuple[str, ...] = ()
 
-    def is_going(self) -> bool:
-        """Whether its group has begun to end it, or the spot market has said that it will."""
-        return self.is_ending() or self.is_taken_back()
+    def is_terminating(self) -> bool:
+        """Return whether its group is terminating it, or a spot interruption is announced."""
+        return self.is_terminated_by_group() or self.is_interrupted()
 
-    def is_taken_back(self) -> bool:
-        """Whether the spot market has given it two minutes."""
+    def is_interrupted(self) -> bool:
+        """Return whether it has received the two-minute notice of a spot interruption."""
         return self._metadata.get("spot/instance-action") is not None
 
-    def is_ending(self) -> bool:
-        """Whether its group ends it, which is for good."""
+    def is_terminated_by_group(self) -> bool:
+        """Return whether its group is terminating it, which is final."""
         return (self._metadata.get("autoscaling/target-lifecycle-state") or "").strip() == "Terminated"
 
     def found(self) -> AutoScaleMember | None:
-        """As its group has it; None when it is in none (yet)."""
+        """Look up the instance's group, and return its membership. Return None if it is in no group yet."""
         self._id = self._id or (self._metadata.get("instance-id") or "").strip()
         group, member = self._scaling.ex_member(self._id)
         self._group = group
         return member
 
-    def quiet(self, clock: Callable[[], float]) -> Quiet | None:
-        """What keeps its group quiet during shows; None while it is in none."""
+    def show_freeze(self, clock: Callable[[], float]) -> Quiet | None:
+        """Return the controller that freezes the group during shows, or None if it is in no group yet."""
         return Quiet(self._scaling, self._group, clock) if self._group else None
 
     def tags(self) -> Mapping[str, str]:
-        """Its group's."""
+        """Return the tags of its group."""
         groups = self._scaling.list_auto_scale_groups([self._group]) if self._group else []
         return groups[0].tags if groups else {}
 
@@ -55,26 +59,28 @@ class Member:
             self._scaling.ex_protect_members(self._group, [self._id], protected)
 
     def is_spare(self) -> bool:
-        """Whether its group wants more members than its minimum."""
+        """Return whether the group's desired capacity is above its minimum."""
         groups = self._scaling.list_auto_scale_groups([self._group]) if self._group else []
-        return any(each.desired > each.min_size for each in groups)
+        return any(group.desired > group.min_size for group in groups)
 
     def end(self) -> None:
-        """Have its group end it and want one member less. AWS refuses where that would be less than the minimum."""
+        """Terminate the instance and decrement the desired capacity. AWS refuses to go below the minimum."""
         self._scaling.ex_terminate_member(self._id, shrink=True)
 
     def has_balancer(self) -> bool:
-        """Whether phones come to it by one."""
+        """Return whether its group has a target group."""
         return bool(self._target_groups())
 
     def is_balanced(self) -> bool:
-        """Whether any balancer has not let it go yet."""
-        return any(self._balancing.ex_target_health(each).get(self._id) in _SENT_TO for each in self._target_groups())
+        """Return whether any load balancer still sends traffic to it."""
+        return any(
+            self._balancing.ex_target_health(arn).get(self._id) in _RECEIVING_STATES for arn in self._target_groups()
+        )
 
     def leave(self) -> None:
-        """Its group does so too: at once or later, as AWS likes."""
-        for each in self._target_groups():
-            self._balancing.ex_deregister(each, [self._id])
+        """Deregister from all target groups. Auto Scaling does so too, but at an unspecified time."""
+        for arn in self._target_groups():
+            self._balancing.ex_deregister(arn, [self._id])
 
     def _target_groups(self) -> tuple[str, ...]:
         if not self._targets and self._group:
@@ -83,11 +89,11 @@ class Member:
         return self._targets
 
     def heartbeat(self) -> None:
-        """NotThere before the pause has begun, and after its end."""
+        """Extend the lifecycle action. Raises NotThere before it starts and after it ends."""
         if self._group:
             self._scaling.ex_heartbeat(self._group, DRAIN.name, self._id)
 
     def complete(self) -> None:
-        """NotThere before the pause has begun, and after its end."""
+        """Complete the lifecycle action. Raises NotThere before it starts and after it ends."""
         if self._group:
             self._scaling.ex_complete_hook(self._group, DRAIN.name, self._id, proceed=True)

@@ -1,8 +1,8 @@
-"""While a show is on, a group neither replaces whom EC2 calls unhealthy nor rebalances its zones.
+"""Suspends the group's replacement of unhealthy instances and its zone rebalancing while a show is on.
 
-That a show is on is told by the group itself: its scheduled action has raised the minimum above what is declared, which
-is a tag. All guards of a group look, and each may be first: what they do is the same, and may be done twice. What an
-operator has frozen or ended by hand stays as that operator said.
+A show is on when the group's scheduled action has raised its minimum above the declared one, which is in a tag. All
+guards of a group poll, and any of them may act first, because the actions are identical and idempotent. A freeze that
+an operator started or ended by hand is left as it is.
 """
 
 from __future__ import annotations
@@ -21,49 +21,49 @@ LOOK_EVERY_S = 30.0
 
 
 class Act(Enum):
-    """One call and a tag; each may be done twice."""
+    """An idempotent change to the group and its freeze tag. The value is its log message."""
 
-    SUSPEND = "a show is on: nothing takes members away from the group"
-    RESUME = "the show is over: the group looks after its members again"
-    FORGET = "the show is over: what was ended by hand is as before"
+    SUSPEND = "a show is on: suspend instance replacement and zone rebalancing"
+    RESUME = "the show is over: resume instance replacement and zone rebalancing"
+    FORGET = "the show is over: clear the manual end of the freeze"
 
 
 def decide(group: AutoScaleGroup) -> Act | None:
-    """What to do now."""
-    on = group.min_size > int(group.tags.get(LEAST, group.min_size))
-    says, suspended = group.tags.get(FROZEN, ""), set(SUSPENDED) <= set(group.suspended)
-    if on:
-        return Act.SUSPEND if not suspended and says not in (BY_HAND, ENDED) else None
-    if says == BY_CALENDAR:
+    """Return the next action, if any."""
+    is_show_on = group.min_size > int(group.tags.get(LEAST, group.min_size))
+    frozen_tag, suspended = group.tags.get(FROZEN, ""), set(SUSPENDED) <= set(group.suspended)
+    if is_show_on:
+        return Act.SUSPEND if not suspended and frozen_tag not in (BY_HAND, ENDED) else None
+    if frozen_tag == BY_CALENDAR:
         return Act.RESUME
-    return Act.FORGET if says == ENDED else None
+    return Act.FORGET if frozen_tag == ENDED else None
 
 
 class Quiet:
-    """One guard's part in it."""
+    """Freezes and unfreezes one group according to its show schedule."""
 
     def __init__(self, scaling: AutoScalingDriver, group: str, clock: Callable[[], float] = time.monotonic) -> None:
         self._scaling, self._group, self._clock = scaling, group, clock
-        self._looked_s = float("-inf")
+        self._polled_s = float("-inf")
 
     def step(self) -> Act | None:
-        """One look, when it is time for one, and what follows from it."""
-        if self._clock() < self._looked_s + LOOK_EVERY_S:
+        """Poll the group if a poll is due, and return the action carried out."""
+        if self._clock() < self._polled_s + LOOK_EVERY_S:
             return None
-        self._looked_s = self._clock()
-        found = self._scaling.list_auto_scale_groups([self._group])
-        act = decide(found[0]) if found else None
+        self._polled_s = self._clock()
+        groups = self._scaling.list_auto_scale_groups([self._group])
+        act = decide(groups[0]) if groups else None
         if act is Act.SUSPEND:
-            self._say(BY_CALENDAR)  # first: whoever comes after it may undo what has this mark alone
+            self._set_frozen_tag(BY_CALENDAR)  # tag first: guards resume only a suspension that has this tag
             self._scaling.ex_suspend(self._group, SUSPENDED)
         elif act is Act.RESUME:
             self._scaling.ex_resume(self._group, SUSPENDED)
-            self._say("")
+            self._set_frozen_tag("")
         elif act is Act.FORGET:
-            self._say("")
+            self._set_frozen_tag("")
         if act:
             log.info("%s", act.value)
         return act
 
-    def _say(self, what: str) -> None:
-        self._scaling.ex_tag_auto_scale_group(self._group, {FROZEN: what}, propagate=False)
+    def _set_frozen_tag(self, value: str) -> None:
+        self._scaling.ex_tag_auto_scale_group(self._group, {FROZEN: value}, propagate=False)

@@ -1,6 +1,6 @@
-"""The shipper: carries what the collector wrote to the spool into HBase and Redis, and deletes it from the spool.
+"""The shipper: copies events from the collector's spool to the sinks, then deletes them from the spool.
 
-In Flume's words: the spool is source and channel in one, HBase and Redis are sinks, and the selector decides for
-each event between a row and a dead letter. Run as `python -m primetime.agents.shipper --config FILE` on a
-collector's host.
+The sinks are HBase, Redis, PostgreSQL and Kinesis. Each sink runs in one or more processes, called lanes. A source is
+the sequence of segments that one collector worker writes, comparable to a Kafka partition, and the sources are divided
+among a sink's lanes. Run as `python -m primetime.agents.shipper --config FILE` on a collector's host.
 """

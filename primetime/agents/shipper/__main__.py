@@ -1,4 +1,4 @@
-"""`python -m primetime.agents.shipper --config FILE [--drain]`: what primetime-shipper.service runs."""
+"""Entry point of primetime-shipper.service: `python -m primetime.agents.shipper --config FILE [--drain]`."""
 
 from __future__ import annotations
 
@@ -19,9 +19,11 @@ def main() -> int:
         prog="primetime.agents.shipper", description="Ship the spool to HBase and the other sinks."
     )
     parser.add_argument("--config", type=Path, required=True, help="the file that the shipper role writes")
-    parser.add_argument("--drain", action="store_true", help="end when the spool is empty; 3: something cannot go")
+    parser.add_argument(
+        "--drain", action="store_true", help="exit when the spool is empty; code 3 if segments cannot be shipped"
+    )
     options = parser.parse_args()
-    multiprocessing.current_process().name = "shipper"  # the lanes' names stand there in their lines
+    multiprocessing.current_process().name = "shipper"  # log prefix; each lane uses its own name
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(processName)s: %(message)s")
     try:
         config = load(options.config)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ctypes
 
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3  # malloc.h of glibc
-KEPT_BYTES = 32 << 20  # glibc's limit; a batch needs up to 20 MB
+RETAINED_BYTES = 32 << 20  # glibc's limit; a batch needs up to 20 MB
 
 
 def keep_freed_memory() -> None:
@@ -14,5 +14,5 @@ def keep_freed_memory() -> None:
     By default, glibc returns blocks of some MB to the kernel. Clearing them again takes up to half of a lane's CPU.
     """
     if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
-        mallopt(M_MMAP_THRESHOLD, KEPT_BYTES)
-        mallopt(M_TRIM_THRESHOLD, KEPT_BYTES)
+        mallopt(M_MMAP_THRESHOLD, RETAINED_BYTES)
+        mallopt(M_TRIM_THRESHOLD, RETAINED_BYTES)

@@ -13,9 +13,9 @@ from primetime.core.errors import PrimetimeError
 
 @dataclass(frozen=True)
 class Config:
-    """/etc/primetime/shipper/shipper.toml. An empty `metrics_address`: nobody is told metrics.
+    """The contents of /etc/primetime/shipper/shipper.toml. An empty `metrics_address` disables metrics.
 
-    `sinks` are its tables; sink_kinds.py knows what each must have.
+    `sinks` holds the file's tables, which sink_kinds.py validates.
     """
 
     spool: Path
@@ -28,7 +28,7 @@ class Config:
 
 
 def load(path: Path) -> Config:
-    """The file's settings; PrimetimeError when it is not there, not TOML or not complete."""
+    """Read the file. Raises PrimetimeError if it is missing, is not TOML, or has missing or unknown keys."""
     try:
         values: dict[str, Any] = tomllib.loads(path.read_text())
     except FileNotFoundError as error:
@@ -36,8 +36,8 @@ def load(path: Path) -> Config:
     except tomllib.TOMLDecodeError as error:
         raise PrimetimeError(f"{path}: not TOML: {error}") from error
     sinks = {name: value for name, value in values.items() if isinstance(value, dict)}
-    plain = {name: value for name, value in values.items() if name not in sinks}
-    wanted = {field.name for field in fields(Config)} - {"sinks"}
-    if wrong := wanted ^ plain.keys():
+    scalars = {name: value for name, value in values.items() if name not in sinks}
+    expected = {field.name for field in fields(Config)} - {"sinks"}
+    if wrong := expected ^ scalars.keys():
         raise PrimetimeError(f"{path}: {', '.join(sorted(wrong))}: missing or unknown: converge this host again")
-    return Config(**{**plain, "spool": Path(plain["spool"]), "run": Path(plain["run"]), "sinks": sinks})
+    return Config(**{**scalars, "spool": Path(scalars["spool"]), "run": Path(scalars["run"]), "sinks": sinks})

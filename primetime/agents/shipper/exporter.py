@@ -1,6 +1,6 @@
-"""Tells Prometheus the shipper's numbers: a process of its own, which reads the status and touches nothing else.
+"""Serves the shipper's metrics to Prometheus. Reads only the status file.
 
-Started by the supervisor like a lane; so whoever asks, however slowly, makes neither the supervisor nor a lane wait.
+The exporter has its own process, so a slow client delays neither the supervisor nor a lane.
 """
 
 from __future__ import annotations
@@ -22,65 +22,65 @@ from primetime.core.errors import PrimetimeError
 
 log = logging.getLogger("shipper")
 
-LOOK_EVERY_S = 0.2
-STALE_S = 15.0  # a supervisor that says nothing for so long is as good as dead, and its numbers are not told
-PATIENCE_S = 5.0  # with one who asks
-MOST_AT_ONCE = 8
+POLL_INTERVAL_S = 0.2
+STALE_S = 15.0  # an older status means that the supervisor is stuck, and is not served
+CLIENT_TIMEOUT_S = 5.0  # for a client's socket
+MAX_REQUESTS = 8
 
 
-class _Answer(BaseHTTPRequestHandler):
+class _Handler(BaseHTTPRequestHandler):
     server: _Server
 
     def setup(self) -> None:
         super().setup()
-        self.connection.settimeout(PATIENCE_S)
+        self.connection.settimeout(CLIENT_TIMEOUT_S)
 
     def do_GET(self) -> None:
         if self.path != "/metrics":
-            self._say(404, "nothing is here: GET /metrics\n")
+            self._respond(404, "nothing is here: GET /metrics\n")
             return
         try:
-            text = metrics.render(fresh(self.server.status))
+            text = metrics.render(read_fresh_status(self.server.status))
         except PrimetimeError as error:
-            self._say(503, f"{error}\n")
+            self._respond(503, f"{error}\n")
         else:
-            self._say(200, text, "text/plain; version=0.0.4")
+            self._respond(200, text, "text/plain; version=0.0.4")
 
-    def _say(self, code: int, text: str, kind: str = "text/plain") -> None:
+    def _respond(self, code: int, text: str, content_type: str = "text/plain") -> None:
         body = text.encode()
         self.send_response(code)
-        self.send_header("Content-Type", kind)
+        self.send_header("Content-Type", content_type)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 
     def log_message(self, format: str, *arguments: Any) -> None:
-        """Who asked and when is nobody's business."""
+        """Disable the access log."""
 
 
 class _Server(socketserver.ThreadingTCPServer):
-    """Answers a few at once; who comes on top is hung up on."""
+    """Serves at most MAX_REQUESTS requests at once and drops the rest."""
 
     allow_reuse_address = True
     daemon_threads = True
     block_on_close = False
-    timeout = LOOK_EVERY_S
+    timeout = POLL_INTERVAL_S
 
     def __init__(self, address: str, port: int, status: Path) -> None:
         self.status = status
-        self._room = threading.BoundedSemaphore(MOST_AT_ONCE)
-        super().__init__((address, port), _Answer)
+        self._slots = threading.BoundedSemaphore(MAX_REQUESTS)
+        super().__init__((address, port), _Handler)
 
     def get_request(self) -> tuple[Any, Any]:
         try:
             return super().get_request()
-        except ConnectionError:  # gone before it was its turn
+        except ConnectionError:  # the client disconnected before it was accepted
             raise
-        except OSError as error:  # the port is lost, and waiting for it would wait no more
+        except OSError as error:  # the listening socket is broken, and polling it again would spin
             raise PrimetimeError(f"the port for metrics is lost: {error}") from error
 
     def process_request(self, request: Any, client_address: Any) -> None:
-        if self._room.acquire(blocking=False):
+        if self._slots.acquire(blocking=False):
             super().process_request(request, client_address)
         else:
             self.shutdown_request(request)
@@ -89,14 +89,14 @@ class _Server(socketserver.ThreadingTCPServer):
         try:
             super().process_request_thread(request, client_address)
         finally:
-            self._room.release()
+            self._slots.release()
 
     def handle_error(self, request: Any, client_address: Any) -> None:
-        """Whoever asked went away."""
+        """Ignore errors from clients that disconnect."""
 
 
-def fresh(path: Path) -> dict[str, Any]:
-    """The status; PrimetimeError when there is none, or it is no longer true."""
+def read_fresh_status(path: Path) -> dict[str, Any]:
+    """Read the status. Raises PrimetimeError if it is missing or stale."""
     try:
         status = dict(json.loads(path.read_text()))
     except FileNotFoundError as error:
@@ -108,7 +108,7 @@ def fresh(path: Path) -> dict[str, Any]:
 
 
 def run(address: str, port: int, status: Path, stop: Event, supervisor: int) -> None:
-    """Until `stop` is set, or the process `supervisor` is no longer the parent."""
+    """Serve until `stop` is set, or the process `supervisor` is no longer the parent."""
     try:
         with _Server(address, port, status) as server:
             while not stop.is_set() and os.getppid() == supervisor:

@@ -1,4 +1,4 @@
-"""A shipper's copy of the list of forgotten viewers: read from HBase, and passed to other lanes in a file."""
+"""The shipper's cache of the forgotten viewers: read from HBase, and passed to other lanes in a file."""
 
 from __future__ import annotations
 
@@ -11,59 +11,59 @@ from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.tables.forgotten import FILE_POLL_S, TABLE_POLL_S, Forgotten, read
 
 FILE = "forgotten.json"  # in the shipper's run folder
-FIRST_S = 60.0  # how long a lane waits for its first list; a store of an older version may have none
+FIRST_LOAD_TIMEOUT_S = 60.0  # how long a lane waits for its first list; a store of an older version may have none
 
 
-class Kept:
-    """The list as a process has it: read anew when it is `every_s` old. What cannot be read stays as it was."""
+class ForgottenCache:
+    """A process's copy of the list, reloaded every `every_s` seconds. A failed reload retains the previous copy."""
 
     def __init__(self, load: Callable[[], Forgotten | None], every_s: float) -> None:
         self._load, self._every_s = load, every_s
         self._list, self._read_s = Forgotten(), float("-inf")
 
     def now(self) -> Forgotten:
-        """The list; HbaseUnavailable before there is a first one."""
+        """Return the list. May raise HbaseUnavailable until the first load succeeds."""
         if time.monotonic() >= self._read_s + self._every_s:
             self._list = self._load() or self._list
             self._read_s = time.monotonic()
         return self._list
 
 
-def from_hbase(hbase: Hbase, run: Path) -> Kept:
-    """For a lane of HBase, which writes the list down for the others."""
+def from_hbase(hbase: Hbase, run: Path) -> ForgottenCache:
+    """Return the cache for an HBase lane, which also writes the list to a file for the other lanes."""
     written: Forgotten | None = None
-    begun = time.monotonic()
+    started = time.monotonic()
 
     def load() -> Forgotten | None:
         nonlocal written
         try:
-            found = read(hbase)
+            current = read(hbase)
         except HbaseUnavailable:
-            if written is None and time.monotonic() < begun + FIRST_S:
+            if written is None and time.monotonic() < started + FIRST_LOAD_TIMEOUT_S:
                 raise
             return None
-        if found != written:
-            plain = {"salt": found.salt.hex(), "hashes": sorted(each.hex() for each in found.hashes)}
-            lane_status.write(run / FILE, plain)
-            written = found
-        return found
+        if current != written:
+            content = {"salt": current.salt.hex(), "hashes": sorted(digest.hex() for digest in current.hashes)}
+            lane_status.write(run / FILE, content)
+            written = current
+        return current
 
-    return Kept(load, TABLE_POLL_S)
+    return ForgottenCache(load, TABLE_POLL_S)
 
 
-def from_file(run: Path) -> Kept:
-    """For every other lane."""
-    file, seen = run / FILE, 0
+def from_file(run: Path) -> ForgottenCache:
+    """Return the cache for any other lane, which reads that file."""
+    file, loaded_mtime = run / FILE, 0
 
     def load() -> Forgotten | None:
-        nonlocal seen
+        nonlocal loaded_mtime
         try:
-            if (changed := file.stat().st_mtime_ns) == seen:
+            if (mtime := file.stat().st_mtime_ns) == loaded_mtime:
                 return None
-            plain = lane_status.read(file)
+            content = lane_status.read(file)
         except FileNotFoundError:
             return None
-        seen = changed
-        return Forgotten(bytes.fromhex(plain["salt"]), frozenset(map(bytes.fromhex, plain["hashes"])))
+        loaded_mtime = mtime
+        return Forgotten(bytes.fromhex(content["salt"]), frozenset(map(bytes.fromhex, content["hashes"])))
 
-    return Kept(load, FILE_POLL_S)
+    return ForgottenCache(load, FILE_POLL_S)

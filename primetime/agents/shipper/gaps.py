@@ -1,4 +1,4 @@
-"""Gaps in a source's numbering: segments that are gone without having been stored. A loss, with a name."""
+"""Detects gaps in a source's segment numbers, and records segments that vanished before they were stored."""
 
 from __future__ import annotations
 
@@ -14,31 +14,31 @@ log = logging.getLogger("shipper")
 
 
 class Gaps:
-    """Follows the numbers of each source upwards."""
+    """Checks the segment numbers of each source in ascending order."""
 
     def __init__(self, spool: Spool, ledger: Ledger, settle_s: float) -> None:
         self._spool, self._ledger, self._settle_s = spool, ledger, settle_s
-        self._accounted: dict[str, int] = {}  # up to this number nothing is unknown
-        self._noticed: dict[str, float] = {}  # source → when its present gap was first seen
+        self._accounted: dict[str, int] = {}  # source → number up to which all segments are accounted for
+        self._noticed: dict[str, float] = {}  # source → when its current gap was first seen
 
-    def look(self, source: str, numbers: Sequence[int]) -> None:
-        """`numbers` of `source` are in the spool, in order: write a `lost` row for what is missing among or before."""
+    def check(self, source: str, numbers: Sequence[int]) -> None:
+        """Write `lost` rows for segments missing before or between `numbers`, the source's sorted numbers on disk."""
         if source not in self._accounted:
-            self._accounted[source] = self._start(source, numbers[0])
+            self._accounted[source] = self._initial_watermark(source, numbers[0])
         for number in numbers:
             accounted = self._accounted[source]
-            if number > accounted + 1 and not self._explained(source, accounted + 1, number - 1):
+            if number > accounted + 1 and not self._account_for(source, accounted + 1, number - 1):
                 return
             self._accounted[source] = max(accounted, number)
         self._noticed.pop(source, None)
 
-    def _start(self, source: str, lowest: int) -> int:
-        """What was finished and removed before this shipper started: all below `lowest`, if the one before it was."""
+    def _initial_watermark(self, source: str, lowest: int) -> int:
+        """Return the initial watermark: `lowest - 1` if the ledger shows that this segment ended, otherwise 0."""
         before = self._ledger.load(source, lowest - 1, lowest - 1) if lowest > 1 else {}
         return lowest - 1 if before and before[lowest - 1].state != OPEN else 0
 
-    def _explained(self, source: str, first: int, last: int) -> bool:
-        """Whether the ledger accounts for these numbers now, if need be because they have been declared lost."""
+    def _account_for(self, source: str, first: int, last: int) -> bool:
+        """Return whether the ledger accounts for these numbers. Declares them lost once they stay missing."""
         rows = self._ledger.load(source, first, last)
         runs = list(_unaccounted(rows, first, last))
         if not runs:
@@ -58,21 +58,21 @@ class Gaps:
 
 
 def _unaccounted(rows: dict[int, Row], first: int, last: int) -> Iterator[tuple[int, int]]:
-    """The runs (from, to) of numbers without a row that says how they ended."""
-    known: dict[int, int] = {
+    """Yield the runs (first, last) of numbers that have no ledger row with a final state."""
+    ended: dict[int, int] = {
         number: int(row.notes.get("last", number)) for number, row in rows.items() if row.state != OPEN
     }
     start = None
     number = first
     while number <= last:
-        if number in known:
+        if number in ended:
             if start is not None:
                 yield start, number - 1
-            start, number = None, known[number] + 1
+            start, number = None, ended[number] + 1
             continue
         if start is None:
             start = number
-        elif number in rows:  # begun and not finished: its row says how far it had come
+        elif number in rows:  # partly stored: start a new run, so that its row retains the position
             yield start, number - 1
             start = number
         number += 1

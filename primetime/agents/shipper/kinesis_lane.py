@@ -1,8 +1,8 @@
-"""The Kinesis sink: events into a stream for others to read, many in a record, each at least once.
+"""The Kinesis sink: sends events to a stream at least once, many events per record.
 
-A stream keeps no position, so the spool has it: a file for each source that is written after the stream has taken a
-batch. It travels with the spool to whoever ships that next. What was cut short in between is sent again: consumers know
-an event by its id.
+A stream stores no producer position, so the position is a file per source in the spool, written after the stream
+accepts a batch. The file moves with the spool if another host adopts it. An interrupted batch is sent again, and
+consumers deduplicate by event id.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("shipper")
 
-_WIDTH = 24  # of a position in its file, which is written in place
+_WIDTH = 24  # fixed width of a position, because its file is overwritten in place
 
 
 @dataclass
 class Batch:
-    """Records of a move that the stream has not taken yet."""
+    """The records of a move that the stream has not accepted yet."""
 
     waiting: list[Record]
     events: int
@@ -41,10 +41,10 @@ class Batch:
 
 
 class KinesisSink(PositionedSink[Batch]):
-    """Sends the sources for which `mine` says so. `connect` is called until it gives a client."""
+    """Sends the sources that `mine` accepts. `connect` is retried until it returns a client."""
 
     retryable: tuple[type[Exception], ...] = (PrimetimeError,)
-    begins_late = True
+    may_start_late = True
 
     def __init__(
         self,
@@ -61,14 +61,14 @@ class KinesisSink(PositionedSink[Batch]):
     ) -> None:
         super().__init__(spool, mine, batch_events, settle_s)
         self.store = f"stream {stream}"
-        self.mended_by = f"`primetime archive SHOW --to kinesis:{stream}` sends a show from the store"
+        self.repair_hint = f"`primetime archive SHOW --to kinesis:{stream}` sends a show from the store"
         self._stream, self._rest_s = Stream(stream, connect), rest_s
         self._selector = selector or Selector()
         self._positions = Positions(spool.directory, name)
         self._next_s = float("-inf")
 
     def step(self) -> int:
-        """A batch of every source that has one; a moment after one that was not full."""
+        """Send one batch per source. After a partial batch, send nothing for `rest_s`."""
         if time.monotonic() < self._next_s:
             return 0
         events = super().step()
@@ -84,7 +84,7 @@ class KinesisSink(PositionedSink[Batch]):
         return Batch(list(records(events)), len(events), move.end)
 
     def apply(self, source: str, batch: Batch) -> Applied | str | None:
-        """Send what is left of a batch; None while the stream has taken some of it, and refused some."""
+        """Send the remaining records of a batch. Return None if the stream rejected some of them."""
         while batch.waiting:
             if not self._stream.put(batch.waiting):
                 return None
@@ -93,43 +93,43 @@ class KinesisSink(PositionedSink[Batch]):
 
 
 class Positions:
-    """Where a sink is in each source: `<sink>.<source>.position`, 24 characters and a newline.
+    """The sink's position in each source: a file `<sink>.<source>.position` with 24 characters and a newline.
 
-    A file is written in place: a renaming would have every sink look at the folder anew. One that a power cut has left
-    behind or empty means that something is sent again.
+    Files are overwritten in place, because a rename would make every sink rescan the directory. If a power cut leaves a
+    file stale or empty, some events are sent again.
     """
 
     def __init__(self, folder: Path, name: str) -> None:
         self._folder, self._name = folder, name
-        self._known: dict[str, str] = {}
-        self._trouble = ""
+        self._cached: dict[str, str] = {}
+        self._last_error = ""
 
     def read(self, source: str) -> str:
-        """The position; empty when there is none. What was written here counts, whatever became of the file."""
-        if source not in self._known:
+        """Return the position, or an empty string. A position written by this process overrides the file."""
+        if source not in self._cached:
             try:
-                self._known[source] = self._path(source).read_text().strip("\0 \n")
+                self._cached[source] = self._path(source).read_text().strip("\0 \n")
             except FileNotFoundError:
                 return ""
-        return self._known[source]
+        return self._cached[source]
 
     def write(self, source: str, position: str) -> None:
-        """A full disk keeps nobody from sending: it lags behind, and is told once."""
-        self._known[source] = position
+        """Save the position. A write error, such as a full disk, is logged once and does not stop the sending."""
+        self._cached[source] = position
         try:
             fd = os.open(self._path(source), os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o660)
             try:
-                with contextlib.suppress(PermissionError):  # it is another host's, which has done so
-                    os.fchmod(fd, 0o660)  # who takes the spool over has another user
+                with contextlib.suppress(PermissionError):  # owned by another host's user, who has already set the mode
+                    os.fchmod(fd, 0o660)  # a host that adopts the spool has a different user
                 os.pwrite(fd, f"{position:<{_WIDTH}}\n".encode(), 0)
             finally:
                 os.close(fd)
-            trouble = ""
+            message = ""
         except OSError as error:
-            trouble = str(error)
-        if trouble and trouble != self._trouble:
-            log.error("positions are not written, so events will be sent again after a restart: %s", trouble)
-        self._trouble = trouble
+            message = str(error)
+        if message and message != self._last_error:
+            log.error("positions are not written, so events will be sent again after a restart: %s", message)
+        self._last_error = message
 
     def _path(self, source: str) -> Path:
         return self._folder / f"{self._name}.{source}.position"

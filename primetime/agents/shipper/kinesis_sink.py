@@ -1,4 +1,4 @@
-"""A Kinesis sink's table in shipper.toml; AWS's client is imported when a lane begins."""
+"""Settings of a Kinesis sink. The AWS client is imported only when a lane starts."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from primetime.agents.shipper.sink import Part, Sink, SinkSettings
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(SinkSettings):
-    """[kinesis-FLOW] in shipper.toml. No `shows` or `types`: all of them."""
+    """[kinesis-FLOW] in shipper.toml. Empty `shows` or `types` select all."""
 
     stream: str
     region: str
     shows: Sequence[str] = ()
     types: Sequence[str] = ()
-    rest_s: float = 0.2  # between two batches that are not full: each record has a price
+    rest_s: float = 0.2  # pause after a partial batch, because AWS bills per record
 
 
 def make(part: Part, settings: Settings) -> Sink:

@@ -1,6 +1,6 @@
-"""The shipper's numbers for Prometheus, made of its status and of nothing else (docs/metrics.md says what each means).
+"""Renders the shipper's status as Prometheus metrics (described in docs/metrics.md).
 
-Counters belong to a lane: each begins again at 0 when its process does, which a sum over lanes would hide.
+Counters are per lane. Each resets when its process restarts, which a sum over lanes would hide.
 """
 
 from __future__ import annotations
@@ -30,24 +30,26 @@ _LANE = {
 
 
 def render(status: Mapping[str, Any]) -> str:
-    """Prometheus' text format."""
+    """Return the metrics in Prometheus' text format."""
     return "".join(line + "\n" for line in _lines(status))
 
 
 def _lines(status: Mapping[str, Any]) -> Iterator[str]:
     sinks = {name: sink for name, sink in status["sinks"].items() if not sink.get("disabled")}
-    for key, (name, about) in _SINK.items():
-        yield from _family(name, "gauge", about, [({"sink": sink}, said[key]) for sink, said in sinks.items()])
-    stored = [({"sink": sink}, said["last_batch_ms"] / 1000) for sink, said in sinks.items() if said["last_batch_ms"]]
+    for key, (name, help_text) in _SINK.items():
+        yield from _family(name, "gauge", help_text, [({"sink": sink}, report[key]) for sink, report in sinks.items()])
+    stored = [
+        ({"sink": sink}, report["last_batch_ms"] / 1000) for sink, report in sinks.items() if report["last_batch_ms"]
+    ]
     yield from _family("last_batch_timestamp_seconds", "gauge", "When the sink last took a batch.", stored)
-    for key, (name, about) in _LANE.items():
-        counted = [(_of(lane), said[key]) for lane, said in status["lanes"].items() if key in said]
-        yield from _family(name, "counter", about, counted)
-    kept = [({"sink": sink}, len(said["kept"])) for sink, said in sinks.items()]
+    for key, (name, help_text) in _LANE.items():
+        counted = [(_lane_labels(lane), report[key]) for lane, report in status["lanes"].items() if key in report]
+        yield from _family(name, "counter", help_text, counted)
+    kept = [({"sink": sink}, len(report["kept"])) for sink, report in sinks.items()]
     yield from _family("kept_segments", "gauge", "Segments that cannot be stored whole and stay in the spool.", kept)
-    lost = [({"sink": sink}, sum(said["lost"].values())) for sink, said in sinks.items() if "lost" in said]
+    lost = [({"sink": sink}, sum(report["lost"].values())) for sink, report in sinks.items() if "lost" in report]
     yield from _family("lost_segments", "gauge", "Segments that are gone without having been stored whole.", lost)
-    for name, kind, about, value in (
+    for name, kind, help_text, value in (
         ("spool_segments", "gauge", "Segments in the spool.", status["segments"]),
         ("spool_bytes", "gauge", "What they take on the disk.", status["spool_bytes"]),
         ("lane_deaths_total", "counter", "Lanes that died and were started again.", status["restarts"]),
@@ -55,17 +57,17 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
         ("start_time_seconds", "gauge", "When it started.", status["started_ms"] / 1000),
         ("report_timestamp_seconds", "gauge", "When all this was true.", status["at_ms"] / 1000),
     ):
-        yield from _family(name, kind, about, [({}, value)])
+        yield from _family(name, kind, help_text, [({}, value)])
 
 
-def _of(lane: str) -> Labels:
+def _lane_labels(lane: str) -> Labels:
     return {"sink": sink_of(lane), "lane": lane}
 
 
-def _family(name: str, kind: str, about: str, samples: Sequence[tuple[Labels, float]]) -> Iterator[str]:
+def _family(name: str, kind: str, help_text: str, samples: Sequence[tuple[Labels, float]]) -> Iterator[str]:
     if samples:
-        yield f"# HELP {PREFIX}{name} {about}"
+        yield f"# HELP {PREFIX}{name} {help_text}"
         yield f"# TYPE {PREFIX}{name} {kind}"
     for labels, value in samples:
-        named = ",".join(f'{label}="{text}"' for label, text in labels.items())
-        yield f"{PREFIX}{name}{{{named}}} {value}" if named else f"{PREFIX}{name} {value}"
+        label_text = ",".join(f'{label}="{text}"' for label, text in labels.items())
+        yield f"{PREFIX}{name}{{{label_text}}} {value}" if label_text else f"{PREFIX}{name} {value}"

@@ -14,10 +14,10 @@ from primetime.storage.spool.segment_reader import Closed, SegmentReader
 
 log = logging.getLogger("shipper")
 
-DEAD_AFTER_S = 1.0  # a lock is found free twice, this far apart: it is free for a moment when its writer seals
+DEAD_AFTER_S = 1.0  # the lock must be free twice, this far apart: it is also briefly free while a writer seals
 
 
-class Warden:
+class OrphanCloser:
     """Watches the locks of a spool's open segments."""
 
     def __init__(self, spool: Spool) -> None:
@@ -25,12 +25,12 @@ class Warden:
         self._free_since: dict[SegmentId, float] = {}
 
     def close_dead(self) -> list[SegmentId]:
-        """Write the sidecar of every open segment whose writer is gone; those that were closed now.
+        """Write the sidecar of every open segment whose writer is gone, and return those segments.
 
-        OSError when one of them could not be closed: then all others are.
+        Raises OSError if one cannot be closed, after all others have been closed.
         """
-        found = self._spool.scan()
-        open_now = [segment for segment, kind in found.items() if kind is Kind.OPEN]
+        segments = self._spool.scan()
+        open_now = [segment for segment, kind in segments.items() if kind is Kind.OPEN]
         self._free_since = {segment: since for segment, since in self._free_since.items() if segment in open_now}
         closed, failures = [], list[OSError]()
         for segment in open_now:
@@ -49,7 +49,7 @@ class Warden:
         except FileNotFoundError:  # sealed or removed meanwhile
             return False
         try:
-            if not _lock(fd):
+            if not _try_lock(fd):
                 self._free_since.pop(segment, None)
                 return False
             now = time.monotonic()
@@ -63,25 +63,25 @@ class Warden:
     def _close(self, segment: SegmentId, fd: int) -> None:
         reason = "its writer is dead"
         try:
-            os.fsync(fd)  # the sidecar must never promise more than a power cut leaves
-        except OSError as error:  # a second one may say that lost pages are on disk
+            os.fsync(fd)  # the sidecar must never claim more bytes than survive a power cut
+        except OSError as error:  # no retry: a second fsync may report success for lost pages
             reason = f"cannot be synced: {error.strerror}"
-        tail = SegmentReader(fd, patience_s=0)
-        while not tail.ended:
-            tail.read(Closed(), 100_000)
+        reader = SegmentReader(fd, patience_s=0)
+        while not reader.ended:
+            reader.read(Closed(), 100_000)
         sidecar = {
-            "bytes": tail.offset,
-            "records": tail.records,
-            "events": tail.events,
-            "reason": tail.fault.reason if tail.fault else reason,
+            "bytes": reader.offset,
+            "records": reader.records,
+            "events": reader.events,
+            "reason": reader.fault.reason if reader.fault else reason,
             "closed_ms": time.time_ns() // 1_000_000,
         }
         write_durably(self._spool.path(segment, "closed"), json.dumps(sidecar))
-        log.info("%s: %s: closed at %d bytes, %d events", segment, sidecar["reason"], tail.offset, tail.events)
+        log.info("%s: %s: closed at %d bytes, %d events", segment, sidecar["reason"], reader.offset, reader.events)
 
 
 def write_durably(path: Path, text: str) -> None:
-    """Write a file that is either absent or whole, also after a power cut."""
+    """Write a file that is either absent or complete, even after a power cut."""
     temporary = path.with_name(f"{path.name}.tmp")
     with temporary.open("w") as file:
         file.write(text)
@@ -95,7 +95,7 @@ def write_durably(path: Path, text: str) -> None:
         os.close(directory)
 
 
-def _lock(fd: int) -> bool:
+def _try_lock(fd: int) -> bool:
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

@@ -1,7 +1,8 @@
-"""A sink with a position of its own in each source. One process runs one of these, for the workers of its lane.
+"""Base class of sinks that track their own position in each source, like a Kafka consumer's offset.
 
-A store that keeps the position itself, in the same transaction as a batch, takes each event once. Where the position is
-written after the batch, what was cut short in between is taken again.
+A store that saves the position in the same transaction as the batch gets each event exactly once. If the position is
+written after the batch, an interrupted batch is delivered again. Each lane runs one sink for its share of the
+collector's workers.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from primetime.agents.shipper.forgotten_cache import Kept
+from primetime.agents.shipper.forgotten_cache import ForgottenCache
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.segment_stream import SETTLE_S, InvalidPosition, Move, SourceReader
 
@@ -24,21 +25,21 @@ Batch = TypeVar("Batch")
 
 
 class Applied(NamedTuple):
-    """The store has a batch now, and its end as position."""
+    """The store has accepted a batch and moved its position to the end of it."""
 
     events: int
-    resent: int = 0  # that it had had before
+    resent: int = 0  # events that the store already had
 
 
 class PositionedSink(Generic[Batch]):
-    """Takes the sources for which `mine` says so, each from where the store says that it is."""
+    """Consumes the sources that `mine` accepts, each from the position that the store reports."""
 
     retryable: tuple[type[Exception], ...]
-    store = ""  # its name in what is logged
-    mended_by = ""  # what an operator does about a position that makes no sense
-    whole = False  # whether it takes records as they stand (segment_stream.Feed)
-    begins_late = False  # it need not have what was removed before it began
-    forgotten: Kept | None = None  # viewers whose events are not taken
+    store = ""  # the store's name in log messages
+    repair_hint = ""  # tells the operator how to repair a gap or an invalid position
+    whole = False  # read records without splitting them into events (see SourceReader)
+    may_start_late = False  # segments removed before the sink first ran are not reported as a gap
+    forgotten: ForgottenCache | None = None  # viewers whose events are dropped
 
     def __init__(
         self,
@@ -47,106 +48,106 @@ class PositionedSink(Generic[Batch]):
         batch_events: int = 5000,
         settle_s: float = SETTLE_S,
     ) -> None:
-        self._spool, self._mine, self._settle_s = spool, mine, settle_s
+        self._spool, self._owns, self._settle_s = spool, mine, settle_s
         self._batch_events = batch_events
-        self._feeds: dict[str, SourceReader] = {}
+        self._readers: dict[str, SourceReader] = {}
         self._pending: dict[str, tuple[Move, Batch]] = {}
-        self._looked_s: dict[str, float] = {}
-        self._lost: dict[str, str] = {}  # sources whose position makes no sense, and why
+        self._reloaded_s: dict[str, float] = {}
+        self._invalid: dict[str, str] = {}  # source with an invalid position → error message
         self._batches = self._events = self._resent = 0
 
     @abstractmethod
     def position(self, source: str) -> str:
-        """Where the store is in a source; empty when it has nothing of it."""
+        """Return the store's position in a source, or an empty string if it has none."""
 
     @abstractmethod
     def prepared(self, source: str, move: Move) -> Batch:
-        """What the store takes of a move. Made once, however often it is applied."""
+        """Convert a move into a batch for the store. Called once per move, even if `apply` is retried."""
 
     @abstractmethod
     def apply(self, source: str, batch: Batch) -> Applied | str | None:
-        """Store a batch and its end as position, if the position is where the batch starts.
+        """Store a batch and advance the position, provided that the position is at the start of the batch.
 
-        Otherwise that other position; None when the store takes nothing now.
+        Otherwise return the store's actual position. Return None if the store accepts nothing at the moment.
         """
 
     def step(self) -> int:
-        """Apply a batch of every source that has one; how many events they had."""
+        """Apply one batch per source, and return the total number of events."""
         kinds: dict[str, dict[int, Kind]] = {}
         for segment, kind in self._spool.scan().items():
-            if self._mine(segment):
+            if self._owns(segment):
                 kinds.setdefault(segment.source, {})[segment.number] = kind
-        return sum(self._attempt(source, of_source) for source, of_source in kinds.items())
+        return sum(self._attempt(source, segments) for source, segments in kinds.items())
 
     def report(self) -> dict[str, Any]:
-        """How far it is, for the status and for the HBase sink."""
+        """Return the progress, for the status file and the HBase sink."""
         return {
             "batches": self._batches,
             "events": self._events,
             "resent": self._resent,
-            "positions": {source: feed.position for source, feed in self._feeds.items() if feed.position},
+            "positions": {source: reader.position for source, reader in self._readers.items() if reader.position},
         }
 
-    def _of_others(self, move: Move) -> Move:
-        """The move without events of forgotten viewers."""
+    def _without_forgotten(self, move: Move) -> Move:
+        """Return the move without the events of forgotten viewers."""
         if self.forgotten is None:
             return move
         without = self.forgotten.now().without
         return replace(move, events=without(move.events), unverified=without(move.unverified))
 
     def _attempt(self, source: str, kinds: dict[int, Kind]) -> int:
-        """One step of a source; a position that cannot be is left as it is, and told once."""
+        """Run one step for a source. An invalid position is logged once and left unchanged."""
         try:
             events = self._step(source, kinds)
         except InvalidPosition as error:
-            if self._lost.get(source) != str(error):
-                log.error("%s: position in %s: %s: %s", source, self.store, error, self.mended_by)
-            self._lost[source] = str(error)
-            self._feeds.pop(source, None)
+            if self._invalid.get(source) != str(error):
+                log.error("%s: position in %s: %s: %s", source, self.store, error, self.repair_hint)
+            self._invalid[source] = str(error)
+            self._readers.pop(source, None)
             return 0
-        self._lost.pop(source, None)
+        self._invalid.pop(source, None)
         return events
 
-    def _look_again(self, source: str, feed: SourceReader, kinds: dict[int, Kind]) -> None:
-        """The position may have been beyond the spool, and been mended since."""
+    def _reload_position(self, source: str, reader: SourceReader, kinds: dict[int, Kind]) -> None:
+        """Reload a position whose segment is not in the spool: it may have been repaired since."""
         now = time.monotonic()
-        if feed.number in kinds or now < self._looked_s.get(source, 0.0) + LOOK_AGAIN_S:
+        if reader.number in kinds or now < self._reloaded_s.get(source, 0.0) + LOOK_AGAIN_S:
             return
-        self._looked_s[source] = now
+        self._reloaded_s[source] = now
         position = self.position(source)
-        if position != feed.position:
-            feed.go(position)
+        if position != reader.position:
+            reader.go(position)
 
     def _step(self, source: str, kinds: dict[int, Kind]) -> int:
-        if source not in self._feeds:
-            self._feeds[source] = SourceReader(
+        if source not in self._readers:
+            self._readers[source] = SourceReader(
                 self._spool, source, self.position(source), self._settle_s, whole=self.whole
             )
-        feed = self._feeds[source]
+        reader = self._readers[source]
         if source not in self._pending:
-            move = feed.next(kinds, self._batch_events)
+            move = reader.next(kinds, self._batch_events)
             if move is None:
-                self._look_again(source, feed, kinds)
+                self._reload_position(source, reader, kinds)
                 return 0
-            self._pending[source] = move, self.prepared(source, self._of_others(move))
+            self._pending[source] = move, self.prepared(source, self._without_forgotten(move))
         move, batch = self._pending[source]
-        answer = self.apply(source, batch)
-        if answer is None:
+        result = self.apply(source, batch)
+        if result is None:
             return 0
         del self._pending[source]
-        if isinstance(answer, str):  # somebody else moved it, the store lost it, or an answer of the store was lost
+        if isinstance(result, str):  # the position was moved or lost in the store, or a response was lost
             log.warning(
-                "%s: %s is at %s, not at %s: going there", source, self.store, answer or "no position", move.start
+                "%s: %s is at %s, not at %s: going there", source, self.store, result or "no position", move.start
             )
-            feed.go(answer)
+            reader.go(result)
             return 0
-        if move.gap and (move.start or not self.begins_late):
+        if move.gap and (move.start or not self.may_start_late):
             log.error(
                 "%s: not in %s: %s to %s was removed before: %s",
-                *(source, self.store, move.start, move.end, self.mended_by),
+                *(source, self.store, move.start, move.end, self.repair_hint),
             )
-        feed.moved(move)
+        reader.moved(move)
         self._batches += 1
-        self._events += answer.events
-        self._resent += answer.resent
+        self._events += result.events
+        self._resent += result.resent
         return move.count

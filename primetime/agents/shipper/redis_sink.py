@@ -1,7 +1,7 @@
-"""The Redis sink: live counts, exact under redelivery, with a position of their own in Redis itself.
+"""The Redis sink: live counts that stay exact under redelivery. The position is stored in Redis.
 
-One script (apply.lua) counts a batch and moves the position, or does nothing when the position is another than the
-batch starts at: then the sink goes where the position is.
+One script (apply.lua) counts a batch and advances the position. If the stored position is not the start of the batch,
+the script does nothing, and the sink continues from the stored position.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from primetime.storage.spool.segment_stream import SETTLE_S, Move
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(SinkSettings):
-    """[redis] in shipper.toml. `password` is the file that has it, read at each login."""
+    """[redis] in shipper.toml. `password` is the path of a file that is read at each login."""
 
-    host: str  # unless there are `sentinels`, which say where the primary is
+    host: str  # ignored if `sentinels` is set: they name the primary
     port: int
     user: str
     password: str
@@ -42,14 +42,14 @@ def make(part: Part, settings: Settings) -> RedisSink:
 
 
 class RedisSink(PositionedSink[bytes]):
-    """Counts the sources for which `mine` says so.
+    """Counts the sources that `mine` accepts.
 
-    Out of memory (`noeviction`) is one of `retryable`: Redis then waits for room, HBase does not.
+    Out-of-memory errors (`noeviction`) are retryable: this sink waits for free memory while the HBase sink continues.
     """
 
     retryable: tuple[type[Exception], ...] = (redis.RedisError,)
     store = "Redis"
-    mended_by = "`primetime ledger reconcile --apply` makes its counts anew"
+    repair_hint = "`primetime ledger reconcile --apply` makes its counts anew"
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class RedisSink(PositionedSink[bytes]):
     ) -> None:
         super().__init__(spool, mine, batch_events, settle_s)
         self._client = client
-        self._keep_s = int(KEEP_S + grace_s)  # it may be counted so late
+        self._keep_s = int(KEEP_S + grace_s)  # an event may be counted up to `grace_s` late
         self._apply = script(client)
 
     def position(self, source: str) -> str:

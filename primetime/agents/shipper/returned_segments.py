@@ -1,7 +1,7 @@
-"""Tells a segment from an earlier one of its name, which the stores know already.
+"""Detects a segment that reuses the name of an earlier segment, which is already stored.
 
-A number is used once, but a file system can go back in time: a volume restored from a snapshot, a clone, a repair that
-dropped a file. Then new events stand under a name whose ledger row says that all of it is stored.
+Numbers are never reused, but a file system can go back in time: a volume restored from a snapshot, a clone, or a repair
+that dropped a file. New events then appear under a name whose ledger row says that it is fully stored.
 """
 
 from __future__ import annotations
@@ -21,62 +21,63 @@ from primetime.storage.tables.ledger import DONE, Row
 log = logging.getLogger("shipper")
 
 
-class Beginning(NamedTuple):
-    """The records before some byte of a segment."""
+class Prefix(NamedTuple):
+    """A summary of the records before some offset of a segment."""
 
     records: int
     events: int
-    crc: int  # of their own checksums, 4 bytes each
+    crc: int  # over the records' checksums, 4 bytes each
 
 
-def beginning(fd: int, end: int) -> Beginning | None:
-    """What lies before byte `end`, by the headers alone; None when no record ends there."""
+def read_prefix(fd: int, end: int) -> Prefix | None:
+    """Summarize the records before offset `end` from their headers. Return None if no record ends there."""
     offset = events = 0
     crcs = bytearray()
     while offset < end:
-        found = head(os.pread(fd, LINE_MAX, offset))
-        if found is None:
+        header = head(os.pread(fd, LINE_MAX, offset))
+        if header is None:
             return None
-        offset += found.bytes
-        events += found.events
-        crcs += found.crc.to_bytes(4)
-    return Beginning(len(crcs) // 4, events, crc32(crcs)) if offset == end else None
+        offset += header.bytes
+        events += header.events
+        crcs += header.crc.to_bytes(4)
+    return Prefix(len(crcs) // 4, events, crc32(crcs)) if offset == end else None
 
 
-def continued(fd: int, row: Row, state: State) -> Row | None:
-    """`row`, if it is about this very segment: None when its position is not in it, or it says done and there is more.
+def matching_row(fd: int, row: Row, state: State) -> Row | None:
+    """Return `row` if it describes this segment, otherwise None.
 
-    Rows of the first version have no `crc`; they are known by their counts, and get one.
+    A row does not match if its position is not in the segment, or if it is done and the segment has more records. Rows
+    written by the first version have no `crc`: they are matched by their counts, and are given one.
     """
-    found = beginning(fd, row.bytes)
-    if found is None or found[:2] != (row.records, row.read) or row.crc not in (0, found.crc):
+    prefix = read_prefix(fd, row.bytes)
+    if prefix is None or prefix[:2] != (row.records, row.read) or row.crc not in (0, prefix.crc):
         return None
     if row.state == DONE and SegmentReader(fd, row.bytes, row.records, row.read, patience_s=0).read(state, 1):
         return None
-    return replace(row, crc=found.crc)
+    return replace(row, crc=prefix.crc)
 
 
-class Returned:
-    """Segments under the names of others that are stored: each gets a name of its own once its writer is through.
+class ReusedNames:
+    """Segments that reuse the name of a stored segment. Each is renamed once its writer has finished.
 
-    So HBase and Redis both take it for what it is, a new one.
+    After the rename, all sinks treat it as a new segment.
     """
 
     def __init__(self, spool: Spool) -> None:
         self._spool = spool
-        self._found: set[SegmentId] = set()
+        self._segments: set[SegmentId] = set()
 
     def __contains__(self, segment: SegmentId) -> bool:
-        return segment in self._found
+        return segment in self._segments
 
     def add(self, segment: SegmentId) -> None:
         log.warning("%s: another segment of this name was stored before: this one is shipped as a new one", segment)
-        self._found.add(segment)
+        self._segments.add(segment)
 
-    def rename(self, found: Mapping[SegmentId, Kind]) -> None:
-        """Rename those that nobody writes to any more."""
-        for segment in list(self._found):
-            if found.get(segment) in (Kind.SEALED, Kind.CLOSED):
+    def rename(self, scanned: Mapping[SegmentId, Kind]) -> None:
+        """Rename the segments that no longer have a writer."""
+        for segment in list(self._segments):
+            if scanned.get(segment) in (Kind.SEALED, Kind.CLOSED):
                 log.info("%s: is %s now", segment, self._spool.rename_to_new_source(segment))
-            if found.get(segment) is not Kind.OPEN:
-                self._found.discard(segment)
+            if scanned.get(segment) is not Kind.OPEN:
+                self._segments.discard(segment)

@@ -1,7 +1,7 @@
-"""Removes segments from the spool: what HBase has whole, as soon as the other sinks are through with it too.
+"""Removes segments from the spool once HBase has stored them and the other sinks have consumed them.
 
-They are waited for, and not for ever: what they have can be made again from HBase, and a full spool would turn the
-audience away.
+The wait for other sinks is limited. Their data can be rebuilt from HBase, whereas a full spool would make the collector
+reject events.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ log = logging.getLogger("shipper")
 
 @dataclass(frozen=True)
 class Awaited:
-    """Another sink: which segments it has passed, how long one waits for it, and how long one stays after it."""
+    """Another sink: which segments it has consumed, how long to wait for it, and how long to retain them afterwards."""
 
     passed: Callable[[SegmentId], bool]
     grace_s: float
@@ -30,35 +30,37 @@ class Awaited:
 class _Waiting:
     row: Row
     since_s: float
-    passed_s: dict[str, float]  # sink → since when it has passed the segment
+    passed_s: dict[str, float]  # sink → time at which it was first seen past the segment
 
 
-class Retirement:
-    """Segments whose ledger row says `done`. `others`: sink → what is known of it."""
+class SegmentCleanup:
+    """Removes segments whose ledger row is `done`. `others` holds the other sinks by name."""
 
     def __init__(self, spool: Spool, ledger: Ledger, others: Mapping[str, Awaited]) -> None:
         self._spool, self._ledger, self._others = spool, ledger, others
         self._waiting: dict[SegmentId, _Waiting] = {}
-        self._stuck: set[SegmentId] = set()  # the disk does not let them go
+        self._stuck: set[SegmentId] = set()  # segments whose deletion failed
 
     def add(self, segment: SegmentId, row: Row) -> None:
-        """`row` is stored, and says done."""
+        """Queue a segment for removal. `row` must be stored and `done`."""
         self._waiting[segment] = _Waiting(row, time.monotonic(), {})
 
     def waiting(self) -> list[SegmentId]:
         return list(self._waiting)
 
     def run(self) -> None:
-        """Remove what may go. Raises HbaseUnavailable when the ledger could not be told that a sink was left behind."""
+        """Remove the segments that are due. Raises HbaseUnavailable if the ledger cannot record a skipped sink."""
         now = time.monotonic()
         for segment, waiting in list(self._waiting.items()):
             if segment not in self._stuck:
-                wanted = {
-                    name for name, other in self._others.items() if not self._is_through(segment, name, waiting, now)
+                blocking = {
+                    name
+                    for name, other in self._others.items()
+                    if not self._is_released_by(segment, name, waiting, now)
                 }
-                if any(now < waiting.since_s + self._others[name].grace_s for name in wanted):
+                if any(now < waiting.since_s + self._others[name].grace_s for name in blocking):
                     continue
-                if late := {name for name in wanted if name not in waiting.passed_s}:
+                if late := {name for name in blocking if name not in waiting.passed_s}:
                     self._ledger.write({segment: waiting.row.noted(**dict.fromkeys(late, "not waited for"))})
                     log.warning(
                         "%s: removed before %s had it: that says what to do once it is back",
@@ -69,15 +71,15 @@ class Retirement:
                 self._ledger.forget(segment)
                 del self._waiting[segment]
 
-    def _is_through(self, segment: SegmentId, name: str, waiting: _Waiting, now: float) -> bool:
-        """Whether a sink has passed the segment, and for long enough. After a failover it may be before it again."""
+    def _is_released_by(self, segment: SegmentId, name: str, waiting: _Waiting, now: float) -> bool:
+        """Return whether a sink passed the segment at least `keep_s` ago. A failover can move its position back."""
         if not self._others[name].passed(segment):
             waiting.passed_s.pop(name, None)
             return False
         return now >= waiting.passed_s.setdefault(name, now) + self._others[name].keep_s
 
     def _remove(self, segment: SegmentId) -> bool:
-        """Whether it is gone. A file system that has gone read-only keeps everything, and what it holds is shipped."""
+        """Return whether the segment was deleted. On a read-only file system segments stay, and shipping continues."""
         try:
             self._spool.remove(segment)
         except OSError as error:

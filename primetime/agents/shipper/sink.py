@@ -1,4 +1,4 @@
-"""A sink: its table in shipper.toml, and what a lane steps (docs/architecture.md, "Sinks")."""
+"""The interface of a sink, and the settings that all sinks share."""
 
 from __future__ import annotations
 
@@ -11,34 +11,34 @@ from primetime.storage.spool.directory import SegmentId, Spool
 
 
 class Sink(Protocol):
-    """Takes events from the spool. After any of `retryable`, `step` is called again, and repeats itself."""
+    """Consumes events from the spool. After a `retryable` error, `step` is called again and retries its batch."""
 
     retryable: tuple[type[Exception], ...]
 
     def step(self) -> int:
-        """Take one batch; how many events it had."""
+        """Consume one batch, and return its number of events."""
 
     def report(self) -> dict[str, Any]:
-        """How far it is, for the status and for the other sinks."""
+        """Return the progress, for the status file and the other sinks."""
 
 
 @dataclass(frozen=True, kw_only=True)
 class SinkSettings:
-    """A sink's table in shipper.toml: the keys that every kind has. A kind's own class adds to them."""
+    """The keys that every sink's table in shipper.toml has. Each kind of sink adds its own in a subclass."""
 
-    lanes: int  # processes; the collector's workers are shared out among them
-    batch_events: int  # a full batch: a lane that had one goes on at once
+    lanes: int  # number of processes; the collector's workers are divided among them
+    batch_events: int  # size of a full batch, after which a lane continues without a pause
     nice: int = 0
-    waits_s: float = 0.0  # for so long at a stretch it lets the sinks before it go first, while one is behind
-    share: float = 1.0  # of the time that it takes after that
-    rest_s: float = 0.0  # between two looks at the spool, unless a batch was full
-    grace_s: float = 0.0  # how long a segment waits for this sink, once HBase has it
-    keep_s: float = 0.0  # how long a segment stays after this sink has taken it: its replica may not have it yet
+    waits_s: float = 0.0  # the longest continuous pause while a higher-priority sink is behind
+    share: float = 1.0  # fraction of the time that it may run after that pause
+    rest_s: float = 0.0  # pause between polls of the spool, unless the batch was full
+    grace_s: float = 0.0  # how long a segment that is in HBase waits for this sink
+    keep_s: float = 0.0  # how long a segment stays after this sink consumed it: the store's replica may lag
 
 
 @dataclass(frozen=True)
 class Part:
-    """A lane's part of the work: some of the workers of one spool."""
+    """A lane's assignment: a subset of the workers that write to one spool."""
 
     spool: Spool
     run: Path
@@ -47,9 +47,9 @@ class Part:
     sinks: Mapping[str, SinkSettings]  # every sink of this shipper, by name
 
     def has(self, segment: SegmentId) -> bool:
-        """Lane n has worker n, n + lanes, ..."""
+        """Return whether the segment belongs to this lane. Lane n owns workers n, n + lanes, and so on."""
         return segment.worker % self.lanes == self.number
 
     def name_of(self, settings: SinkSettings) -> str:
-        """What the sink with these settings is called."""
-        return next(name for name, of_sink in self.sinks.items() if of_sink is settings)
+        """Return the name of the sink with these settings."""
+        return next(name for name, candidate in self.sinks.items() if candidate is settings)

@@ -1,4 +1,4 @@
-"""The kinds of sinks. A new one is a line here, and a module with its settings and its class."""
+"""The registry of sink kinds. To add one, write a module with its settings and class, and list it here."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from primetime.core.errors import PrimetimeError
 
 @dataclass(frozen=True)
 class Kind:
-    """How its table in shipper.toml is read, and a lane's sink made of it."""
+    """A sink kind's settings class, and the factory that builds a lane's sink."""
 
     settings: type[SinkSettings]
     make: Callable[[Part, Any], Sink]
 
 
-# HBase is always there: it keeps every event for good, and removes segments from the spool. Each gives way to those
-# before it, where its settings say so.
+# In order of priority: a sink yields to those above it if its settings say so. HBase is always present. It stores every
+# event permanently and removes segments from the spool.
 KINDS = {
     "hbase": Kind(hbase_sink.Settings, hbase_sink.make),
     "redis": Kind(redis_sink.Settings, redis_sink.make),
@@ -29,16 +29,16 @@ KINDS = {
 }
 
 
-ALONE = ("hbase", "redis", "warehouse")  # there is one of each at most, and the status says so where there is none
+ALONE = ("hbase", "redis", "warehouse")  # at most one of each; the status lists an absent one as disabled
 
 
 def kind(sink: str) -> Kind | None:
-    """Of a sink by its name, which is a kind's, or where there may be several `<kind>-<name>`."""
+    """Return the kind of a sink named `<kind>` or, where several may exist, `<kind>-<name>`."""
     return KINDS.get(sink.partition("-")[0])
 
 
 def settings(tables: Mapping[str, Mapping[str, Any]]) -> dict[str, SinkSettings]:
-    """Sink → its settings; PrimetimeError when a table is of no kind, or has other keys."""
+    """Return each sink's settings. Raises PrimetimeError for an unknown kind, or for missing or unknown keys."""
     if unknown := [name for name in tables if kind(name) is None]:
         raise PrimetimeError(f"no sink is called {', '.join(sorted(unknown))}: converge this host again")
     return {name: _read(name, table) for name, table in sorted(tables.items(), key=_order)}
@@ -50,21 +50,21 @@ def _order(table: tuple[str, Any]) -> tuple[int, str]:
 
 
 def _read(name: str, table: Mapping[str, Any]) -> SinkSettings:
-    of_kind = kind(name)
-    assert of_kind
-    named = {field.name for field in fields(of_kind.settings)}
-    needed = {field.name for field in fields(of_kind.settings) if field.default is MISSING}
-    if wrong := (table.keys() - named) | (needed - table.keys()):
+    sink_kind = kind(name)
+    assert sink_kind
+    allowed = {field.name for field in fields(sink_kind.settings)}
+    required = {field.name for field in fields(sink_kind.settings) if field.default is MISSING}
+    if wrong := (table.keys() - allowed) | (required - table.keys()):
         keys = ", ".join(sorted(wrong))
         raise PrimetimeError(f"[{name}]: {keys}: missing or unknown: converge this host again")
-    return of_kind.settings(**table)
+    return sink_kind.settings(**table)
 
 
 def lane_names(sinks: Mapping[str, SinkSettings]) -> list[str]:
-    """`hbase-0`, `hbase-1`, ..., `redis-0`, ..."""
+    """Return the lane names: `hbase-0`, `hbase-1`, ..., `redis-0`, ..."""
     return [f"{name}-{number}" for name, sink in sinks.items() for number in range(sink.lanes)]
 
 
 def sink_of(lane: str) -> str:
-    """The name of a lane's sink."""
+    """Return the name of a lane's sink."""
     return lane.rpartition("-")[0]

@@ -1,11 +1,12 @@
-"""What lies in a spool now, read to its last byte: `python -m primetime.agents.shipper.spool_survey --config FILE`.
+"""Reads a spool to its last byte and reports the contents, including any spools that the host has adopted.
 
-Run on a collector by `primetime ledger`, over ssh. Standard input is one JSON object of positions to judge,
-`{"hbase": {segment: [bytes, records, events]}, "redis": {source: "number:offset"}}`; standard output is another.
-Spools that the host has taken over from instances that are gone are among it.
-With `--pending` it is the events behind the given Redis positions instead, a line each: identity and received_ms.
+`primetime ledger` runs `python -m primetime.agents.shipper.spool_survey --config FILE` on a collector over ssh.
+Standard input is a JSON object with the positions to validate, and standard output is a JSON report. The input is
+`{"hbase": {segment: [bytes, records, events]}, "redis": {source: "number:offset"}}`.
 
-It takes part in nothing: no lock is held, nothing is written, and the shipper may be at work or dead meanwhile.
+With `--pending`, the output is one line per event after the given Redis positions: its identity and received_ms.
+
+The survey takes no lock and writes nothing, so the shipper may be running or stopped.
 """
 
 from __future__ import annotations
@@ -25,14 +26,17 @@ from primetime.storage.spool.directory import Kind, SegmentId, Spool, adopted
 from primetime.storage.spool.record import Record
 from primetime.storage.spool.segment_reader import Fault, SegmentReader
 
-_NOTHING: dict[str, Any] = {"bytes": 0, "records": 0, "events": 0, "misplaced": [], "seconds": []}
+_EMPTY: dict[str, Any] = {"bytes": 0, "records": 0, "events": 0, "misplaced": [], "seconds": []}
 
 Positions = Mapping[str, Mapping[str, Any]]
 
 
 def survey(spool: Spool, positions: Positions) -> dict[str, Any]:
-    """`{"at_ms", "last": {source: number}, "segments": {name: what it holds}}`, looked at in this order: a segment that
-    is neither here nor in a ledger read afterwards is gone, unless its number is above `last`."""
+    """Return `{"at_ms", "last": {source: number}, "segments": {name: contents}}`, collected in this order.
+
+    The order guarantees that a segment numbered up to `last` is lost if it is neither in the result nor in a ledger
+    that is read afterwards.
+    """
     at_ms = time.time_ns() // 1_000_000
     last = spool.last_numbers()
     segments = {}
@@ -43,37 +47,37 @@ def survey(spool: Spool, positions: Positions) -> dict[str, Any]:
             continue
         except OSError as error:
             fault = Fault(0, f"cannot be read: {error.strerror}")
-            segments[str(segment)] = {**_NOTHING, "kind": kind.value, "fault": fault._asdict()}
+            segments[str(segment)] = {**_EMPTY, "kind": kind.value, "fault": fault._asdict()}
     return {"at_ms": at_ms, "last": last, "segments": segments}
 
 
 def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions) -> dict[str, Any]:
-    """`seconds` has, for each second in which events were received, [received_ms, events before it]."""
+    """Describe one segment. `seconds` has [received_ms, preceding events] for each second with events."""
     hbase = positions.get("hbase", {}).get(str(segment), [0, 0, 0])
     number, _, offset = str(positions.get("redis", {}).get(segment.source, "")).partition(":")
     redis = int(offset) if number == str(segment.number) and offset.isdecimal() else 0
-    placed = {"hbase": tuple(hbase) == (0, 0, 0), "redis": redis == 0}
+    valid = {"hbase": tuple(hbase) == (0, 0, 0), "redis": redis == 0}
     seconds: list[tuple[int, int]] = []
     with spool.opened(segment) as fd:
-        tail = SegmentReader(fd, patience_s=0)
-        for record in _records(tail, spool, segment, kind):
+        reader = SegmentReader(fd, patience_s=0)
+        for record in _records(reader, spool, segment, kind):
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
-                seconds.append((record.received_ms, tail.events - len(record.events)))
-            placed["hbase"] |= [tail.offset, tail.records, tail.events] == list(hbase)
-            placed["redis"] |= record.offset < redis <= record.end and _begins(record, redis)
+                seconds.append((record.received_ms, reader.events - len(record.events)))
+            valid["hbase"] |= [reader.offset, reader.records, reader.events] == list(hbase)
+            valid["redis"] |= record.offset < redis <= record.end and _is_event_boundary(record, redis)
         return {
             "kind": kind.value,
-            "bytes": tail.offset,
-            "records": tail.records,
-            "events": tail.events,
-            "fault": tail.fault._asdict() if tail.fault else None,
-            "misplaced": [sink for sink, found in placed.items() if not found],
+            "bytes": reader.offset,
+            "records": reader.records,
+            "events": reader.events,
+            "fault": reader.fault._asdict() if reader.fault else None,
+            "misplaced": [sink for sink, is_valid in valid.items() if not is_valid],
             "seconds": seconds,
         }
 
 
-def _begins(record: Record, offset: int) -> bool:
-    """Whether an event of `record` begins at `offset`, or its last one ends there."""
+def _is_event_boundary(record: Record, offset: int) -> bool:
+    """Return whether `offset` is the start of an event of `record`, or the end of its last event."""
     at = record.payload_at
     for event in record.events:
         if at >= offset:
@@ -82,19 +86,21 @@ def _begins(record: Record, offset: int) -> bool:
     return at == offset
 
 
-def _records(tail: SegmentReader, spool: Spool, segment: SegmentId, kind: Kind) -> Iterator[Record]:
-    """Each record, while `tail` stands behind it."""
+def _records(reader: SegmentReader, spool: Spool, segment: SegmentId, kind: Kind) -> Iterator[Record]:
+    """Yield each record, with `reader` positioned just after it."""
     state = spool.state(segment, kind)
-    while not tail.ended:
-        records = tail.read(state, 1)
+    while not reader.ended:
+        records = reader.read(state, 1)
         if not records:
             return
         yield from records
 
 
 def pending(spool: Spool, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:
-    """(second half of its identity, received_ms) of each event that Redis has not counted, by its position; a source
-    without one: of all."""
+    """Yield (second half of the identity, received_ms) for each event after its source's Redis position.
+
+    If a source has no position, all of its events are yielded.
+    """
     for segment, kind in spool.scan().items():
         number, _, offset = (positions.get(segment.source) or "1:0").partition(":")
         if segment.number < int(number):
@@ -103,38 +109,38 @@ def pending(spool: Spool, positions: Mapping[str, str]) -> Iterator[tuple[bytes,
         with contextlib.suppress(FileNotFoundError), spool.opened(segment) as fd:
             for record in _records(SegmentReader(fd, patience_s=0), spool, segment, kind):
                 at = record.payload_at
-                for place, event in enumerate(record.events):
+                for index, event in enumerate(record.events):
                     if at >= after:
-                        own = digest(event)
-                        yield own if record.has_verified(place) else unverified(own), record.received_ms
+                        identity = digest(event)
+                        yield identity if record.has_verified(index) else unverified(identity), record.received_ms
                     at += len(event) + 1
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(
-        prog="primetime.agents.shipper.spool_survey", description="Say what lies in the spool."
+        prog="primetime.agents.shipper.spool_survey", description="Report the contents of the spool."
     )
     parser.add_argument("--config", type=Path, required=True, help="the file that the shipper role writes")
     parser.add_argument("--pending", action="store_true", help="the events that Redis has yet to count")
     options = parser.parse_args()
     own = load(options.config).spool
-    spools = [Spool(each) for each in (own, *adopted(own))]
+    spools = [Spool(path) for path in (own, *adopted(own))]
     positions = json.load(sys.stdin)
     if options.pending:
         for spool in spools:
             for identity, received_ms in pending(spool, positions):
                 print(identity.hex(), received_ms)
     else:
-        print(json.dumps(together([survey(spool, positions) for spool in spools])))
+        print(json.dumps(merge([survey(spool, positions) for spool in spools])))
     return 0
 
 
-def together(every: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """What several spools hold, as of one host; when the first of them was looked at."""
-    joined: dict[str, Any] = {"at_ms": min(each["at_ms"] for each in every), "last": {}, "segments": {}}
-    for each in every:
-        joined["last"] |= each["last"]
-        joined["segments"] |= each["segments"]
+def merge(reports: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
+    """Merge the surveys of one host's spools. `at_ms` is that of the earliest."""
+    joined: dict[str, Any] = {"at_ms": min(report["at_ms"] for report in reports), "last": {}, "segments": {}}
+    for report in reports:
+        joined["last"] |= report["last"]
+        joined["segments"] |= report["segments"]
     return joined
 
 

@@ -1,7 +1,6 @@
-"""The shipper's first process: starts a process per lane and one that tells metrics, closes dead writers' segments,
-writes the status.
+"""The shipper's main process: runs the lanes and the exporter, closes dead writers' segments, and writes the status.
 
-It touches no sink, so that it answers whatever happens to them.
+It never calls a sink, so it stays responsive whatever happens to the sinks.
 """
 
 from __future__ import annotations
@@ -22,19 +21,19 @@ from typing import Any
 from primetime.agents.shipper import exporter, lane_status, sink_kinds, status
 from primetime.agents.shipper.config import Config
 from primetime.agents.shipper.forgotten_cache import from_file
-from primetime.agents.shipper.orphan_segments import Warden
+from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.positioned_sink import PositionedSink
 from primetime.agents.shipper.sink import Part, SinkSettings
 from primetime.agents.shipper.sink_kinds import kind, lane_names, sink_of
-from primetime.agents.shipper.sink_worker import Courtesy, Lane
+from primetime.agents.shipper.sink_worker import Lane, Throttle
 from primetime.storage.spool.directory import Spool
 
 log = logging.getLogger("shipper")
 
-LOOK_EVERY_S = 0.2
+POLL_INTERVAL_S = 0.2
 STATUS_EVERY_S = 1.0
-STOP_WITHIN_S = 5.0  # a put may hold a lane for longer; it is done again at the next start
-RESTART_MOST_S = 30.0
+STOP_WITHIN_S = 5.0  # a put may block a lane for longer; it is repeated after the next start
+RESTART_MAX_S = 30.0
 STATUS = "status.json"
 METRICS = "metrics"
 
@@ -43,7 +42,7 @@ _processes = multiprocessing.get_context("fork")
 
 @dataclass
 class _Child:
-    """A process, what it runs, how often it died, of that in quick succession, and when it may be started again."""
+    """A child process, with its total and consecutive crashes and the time of its last or next start."""
 
     run: Callable[[int], None]
     process: BaseProcess | None = None
@@ -53,7 +52,7 @@ class _Child:
 
 
 def stop_at_sigterm() -> Event:
-    """An event that SIGTERM and SIGINT set."""
+    """Return an event that SIGTERM and SIGINT set."""
     stop = Event()
     for signal_ in (signal.SIGTERM, signal.SIGINT):
         signal.signal(signal_, lambda *_: stop.set())
@@ -62,19 +61,19 @@ def stop_at_sigterm() -> Event:
 
 def _run_lane(config: Config, sinks: Mapping[str, SinkSettings], name: str, supervisor: int) -> None:
     stop = stop_at_sigterm()
-    called, number = sink_of(name), int(name.rpartition("-")[2])
-    of_kind, settings, courtesy = kind(called), sinks[called], None
-    assert of_kind
+    sink_name, number = sink_of(name), int(name.rpartition("-")[2])
+    sink_kind, settings, throttle = kind(sink_name), sinks[sink_name], None
+    assert sink_kind
     if settings.nice:
         os.setpriority(os.PRIO_PROCESS, 0, settings.nice)
     if settings.waits_s:
-        before = takewhile(called.__ne__, sinks)
-        courtesy = Courtesy(lane_status.Backlog(config.run, before), settings.waits_s, settings.share)
-    sink = of_kind.make(Part(Spool(config.spool), config.run, number, settings.lanes, sinks), settings)
+        higher_priority = takewhile(sink_name.__ne__, sinks)
+        throttle = Throttle(lane_status.Backlog(config.run, higher_priority), settings.waits_s, settings.share)
+    sink = sink_kind.make(Part(Spool(config.spool), config.run, number, settings.lanes, sinks), settings)
     if isinstance(sink, PositionedSink):
         sink.forgotten = from_file(config.run)
     active_s, idle_s = (max(ms / 1000, settings.rest_s) for ms in (config.poll_active_ms, config.poll_idle_ms))
-    lane = Lane(name, sink, config.run, active_s, idle_s, courtesy)
+    lane = Lane(name, sink, config.run, active_s, idle_s, throttle)
     lane.run(stop, settings.batch_events, supervisor)
 
 
@@ -84,12 +83,12 @@ def _run_exporter(config: Config, supervisor: int) -> None:
 
 
 class Supervisor:
-    """Runs the lanes of a configuration until it is told to stop."""
+    """Runs the configured lanes, and restarts those that die."""
 
     def __init__(self, config: Config) -> None:
         self._config = config
         self._spool = Spool(config.spool)
-        self._warden = Warden(self._spool)
+        self._orphan_closer = OrphanCloser(self._spool)
         sinks = sink_kinds.settings(config.sinks)
         self._lanes = {name: _Child(partial(_run_lane, config, sinks, name)) for name in lane_names(sinks)}
         self._children = dict(self._lanes)
@@ -97,10 +96,10 @@ class Supervisor:
             self._children[METRICS] = _Child(partial(_run_exporter, config))
         self._started_ms = time.time_ns() // 1_000_000
         self._status_s = float("-inf")
-        self._trouble = ""
+        self._last_error = ""
 
     def run(self, stop: Event, drain: bool) -> int:
-        """The exit code: 0 when told to stop, or drained; 3 when `drain` leaves segments that cannot be shipped."""
+        """Return the exit code: 0 if stopped or drained, 3 if `drain` leaves segments that cannot be shipped."""
         for file in self._config.run.glob("lane-*.json"):
             file.unlink()
         self._spool.remove_orphans()
@@ -109,9 +108,9 @@ class Supervisor:
         try:
             while code is None and not stop.is_set():
                 self._keep_running()
-                self._look_after()
+                self._run_housekeeping()
                 code = self._drained() if drain else None
-                stop.wait(LOOK_EVERY_S)
+                stop.wait(POLL_INTERVAL_S)
         finally:
             self._stop()
         return code or 0
@@ -123,8 +122,8 @@ class Supervisor:
                 continue
             if child.process:
                 child.deaths += 1
-                child.in_a_row = 0 if now > child.start_s + RESTART_MOST_S else min(child.in_a_row + 1, 10)
-                pause_s = min(2.0**child.in_a_row, RESTART_MOST_S)
+                child.in_a_row = 0 if now > child.start_s + RESTART_MAX_S else min(child.in_a_row + 1, 10)
+                pause_s = min(2.0**child.in_a_row, RESTART_MAX_S)
                 log.error("%s: died with %s: starting it again in %d s", name, child.process.exitcode, pause_s)
                 child.process, child.start_s = None, now + pause_s
             if now >= child.start_s:
@@ -132,17 +131,17 @@ class Supervisor:
                 child.process.start()
                 child.start_s = now
 
-    def _look_after(self) -> None:
-        """Close and report. A full disk stops either, and must not stop the lanes, which make room."""
-        trouble = ""
-        for task in (self._spool.declare_format, self._warden.close_dead, self._write_status):
+    def _run_housekeeping(self) -> None:
+        """Close orphaned segments and write the status. A full disk must not stop the lanes, which free space."""
+        message = ""
+        for task in (self._spool.declare_format, self._orphan_closer.close_dead, self._write_status):
             try:
                 task()
             except OSError as error:
-                trouble = str(error)
-        if trouble and trouble != self._trouble:
-            log.error("retrying until it works: %s", trouble)
-        self._trouble = trouble
+                message = str(error)
+        if message and message != self._last_error:
+            log.error("retrying until it works: %s", message)
+        self._last_error = message
 
     def _reports(self) -> dict[str, dict[str, Any]]:
         return {name: lane_status.read(lane_status.lane_file(self._config.run, name)) for name in self._lanes}
@@ -154,21 +153,21 @@ class Supervisor:
         self._status_s = now
         restarts = sum(lane.deaths for lane in self._lanes.values())
         composed = status.compose(
-            self._spool, self._reports(), started_ms=self._started_ms, restarts=restarts, trouble=self._trouble
+            self._spool, self._reports(), started_ms=self._started_ms, restarts=restarts, trouble=self._last_error
         )
         lane_status.write(self._config.run / STATUS, composed)
 
     def _drained(self) -> int | None:
-        """0 when the spool is empty, 3 when only what cannot be shipped is left, else None."""
-        found = {str(segment) for segment in self._spool.scan()}
-        if not found:
+        """Return 0 if the spool is empty, 3 if only unshippable segments remain, otherwise None."""
+        segments = {str(segment) for segment in self._spool.scan()}
+        if not segments:
             return 0
         kept = {
             segment: reason for report in self._reports().values() for segment, reason in report.get("kept", {}).items()
         }
-        if found - kept.keys():
+        if segments - kept.keys():
             return None
-        for segment in sorted(found):
+        for segment in sorted(segments):
             log.error("%s: left: %s", segment, kept[segment])
         return 3
 

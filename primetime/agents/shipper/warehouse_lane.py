@@ -1,7 +1,7 @@
-"""The warehouse sink: every distinct event is a row of PostgreSQL, or one of its table `odd` when it cannot be.
+"""The warehouse sink: stores each distinct event as a row in PostgreSQL, or in the table `odd` if it does not fit.
 
-Records are sent as they stand in the spool and taken apart by the server (templates/warehouse/functions/lane.sql), so
-that a collector has next to nothing to do.
+Records are sent as they are in the spool and parsed by the server (templates/warehouse/functions/lane.sql), so the
+collector's host does very little work.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from primetime.storage.warehouse.client import (
 
 @dataclass(frozen=True)
 class Batch:
-    """A move, with its events as text in pieces of some MB."""
+    """A move, with its events as text in pieces of a few MB."""
 
     start: str
     end: str
@@ -40,13 +40,13 @@ class Batch:
 
 
 class WarehouseSink(PositionedSink[Batch]):
-    """Stores the sources for which `mine` says so."""
+    """Stores the sources that `mine` accepts."""
 
-    # What is wrong with an event is told by the answer: an error is about PostgreSQL, and passes.
+    # Invalid events are reported in the query result. An exception concerns PostgreSQL itself, and is temporary.
     retryable: tuple[type[Exception], ...] = (psycopg.Error,)
     store = "PostgreSQL"
     whole = True
-    mended_by = "`primetime warehouse rebuild` fills it"
+    repair_hint = "`primetime warehouse rebuild` fills it"
 
     def __init__(
         self,
@@ -68,32 +68,32 @@ class WarehouseSink(PositionedSink[Batch]):
     def prepared(self, source: str, move: Move) -> Batch:
         try:
             return Batch(move.start, move.end, move.gap, move.count, pieces(move.events))
-        except UnicodeDecodeError:  # what is no text is a dead letter: HBase does not store it either
+        except UnicodeDecodeError:  # drop events that are not UTF-8: in HBase they are dead letters
             events = [event for event in b"\n".join(move.events).split(b"\n") if are_utf8([event])]
             return Batch(move.start, move.end, move.gap, len(events), pieces(events))
 
     def apply(self, source: str, batch: Batch) -> Applied | str | None:
-        """One call for nearly every batch. What is stored before the position moves is known when it comes again."""
+        """Store a batch, usually in one call. Events stored before the position moves are deduplicated on a retry."""
         *first, last = batch.pieces or [b""]
         with self._connected() as connection:
-            done = [store(connection, source, piece) for piece in first]
+            results = [store(connection, source, piece) for piece in first]
             values = source, batch.start, batch.end, batch.gap, Lines(last)
-            question = "SELECT * FROM lane.take_and_move(%s, %s, %s, %s, %b)"
-            was, new, refused, reasons = fetch_row(connection, question, *values)
-            if was != batch.start:
-                return str(was)
-            done.append(Stored(new or 0, len(refused or ())))
+            query = "SELECT * FROM lane.take_and_move(%s, %s, %s, %s, %b)"
+            previous, new, refused, reasons = fetch_row(connection, query, *values)
+            if previous != batch.start:
+                return str(previous)
+            results.append(Stored(new or 0, len(refused or ())))
             if refused:
                 with connection.transaction():
                     set_aside(connection, refused, reasons)
-                    was = fetch_row(connection, "SELECT lane.move(%s, %s, %s, %s)", *values[:4])[0]
-                    if was != batch.start:
-                        return str(was)
-        return Applied(batch.events, batch.events - sum(map(sum, done)))
+                    previous = fetch_row(connection, "SELECT lane.move(%s, %s, %s, %s)", *values[:4])[0]
+                    if previous != batch.start:
+                        return str(previous)
+        return Applied(batch.events, batch.events - sum(map(sum, results)))
 
     @contextlib.contextmanager
     def _connected(self) -> Iterator[Connection]:
-        """The connection; a new one after any failure."""
+        """Yield the connection. After any failure, the next call reconnects."""
         if self._connection is None:
             self._connection = self._login.connect()
         try:

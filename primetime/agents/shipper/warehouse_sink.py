@@ -1,4 +1,4 @@
-"""The warehouse sink's table in shipper.toml; its client library is imported when a lane begins."""
+"""Settings of the warehouse sink. The PostgreSQL client is imported only when a lane starts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from primetime.agents.shipper.sink import Part, Sink, SinkSettings
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(SinkSettings):
-    """[warehouse] in shipper.toml. `password` is the file that has it, read at each login."""
+    """[warehouse] in shipper.toml. `password` is the path of a file that is read at each login."""
 
     host: str
     port: int

@@ -1,10 +1,15 @@
-"""The worker of an application's queues: takes messages, has the app do them, and deletes what is done.
+"""The queue worker: receives an application's SQS messages, runs a job for each, and deletes it after success.
 
-A job is a request to the app's `worker` process, or a process of its Procfile with the message on standard input. The
-app need know nothing of queues: a message stays hidden while its job runs, comes again when the job fails, and is
-deleted last, so that none is lost wherever a host, the app or this program dies. Run as
-`python -m primetime.agents.worker`.
+A job is an HTTP request to the app's `worker` process, or a Procfile process that gets the message on standard input.
+The app needs no queue code. A message stays invisible while its job runs, is redelivered if the job fails, and is
+deleted last. So no message is lost, whenever the host, the app or this program dies.
 
-config: its file; job: one message, done by the app; taking: from the queue to the end of a job; timer: messages that
-come by the clock; member: the instance of a scaling group that it runs on, by what care decides (pure).
+Run as `python -m primetime.agents.worker`.
+
+- config: the configuration file.
+- consumer: receives messages and runs their jobs.
+- job: the two kinds of job.
+- timer: sends scheduled messages.
+- member: scale-in protection and termination of the instance.
+- decision: the pure function behind `member`.
 """

@@ -1,4 +1,4 @@
-"""`python -m primetime.agents.worker --config FILE`: what primetime-app-jobs.service runs."""
+"""Entry point of primetime-app-jobs.service: `python -m primetime.agents.worker --config FILE`."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from pathlib import Path
 
 from primetime.agents.metrics_server import Teller
 from primetime.agents.worker import config, timer
-from primetime.agents.worker.consumer import Taker
-from primetime.agents.worker.member import Care
+from primetime.agents.worker.consumer import Consumer
+from primetime.agents.worker.member import InstanceLifecycle
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.sqs import QueuesDriver
 
@@ -20,7 +20,7 @@ log = logging.getLogger("worker")
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="primetime.agents.worker", description="Have an app do what queues bring.")
+    parser = argparse.ArgumentParser(prog="primetime.agents.worker", description="Run an app's queued jobs.")
     parser.add_argument("--config", type=Path, default=Path("/etc/primetime/app/jobs.toml"))
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
@@ -36,34 +36,34 @@ def main() -> int:
 
 
 def run(settings: config.Config, stop: threading.Event) -> None:
-    """Work until `stop`, then let jobs end."""
+    """Consume messages until `stop` is set, then give running jobs time to finish."""
     queues = QueuesDriver()
-    taker = Taker(settings, queues)
+    consumer = Consumer(settings, queues)
     if settings.member:
-        care = _care(settings, taker)
-        taker.on_work = care.begin_work
-        threading.Thread(target=care.run, args=(threading.Event(),), daemon=True).start()
-    taker.run()
+        lifecycle = _lifecycle(settings, consumer)
+        consumer.on_work = lifecycle.begin_work
+        threading.Thread(target=lifecycle.run, args=(threading.Event(),), daemon=True).start()
+    consumer.run()
     for queue in settings.queues:
         if queue.every_s:
             threading.Thread(target=timer.run, args=(queue, queues.send, stop), daemon=True).start()
     if settings.metrics_address:
-        teller = Teller((settings.metrics_address, settings.metrics_port), taker.metrics)
-        threading.Thread(target=teller.serve_forever, daemon=True).start()
+        metrics_server = Teller((settings.metrics_address, settings.metrics_port), consumer.metrics)
+        threading.Thread(target=metrics_server.serve_forever, daemon=True).start()
     log.info("taking messages of %s", ", ".join(queue.name for queue in settings.queues))
     stop.wait()
-    if not taker.end(settings.drain_s):
+    if not consumer.end(settings.drain_s):
         log.warning("jobs took longer than %g s: their messages come again", settings.drain_s)
 
 
-def _care(settings: config.Config, taker: Taker) -> Care:
-    """Of the instance that this runs on."""
+def _lifecycle(settings: config.Config, consumer: Consumer) -> InstanceLifecycle:
+    """Return the lifecycle controller for this EC2 instance."""
     from primetime.agents.guard.member import Member
     from primetime.drivers.aws.autoscaling import AutoScalingDriver
     from primetime.drivers.aws.load_balancer import BalancingDriver
     from primetime.drivers.aws.metadata import Metadata
 
-    return Care(Member(Metadata(), AutoScalingDriver(), BalancingDriver()), taker, settings.idle_s)
+    return InstanceLifecycle(Member(Metadata(), AutoScalingDriver(), BalancingDriver()), consumer, settings.idle_s)
 
 
 if __name__ == "__main__":

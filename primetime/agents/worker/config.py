@@ -12,37 +12,37 @@ from primetime.core.errors import PrimetimeError
 
 @dataclass(frozen=True)
 class Queue:
-    """A queue whose messages this host takes."""
+    """A queue that this host consumes."""
 
     name: str
     url: str
-    visible_after_s: int  # a message is hidden for so long, again and again while its job runs
-    process: str = ""  # of the Procfile, which does a message; "": the app does, asked by HTTP
-    every_s: int = 0  # so often a message comes by the clock; 0: never
+    visible_after_s: int  # visibility timeout, extended repeatedly while the job runs
+    process: str = ""  # Procfile process that handles a message; empty: POST it to the app
+    every_s: int = 0  # interval of scheduled messages; 0: none
 
 
 @dataclass(frozen=True)
 class Config:
-    """/etc/primetime/app/jobs.toml."""
+    """The contents of /etc/primetime/app/jobs.toml."""
 
-    app: str  # where its worker process answers: http://127.0.0.1:PORT
-    release: Path  # the folder whose slots have releases
-    serving: Path  # where it is remembered which slot serves
-    at_once: int  # messages
-    drain_s: float  # that a job may still take when this program is to end
+    app: str  # URL of the app's worker process: http://127.0.0.1:PORT
+    release: Path  # directory with one release per slot
+    serving: Path  # file that names the active slot
+    at_once: int  # number of concurrent jobs
+    drain_s: float  # time that running jobs get to finish at shutdown
     queues: tuple[Queue, ...]
-    health: str = "/"  # a path that the app answers when it can serve
-    metrics_address: str = ""  # "": nobody is told metrics
+    health: str = "/"  # path of the app's readiness check
+    metrics_address: str = ""  # empty: metrics are disabled
     metrics_port: int = 0
-    member: bool = False  # this host is of a group on EC2 that scales
-    idle_s: float = 0.0  # a member without messages ends itself after so long; 0: never
+    member: bool = False  # whether this host is in an EC2 Auto Scaling group
+    idle_s: float = 0.0  # a group member terminates itself after this long without messages; 0: never
 
 
 def load(path: Path) -> Config:
-    """The file's settings; PrimetimeError when it is not there, not TOML or not complete."""
+    """Read the file. Raises PrimetimeError if it is missing, is not TOML, or has missing or unknown keys."""
     try:
         values: dict[str, Any] = tomllib.loads(path.read_text())
-        queues = tuple(Queue(name, **each) for name, each in values.pop("queues", {}).items())
+        queues = tuple(Queue(name, **table) for name, table in values.pop("queues", {}).items())
         values |= {name: Path(values[name]) for name in ("release", "serving") if name in values}
         return Config(**values, queues=queues)
     except FileNotFoundError as error:
@@ -50,5 +50,5 @@ def load(path: Path) -> Config:
     except tomllib.TOMLDecodeError as error:
         raise PrimetimeError(f"{path}: not TOML: {error}") from error
     except TypeError as error:
-        wanted = ", ".join(field.name for field in fields(Config))
-        raise PrimetimeError(f"{path}: missing or unknown: converge this host again ({wanted}; {error})") from error
+        expected = ", ".join(field.name for field in fields(Config))
+        raise PrimetimeError(f"{path}: missing or unknown: converge this host again ({expected}; {error})") from error

@@ -1,4 +1,4 @@
-"""Messages, from the queue to the end of their jobs: hidden while they are here, deleted last."""
+"""Receives messages and runs their jobs. A message stays invisible while it is in flight, and is deleted last."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from primetime.drivers.aws.sqs import Message
 
 log = logging.getLogger("worker")
 
-POLL_S = 5  # that SQS waits for a message; so long an end may take beside the jobs
-AGAIN_S = 5.0  # after a call that failed
-LONGEST_AGAIN_S = 300  # until a message whose job failed is tried again
+POLL_S = 5  # SQS long-poll time; a shutdown may take this long even without jobs
+RETRY_S = 5.0  # delay after a failed call
+MAX_BACKOFF_S = 300  # the longest backoff before a failed job's message is redelivered
 DONE, FAILED = "done", "failed"
-BEATS = 3  # in the time for which a message is hidden
+EXTENSIONS = 3  # extensions per visibility timeout
 
 
 class Queues(Protocol):
-    """The calls that this makes, as QueuesDriver has them."""
+    """The methods of QueuesDriver that the consumer uses."""
 
     def receive(self, url: str, wait_s: int, hidden_s: int) -> Message | None: ...
 
@@ -36,163 +36,168 @@ class Queues(Protocol):
 
 
 @dataclass(frozen=True)
-class Held:
-    """A message that is here."""
+class InFlight:
+    """A received message and its job."""
 
     queue: Queue
     message: Message
     job: Job
-    begun: threading.Event = field(default_factory=threading.Event)
+    started: threading.Event = field(default_factory=threading.Event)
     done: threading.Event = field(default_factory=threading.Event)
-    left_alone: threading.Event = field(default_factory=threading.Event)  # nobody hides it any more
+    extension_stopped: threading.Event = field(default_factory=threading.Event)
 
 
-class Taker:
-    """Takes messages of all queues and has so many done at once as the host does, until it is told to end.
+class Consumer:
+    """Consumes all configured queues and runs up to `at_once` jobs concurrently, until it is stopped.
 
-    A thread for each queue waits for its messages, and holds one at most that nobody works on yet: so no queue has to
-    wait while others are empty, and none is served before its turn.
+    Each queue has a receiver thread, which holds at most one message whose job has not started. So an empty queue
+    delays no other queue, and the queues are served in turn.
     """
 
-    on_work: Callable[[], None] = staticmethod(lambda: None)  # before the first of some jobs begins
+    # called before a job, if its message is the oldest in flight
+    on_work: Callable[[], None] = staticmethod(lambda: None)
 
     def __init__(self, config: Config, queues: Queues) -> None:
         self._config, self._queues = config, queues
-        self._todo: queue.SimpleQueue[Held] = queue.SimpleQueue()
-        self._held: list[Held] = []
+        self._todo: queue.SimpleQueue[InFlight] = queue.SimpleQueue()
+        self._in_flight: list[InFlight] = []
         self._change = threading.Condition()
         self._stop = threading.Event()
         self._last_s = time.monotonic()
-        self._counted = {(each.name, how): 0 for each in config.queues for how in (DONE, FAILED)}
-        self._takers = [threading.Thread(target=self._take, args=(each,), daemon=True) for each in config.queues]
+        self._counts = {(source.name, outcome): 0 for source in config.queues for outcome in (DONE, FAILED)}
+        self._receivers = [
+            threading.Thread(target=self._receive, args=(source,), daemon=True) for source in config.queues
+        ]
 
     def run(self) -> None:
-        """Begin."""
+        """Start the worker and receiver threads."""
         for _ in range(self._config.at_once):
             threading.Thread(target=self._work, daemon=True).start()
-        for thread in self._takers:
+        for thread in self._receivers:
             thread.start()
 
     def idle_s(self) -> float:
-        """For how long there has been no message; 0 while there is one."""
+        """Return the seconds since the last message was finished, or 0 while one is in flight."""
         with self._change:
-            return 0.0 if self._held else time.monotonic() - self._last_s
+            return 0.0 if self._in_flight else time.monotonic() - self._last_s
 
     def metrics(self) -> str:
-        """In Prometheus' text format."""
+        """Return the metrics in Prometheus' text format."""
         with self._change:
-            counted, held = dict(self._counted), [each.queue.name for each in self._held]
+            counts, queue_names = dict(self._counts), [source.queue.name for source in self._in_flight]
         lines = ["# TYPE app_jobs_total counter"]
-        lines += [f'app_jobs_total{{queue="{name}",outcome="{how}"}} {n}' for (name, how), n in counted.items()]
+        lines += [f'app_jobs_total{{queue="{name}",outcome="{outcome}"}} {n}' for (name, outcome), n in counts.items()]
         lines += ["# TYPE app_jobs_held gauge"]
-        lines += [f'app_jobs_held{{queue="{each.name}"}} {held.count(each.name)}' for each in self._config.queues]
+        lines += [
+            f'app_jobs_held{{queue="{source.name}"}} {queue_names.count(source.name)}' for source in self._config.queues
+        ]
         return "\n".join([*lines, ""])
 
     def stop(self) -> None:
-        """Take no more messages; jobs go on."""
+        """Stop receiving messages. Running jobs continue."""
         self._stop.set()
 
-    def give_back(self) -> None:
-        """Cut all jobs: their messages are for others."""
+    def return_messages(self) -> None:
+        """Abort all running jobs, so that their messages return to the queue."""
         with self._change:
-            cut = list(self._held)
-        for held in cut:
-            held.job.end()
+            aborted = list(self._in_flight)
+        for delivery in aborted:
+            delivery.job.end()
 
     def end(self, within_s: float) -> bool:
-        """Take no more; jobs may end for so long, then they are cut and their messages given back. Whether none was."""
+        """Stop receiving, wait up to `within_s` for jobs, then abort the rest. Return whether all finished in time."""
         until = time.monotonic() + within_s
         self.stop()
-        for thread in self._takers:
-            thread.join(2 * POLL_S)  # what SQS gives it now is given back
+        for thread in self._receivers:
+            thread.join(2 * POLL_S)  # a message that still arrives is returned to the queue
         with self._change:
-            whole = self._change.wait_for(lambda: not self._held, max(0.0, until - time.monotonic()))
-        self.give_back()
+            finished = self._change.wait_for(lambda: not self._in_flight, max(0.0, until - time.monotonic()))
+        self.return_messages()
         with self._change:
-            self._change.wait_for(lambda: not self._held, POLL_S)
-        return whole
+            self._change.wait_for(lambda: not self._in_flight, POLL_S)
+        return finished
 
-    def _take(self, source: Queue) -> None:
-        """Messages of one queue, one after another."""
-        trouble = ""
+    def _receive(self, source: Queue) -> None:
+        """Receive the messages of one queue, one at a time."""
+        last_error = ""
         while not self._stop.is_set():
             try:
                 if not is_ready(self._config, source):
                     self._stop.wait(1)
                     continue
                 message = self._queues.receive(source.url, POLL_S, source.visible_after_s)
-                trouble = ""
+                last_error = ""
             except (PrimetimeError, OSError) as error:
-                if str(error) != trouble:
-                    log.error("%s: trying again: %s", source.name, error)
-                trouble = str(error)
-                self._stop.wait(AGAIN_S)
+                if str(error) != last_error:
+                    log.error("%s: retrying: %s", source.name, error)
+                last_error = str(error)
+                self._stop.wait(RETRY_S)
                 continue
             if message:
-                self._hold(Held(source, message, self._job(source, message)))
+                self._dispatch(InFlight(source, message, self._job(source, message)))
 
     def _job(self, source: Queue, message: Message) -> Job:
         if source.process:
             return Process(self._config, source, message)
         return Request(self._config.app, source, message)
 
-    def _hold(self, held: Held) -> None:
-        """Until somebody works on it."""
+    def _dispatch(self, delivery: InFlight) -> None:
+        """Queue a message for the worker threads, and block until its job starts or the consumer stops."""
         with self._change:
-            self._held.append(held)
-        threading.Thread(target=self._hide, args=(held,), daemon=True).start()
-        self._todo.put(held)
-        while not held.begun.wait(1):
+            self._in_flight.append(delivery)
+        threading.Thread(target=self._extend_visibility, args=(delivery,), daemon=True).start()
+        self._todo.put(delivery)
+        while not delivery.started.wait(1):
             if self._stop.is_set():
                 return
 
-    def _hide(self, held: Held) -> None:
-        """Nobody else gets the message while it is here."""
-        source, message = held.queue, held.message
-        while not held.done.wait(source.visible_after_s / BEATS):
+    def _extend_visibility(self, delivery: InFlight) -> None:
+        """Extend the message's visibility timeout until its job is done."""
+        source, message = delivery.queue, delivery.message
+        while not delivery.done.wait(source.visible_after_s / EXTENSIONS):
             try:
                 self._queues.hide(source.url, message.receipt, source.visible_after_s)
             except (PrimetimeError, OSError) as error:
                 log.error("%s: message %s may be done twice: %s", source.name, message.id, error)
-        held.left_alone.set()
+        delivery.extension_stopped.set()
 
     def _work(self) -> None:
-        """One message after another, of whatever queue."""
+        """Run jobs one after another, from any queue."""
         while True:
-            held = self._todo.get()
-            held.begun.set()
+            delivery = self._todo.get()
+            delivery.started.set()
             try:
-                why = "the worker ends" if self._stop.is_set() else self._done(held)
-                held.done.set()
-                held.left_alone.wait(AGAIN_S)  # a call that is on its way would hide it again
-                self._finish(held, why)
+                failure = "the worker ends" if self._stop.is_set() else self._run_job(delivery)
+                delivery.done.set()
+                delivery.extension_stopped.wait(RETRY_S)  # an extension in progress would hide the message again
+                self._finish(delivery, failure)
             except (PrimetimeError, OSError) as error:
-                log.error("%s: message %s will come again: %s", held.queue.name, held.message.id, error)
+                log.error("%s: message %s will come again: %s", delivery.queue.name, delivery.message.id, error)
             finally:
-                held.done.set()
+                delivery.done.set()
                 with self._change:
-                    self._held.remove(held)
+                    self._in_flight.remove(delivery)
                     self._last_s = time.monotonic()
                     self._change.notify_all()
 
-    def _done(self, held: Held) -> str:
-        """Why it is not; empty when it is."""
+    def _run_job(self, delivery: InFlight) -> str:
+        """Run the job. Return the reason for its failure, or an empty string on success."""
         with self._change:
-            first = self._held[0] is held
+            first = self._in_flight[0] is delivery
         if first:
             self.on_work()
-        return held.job.run()
+        return delivery.job.run()
 
-    def _finish(self, held: Held, why: str) -> None:
-        source, message = held.queue, held.message
-        if not why:
+    def _finish(self, delivery: InFlight, failure: str) -> None:
+        source, message = delivery.queue, delivery.message
+        if not failure:
             self._queues.delete_message(source.url, message.receipt)
         with self._change:
-            self._counted[source.name, FAILED if why else DONE] += 1
-        if not why:
+            self._counts[source.name, FAILED if failure else DONE] += 1
+        if not failure:
             return
-        log.warning("%s: message %s, try %s: %s", source.name, message.id, message.tries, why)
-        after_s = 0 if self._stop.is_set() else min(2**message.tries, LONGEST_AGAIN_S)
+        log.warning("%s: message %s, try %s: %s", source.name, message.id, message.tries, failure)
+        after_s = 0 if self._stop.is_set() else min(2**message.tries, MAX_BACKOFF_S)
         try:
             self._queues.hide(source.url, message.receipt, after_s)
         except NotThere:

@@ -1,52 +1,52 @@
-"""From what a worker sees of its instance to what it does next: a pure function."""
+"""The worker's decision: a pure function from the instance's state to the next actions."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import Enum
 
-HEARTBEAT_S = 60.0  # the hook's time begins anew: a fifth of what the hook gives
-CALM_S = 60.0  # so long without a message before protection ends: it must not flap
-TAKEN_S = 90.0  # of the two minutes that a spot market gives, so long jobs may go on
+HEARTBEAT_S = 60.0  # a fifth of the lifecycle hook's timeout, which each heartbeat resets
+RELEASE_AFTER_S = 60.0  # idle time before protection ends, so that it does not flap
+SPOT_GRACE_S = 90.0  # how much of a spot interruption's two minutes jobs may use
 
 
-class Act(Enum):
-    """One call. Each may be done twice."""
+class Action(Enum):
+    """An idempotent step. The value is its log message."""
 
-    PROTECT = "protect this instance from scaling in"
-    RELEASE = "let scaling in choose this instance"
-    STOP = "take no more messages: this instance ends"
-    GIVE_BACK = "give messages back: the spot market takes this instance"
-    HEARTBEAT = "ask the hook for more time"
-    COMPLETE = "complete the hook"
-    LEAVE = "end this instance: there has been nothing to do"
+    PROTECT = "protect the instance from scale-in"
+    RELEASE = "remove the scale-in protection"
+    STOP = "stop receiving messages: the instance is terminating"
+    GIVE_BACK = "return messages to their queues: spot interruption"
+    HEARTBEAT = "send a heartbeat to the lifecycle hook"
+    COMPLETE = "complete the lifecycle hook"
+    LEAVE = "terminate the idle instance"
 
 
 @dataclass(frozen=True)
-class Seen:
-    """The world at one moment. Times are seconds."""
+class InstanceState:
+    """Observed state of this EC2 instance. Durations are in seconds."""
 
-    idle_s: float  # since the last message; 0 while there is one
-    protected: bool | None = None  # as last told to EC2; None: not known
-    going: bool = False  # its group wants it gone, or a spot market does
-    going_s: float = 0.0
-    taken_back: bool = False  # a spot market ends it in two minutes
-    stopped: bool = False  # no more messages are taken
-    silent_s: float = 0.0  # since the hook last heard of it
-    spare: bool = False  # its group has more members than its minimum
+    idle_s: float  # since the last message; 0 while one is in flight
+    is_protected: bool | None = None  # from scale-in, as last set; None if unknown
+    is_terminating: bool = False  # by its Auto Scaling group or by a spot interruption
+    terminating_s: float = 0.0
+    is_interrupted: bool = False  # a spot interruption ends it in two minutes
+    is_stopped: bool = False  # the consumer receives no more messages
+    since_heartbeat_s: float = 0.0
+    is_spare: bool = False  # the group's desired capacity is above its minimum
 
 
-def decide(seen: Seen, leave_after_s: float) -> list[Act]:
-    """What to do now, in order. `leave_after_s`: without a message; 0: never."""
-    if not seen.going:
-        if not seen.idle_s:
-            return [] if seen.protected is True else [Act.PROTECT]
-        released = [] if seen.protected is False or seen.idle_s < CALM_S else [Act.RELEASE]
-        leaves = leave_after_s and seen.idle_s >= leave_after_s and seen.spare
-        return [*released, *([Act.LEAVE] if leaves else [])]
-    stop = [] if seen.stopped else [Act.STOP]
-    if seen.idle_s:
-        return [*stop, Act.COMPLETE]
-    if seen.taken_back and seen.going_s >= TAKEN_S:
-        return [*stop, Act.GIVE_BACK]
-    return [*stop, *([Act.HEARTBEAT] if seen.silent_s >= HEARTBEAT_S else [])]
+def decide(state: InstanceState, leave_after_s: float) -> list[Action]:
+    """Return the next actions, in order. A spare instance terminates after `leave_after_s` idle seconds (0: never)."""
+    if not state.is_terminating:
+        if not state.idle_s:
+            return [] if state.is_protected is True else [Action.PROTECT]
+        released = [] if state.is_protected is False or state.idle_s < RELEASE_AFTER_S else [Action.RELEASE]
+        leaves = leave_after_s and state.idle_s >= leave_after_s and state.is_spare
+        return [*released, *([Action.LEAVE] if leaves else [])]
+    stop = [] if state.is_stopped else [Action.STOP]
+    if state.idle_s:
+        return [*stop, Action.COMPLETE]
+    if state.is_interrupted and state.terminating_s >= SPOT_GRACE_S:
+        return [*stop, Action.GIVE_BACK]
+    return [*stop, *([Action.HEARTBEAT] if state.since_heartbeat_s >= HEARTBEAT_S else [])]

@@ -1,4 +1,4 @@
-"""One message, done by the app: a request to its worker process, or a process of its own."""
+"""The job for one message: an HTTP request to the app's worker process, or a new process."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from primetime.agents.worker.config import Config, Queue
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.sqs import Message
 
-ANSWERS_S = 5.0
-HOST = "localhost"  # a name that frameworks let in
-_OURS = ("PYTHONPATH", "PYTHONPYCACHEPREFIX", "PYTHONUNBUFFERED")  # of this program, not of the app
+HEALTH_TIMEOUT_S = 5.0
+HOST = "localhost"  # a host name that web frameworks allow by default
+_WORKER_VARIABLES = ("PYTHONPATH", "PYTHONPYCACHEPREFIX", "PYTHONUNBUFFERED")  # set for this program, not for the app
 
 
 class Job(Protocol):
-    """`run` returns why the message is not done, or nothing; `end` may be called by another thread at any time."""
+    """`run` returns the reason for a failure, or "" on success. Another thread may call `end` at any time to abort."""
 
     def run(self) -> str: ...
 
@@ -31,7 +31,7 @@ class Job(Protocol):
 
 
 class Request:
-    """POST /jobs/<queue>: any 2xx says that the message is done."""
+    """Sends the message as POST /jobs/<queue>. Any 2xx status means success."""
 
     def __init__(self, app: str, queue: Queue, message: Message) -> None:
         self._queue, self._message = queue, message
@@ -46,13 +46,17 @@ class Request:
         }
         try:
             self._connection.request("POST", f"/jobs/{self._queue.name}", self._message.body.encode(), headers)
-            answer = self._connection.getresponse()
-            said = answer.read(2000).decode(errors="replace")
+            response = self._connection.getresponse()
+            body = response.read(2000).decode(errors="replace")
         except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
             return f"the app did not answer: {type(error).__name__}: {error}"
         finally:
             self._connection.close()
-        return "" if 200 <= answer.status < 300 else f"the app answered {answer.status}: {' '.join(said.split())[:200]}"
+        return (
+            ""
+            if 200 <= response.status < 300
+            else f"the app answered {response.status}: {' '.join(body.split())[:200]}"
+        )
 
     def end(self) -> None:
         if self._connection.sock:
@@ -61,14 +65,14 @@ class Request:
 
 
 class Process:
-    """A process of the Procfile with the message on standard input: exit code 0 says that it is done."""
+    """Runs a Procfile process with the message on standard input. Exit code 0 means success."""
 
     def __init__(self, config: Config, queue: Queue, message: Message) -> None:
         self._config, self._queue, self._message = config, queue, message
         self._running: subprocess.Popen[bytes] | None = None
 
     def run(self) -> str:
-        environment = {name: value for name, value in os.environ.items() if name not in _OURS}
+        environment = {name: value for name, value in os.environ.items() if name not in _WORKER_VARIABLES}
         environment |= {"MESSAGE_ID": self._message.id, "MESSAGE_TRY": str(self._message.tries)}
         try:
             program = serving(self._config) / "run" / self._queue.process
@@ -85,7 +89,7 @@ class Process:
 
 
 def serving(config: Config) -> Path:
-    """The folder of the release that serves; a deploy later changes nothing for what has begun in it."""
+    """Return the resolved directory of the active release, so that a later deploy does not affect a running job."""
     try:
         slot = str(json.loads(config.serving.read_text())["serving"])
         return (config.release / slot).resolve(strict=True)
@@ -94,13 +98,13 @@ def serving(config: Config) -> Path:
 
 
 def is_ready(config: Config, queue: Queue) -> bool:
-    """Whether the app can do a message now: one that nobody can do here is left to others."""
+    """Return whether the app can handle a message now. If not, messages are left to other hosts."""
     if queue.process:
         try:
             return serving(config).is_dir()
         except PrimetimeError:
             return False
-    connection = _connection(config.app, ANSWERS_S)
+    connection = _connection(config.app, HEALTH_TIMEOUT_S)
     try:
         connection.request("GET", config.health, headers={"Host": HOST})
         return connection.getresponse().status < http.HTTPStatus.INTERNAL_SERVER_ERROR

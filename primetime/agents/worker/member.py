@@ -1,7 +1,7 @@
-"""A worker on an instance of a scaling group: protected while it works, gone when there is nothing to do.
+"""Manages a worker's instance in an Auto Scaling group: protects it while busy, and terminates it when idle.
 
-It keeps nothing: what it does next follows from what it sees, so it may die at any moment. Whatever fails is tried
-again at the next look.
+No state is stored. Each action is derived from what is observed, so the process may die at any moment. A failed step is
+retried at the next poll.
 """
 
 from __future__ import annotations
@@ -13,14 +13,14 @@ from collections.abc import Callable, Iterator
 from threading import Event, Lock
 from typing import Protocol
 
-from primetime.agents.worker.decision import Act, Seen, decide
+from primetime.agents.worker.decision import Action, InstanceState, decide
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.errors import NotThere
 
 log = logging.getLogger("worker")
 
-LOOK_EVERY_S = 2.0
-SPARE_EVERY_S = 30.0  # looks whether its group has more members than its minimum
+POLL_INTERVAL_S = 2.0
+SPARE_EVERY_S = 30.0  # interval of checks whether the group is above its minimum
 
 
 class Instance(Protocol):
@@ -28,9 +28,9 @@ class Instance(Protocol):
 
     def found(self) -> object: ...
 
-    def is_going(self) -> bool: ...
+    def is_terminating(self) -> bool: ...
 
-    def is_taken_back(self) -> bool: ...
+    def is_interrupted(self) -> bool: ...
 
     def is_spare(self) -> bool: ...
 
@@ -44,109 +44,109 @@ class Instance(Protocol):
 
 
 class Work(Protocol):
-    """What taking.Taker has."""
+    """The part of consumer.Consumer that the lifecycle uses."""
 
     def idle_s(self) -> float: ...
 
     def stop(self) -> None: ...
 
-    def give_back(self) -> None: ...
+    def return_messages(self) -> None: ...
 
 
-class Care:
-    """One instance's."""
+class InstanceLifecycle:
+    """The control loop for one instance."""
 
     def __init__(
         self, instance: Instance, work: Work, leave_after_s: float, clock: Callable[[], float] = time.monotonic
     ) -> None:
         self._instance, self._work, self._leave_after_s, self._clock = instance, work, leave_after_s, clock
-        self._lock = Lock()  # a job that begins protects the instance at once
+        self._lock = Lock()  # `begin_work` runs in a job's thread
         self._protected: bool | None = None
-        self._going_since: float | None = None
-        self._heard = self._looked = float("-inf")
-        self._known = self._stopped = self._done = False
-        self._trouble = ""
+        self._terminating_since: float | None = None
+        self._heartbeat_s = self._spare_checked_s = float("-inf")
+        self._has_group = self._stopped = self._done = False
+        self._last_error = ""
 
     def run(self, stop: Event) -> None:
         while not stop.is_set():
             self.step()
-            stop.wait(LOOK_EVERY_S)
+            stop.wait(POLL_INTERVAL_S)
 
     def begin_work(self) -> None:
-        """Before the first job: scaling in must not choose who works."""
-        with self._lock, self._trying_again():
+        """Protect the instance before a job starts, so that scale-in does not choose it."""
+        with self._lock, self._logging_errors():
             self._protect(True)
 
-    def step(self) -> list[Act]:
-        """One look, and what follows from it; what was done."""
-        done: list[Act] = []
-        with self._lock, self._trying_again():
-            for act in decide(self._look(), self._leave_after_s) if self._get_to_know() else ():
-                self._do(act)
-                done.append(act)
+    def step(self) -> list[Action]:
+        """Observe once, carry out the resulting actions, and return them."""
+        done: list[Action] = []
+        with self._lock, self._logging_errors():
+            for action in decide(self._observe(), self._leave_after_s) if self._load_group() else ():
+                self._do(action)
+                done.append(action)
         return done
 
     @contextlib.contextmanager
-    def _trying_again(self) -> Iterator[None]:
-        """A failure is told once, and forgotten when it has not come again."""
-        trouble = ""
+    def _logging_errors(self) -> Iterator[None]:
+        """Suppress errors. Log each error once, unless it recurs after a success."""
+        message = ""
         try:
             yield
         except (PrimetimeError, OSError) as error:
-            trouble = str(error)
-        if trouble and trouble != self._trouble:
-            log.error("trying again: %s", trouble)
-        self._trouble = trouble
+            message = str(error)
+        if message and message != self._last_error:
+            log.error("retrying: %s", message)
+        self._last_error = message
 
-    def _get_to_know(self) -> bool:
-        """Whether its group is known: nothing can be said to one before."""
-        self._known = self._known or self._instance.found() is not None
-        return self._known
+    def _load_group(self) -> bool:
+        """Look up the instance's group if necessary, and return whether it is known. All other calls need it."""
+        self._has_group = self._has_group or self._instance.found() is not None
+        return self._has_group
 
-    def _look(self) -> Seen:
-        going, now, idle_s = self._instance.is_going(), self._clock(), self._work.idle_s()
-        if going and self._going_since is None:
-            self._going_since = now
-        return Seen(
+    def _observe(self) -> InstanceState:
+        terminating, now, idle_s = self._instance.is_terminating(), self._clock(), self._work.idle_s()
+        if terminating and self._terminating_since is None:
+            self._terminating_since = now
+        return InstanceState(
             idle_s=idle_s,
-            protected=self._protected,
-            going=going,
-            going_s=now - self._going_since if going and self._going_since is not None else 0.0,
-            taken_back=going and self._instance.is_taken_back(),
-            stopped=self._stopped,
-            silent_s=now - self._heard,
-            spare=not going and self._is_spare(idle_s, now),
+            is_protected=self._protected,
+            is_terminating=terminating,
+            terminating_s=now - self._terminating_since if terminating and self._terminating_since is not None else 0.0,
+            is_interrupted=terminating and self._instance.is_interrupted(),
+            is_stopped=self._stopped,
+            since_heartbeat_s=now - self._heartbeat_s,
+            is_spare=not terminating and self._is_spare(idle_s, now),
         )
 
     def _is_spare(self, idle_s: float, now: float) -> bool:
-        """Asked only where the answer matters, and not all the time."""
-        if not self._leave_after_s or idle_s < self._leave_after_s or now < self._looked + SPARE_EVERY_S:
+        """Return whether the group is above its minimum. Calls AWS only when idle long enough, and rate-limited."""
+        if not self._leave_after_s or idle_s < self._leave_after_s or now < self._spare_checked_s + SPARE_EVERY_S:
             return False
-        self._looked = now
+        self._spare_checked_s = now
         return self._instance.is_spare()
 
     def _protect(self, protected: bool) -> None:
-        if self._protected is not protected and self._get_to_know():
+        if self._protected is not protected and self._load_group():
             self._instance.protect(protected)
             self._protected = protected
 
-    def _do(self, act: Act) -> None:
-        if act in (Act.PROTECT, Act.RELEASE):
-            self._protect(act is Act.PROTECT)
-        elif act is Act.STOP:
+    def _do(self, action: Action) -> None:
+        if action in (Action.PROTECT, Action.RELEASE):
+            self._protect(action is Action.PROTECT)
+        elif action is Action.STOP:
             self._work.stop()
             self._stopped = True
-        elif act is Act.GIVE_BACK:
-            self._work.give_back()
-        elif act is Act.LEAVE:
+        elif action is Action.GIVE_BACK:
+            self._work.return_messages()
+        elif action is Action.LEAVE:
             self._instance.end()
-        elif act is Act.HEARTBEAT:
-            with contextlib.suppress(NotThere):  # the pause has not begun
+        elif action is Action.HEARTBEAT:
+            with contextlib.suppress(NotThere):  # the lifecycle action has not started
                 self._instance.heartbeat()
-            self._heard = self._clock()
+            self._heartbeat_s = self._clock()
         elif not self._done:
             with contextlib.suppress(NotThere):
                 self._instance.complete()
                 self._done = True
-        if act is not Act.HEARTBEAT and not self._done:
-            log.info("%s", act.value)
+        if action is not Action.HEARTBEAT and not self._done:
+            log.info("%s", action.value)

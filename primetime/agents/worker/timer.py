@@ -1,7 +1,7 @@
-"""Messages that come by the clock.
+"""Sends scheduled messages.
 
-Each host sends one at its start and whenever a period begins, and it names the period: no host leads, and none has to
-be there at the full hour. Whoever does the jobs sees from the name which periods are done.
+Each host sends a message when it starts and at the start of each period. The message names the period, so no leader is
+needed, and no host has to be up at the exact time. The job uses the name to recognize periods that are done.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ log = logging.getLogger("worker")
 
 
 def period(now: float, every_s: int) -> tuple[str, float]:
-    """(name of the period that a time is in: its beginning in UTC, seconds until the next one)."""
-    began = now // every_s * every_s
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(began)), began + every_s - now
+    """Return (name of the period that contains `now`, seconds until the next one). The name is its start in UTC."""
+    start = now // every_s * every_s
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(start)), start + every_s - now
 
 
 def run(queue: Queue, send: Callable[[str, str], None], stop: threading.Event) -> None:
-    """Send until `stop`; what could not be sent is tried again while its period lasts."""
+    """Send messages until `stop` is set. A failed send is retried for as long as its period lasts."""
     sent = ""
     while not stop.is_set():
         name, wait_s = period(time.time(), queue.every_s)
@@ -34,6 +34,6 @@ def run(queue: Queue, send: Callable[[str, str], None], stop: threading.Event) -
                 send(queue.url, json.dumps({"at": name}))
                 sent = name
             except (PrimetimeError, OSError) as error:
-                log.error("%s: trying again: %s", queue.name, error)
+                log.error("%s: retrying: %s", queue.name, error)
                 wait_s = min(wait_s, 5.0)
         stop.wait(wait_s)

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from primetime.agents.guard.decision import (
-    CALM_S,
+    CONNECTION_TAIL_S,
+    DEREGISTER_TIMEOUT_S,
     EMPTY_S,
     HEARTBEAT_S,
-    LEAVE_S,
-    LOGS_S,
-    SENT_ON_S,
+    LOG_FLUSH_TIMEOUT_S,
+    RELEASE_AFTER_S,
     Action,
-    Seen,
+    InstanceState,
     decide,
 )
 from primetime.agents.guard.show_freeze import Act
@@ -22,59 +22,96 @@ from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.drivers.aws.tags import BY_CALENDAR, BY_HAND, ENDED, FROZEN, LEAST, SUSPENDED
 
 
-def going(**more: object) -> Seen:
-    """It has to go, has left the balancer, drains, and nothing waits any more."""
-    values = {"waiting": False, "calm_s": EMPTY_S, "going": True, "draining": True, "draining_s": EMPTY_S}
-    return Seen(**{**values, **more})  # type: ignore[arg-type]
+def terminating(**more: object) -> InstanceState:
+    """A terminating instance that is deregistered and draining, and has no backlog."""
+    values = {
+        "has_backlog": False,
+        "no_backlog_s": EMPTY_S,
+        "is_terminating": True,
+        "is_draining": True,
+        "draining_s": EMPTY_S,
+    }
+    return InstanceState(**{**values, **more})  # type: ignore[arg-type]
 
 
 CASES = {
-    "what is late protects the instance": (Seen(waiting=True, late=True, protected=False), [Action.PROTECT]),
-    "also when it is not known whether it is protected": (Seen(waiting=True, late=True), [Action.PROTECT]),
-    "once is enough": (Seen(waiting=True, late=True, protected=True), []),
-    "what comes and goes in time does not": (Seen(waiting=True, protected=False), []),
-    "one that was late only now is not let go yet": (Seen(waiting=False, timely_s=CALM_S - 1, protected=True), []),
-    "a spool that ships in time lets it go": (Seen(waiting=True, timely_s=CALM_S, protected=True), [Action.RELEASE]),
-    "once is enough for that too": (Seen(waiting=False, timely_s=CALM_S, protected=False), []),
-    "first it leaves the balancer": (going(balanced=True, draining=False), [Action.LEAVE]),
-    "then its collector drains": (going(draining=False), [Action.DRAIN]),
+    "what is late protects the instance": (
+        InstanceState(has_backlog=True, is_late=True, is_protected=False),
+        [Action.PROTECT],
+    ),
+    "also when it is not known whether it is protected": (
+        InstanceState(has_backlog=True, is_late=True),
+        [Action.PROTECT],
+    ),
+    "once is enough": (InstanceState(has_backlog=True, is_late=True, is_protected=True), []),
+    "what comes and goes in time does not": (InstanceState(has_backlog=True, is_protected=False), []),
+    "one that was late only now is not let go yet": (
+        InstanceState(has_backlog=False, on_time_s=RELEASE_AFTER_S - 1, is_protected=True),
+        [],
+    ),
+    "a spool that ships in time lets it go": (
+        InstanceState(has_backlog=True, on_time_s=RELEASE_AFTER_S, is_protected=True),
+        [Action.RELEASE],
+    ),
+    "once is enough for that too": (
+        InstanceState(has_backlog=False, on_time_s=RELEASE_AFTER_S, is_protected=False),
+        [],
+    ),
+    "first it leaves the balancer": (terminating(is_registered=True, is_draining=False), [Action.LEAVE]),
+    "then its collector drains": (terminating(is_draining=False), [Action.DRAIN]),
     "phones that the balancer still sends are served": (
-        going(draining=False, ending=True, left_s=SENT_ON_S - 1, going_s=500.0),
+        terminating(
+            is_draining=False, is_terminated_by_group=True, deregistered_s=CONNECTION_TAIL_S - 1, terminating_s=500.0
+        ),
         [],
     ),
     "but not by one whose two minutes are nearly over": (
-        going(draining=False, ending=True, left_s=60.0, going_s=LEAVE_S, taken_back=True),
+        terminating(
+            is_draining=False,
+            is_terminated_by_group=True,
+            deregistered_s=60.0,
+            terminating_s=DEREGISTER_TIMEOUT_S,
+            is_interrupted=True,
+        ),
         [Action.DRAIN],
     ),
     "a balancer that does not let go is not waited for": (
-        going(balanced=True, draining=False, going_s=LEAVE_S),
+        terminating(is_registered=True, is_draining=False, terminating_s=DEREGISTER_TIMEOUT_S),
         [Action.DRAIN],
     ),
-    "what waits holds it": (going(waiting=True, calm_s=0.0), []),
-    "for longer than the hook's time": (going(waiting=True, silent_s=HEARTBEAT_S), [Action.HEARTBEAT]),
+    "what waits holds it": (terminating(has_backlog=True, no_backlog_s=0.0), []),
+    "for longer than the hook's time": (
+        terminating(has_backlog=True, since_heartbeat_s=HEARTBEAT_S),
+        [Action.HEARTBEAT],
+    ),
     "while it leaves the balancer too": (
-        going(balanced=True, draining=False, silent_s=HEARTBEAT_S),
+        terminating(is_registered=True, is_draining=False, since_heartbeat_s=HEARTBEAT_S),
         [Action.LEAVE, Action.HEARTBEAT],
     ),
-    "an empty spool is not believed before nothing more can come": (going(draining_s=EMPTY_S - 1), []),
-    "nor before it has been empty for a while": (going(calm_s=EMPTY_S - 1), []),
-    "then it goes": (going(), [Action.COMPLETE]),
-    "what it has logged may hold it for a moment": (going(logged=False), []),
+    "an empty spool is not believed before nothing more can come": (terminating(draining_s=EMPTY_S - 1), []),
+    "nor before it has been empty for a while": (terminating(no_backlog_s=EMPTY_S - 1), []),
+    "then it goes": (terminating(), [Action.COMPLETE]),
+    "what it has logged may hold it for a moment": (terminating(has_flushed_logs=False), []),
     "and for no longer": (
-        going(logged=False, calm_s=EMPTY_S + LOGS_S, draining_s=EMPTY_S + LOGS_S),
+        terminating(
+            has_flushed_logs=False, no_backlog_s=EMPTY_S + LOG_FLUSH_TIMEOUT_S, draining_s=EMPTY_S + LOG_FLUSH_TIMEOUT_S
+        ),
         [Action.COMPLETE],
     ),
     "and says that nothing is left where its group ends it": (
-        going(ending=True, empty=True),
+        terminating(is_terminated_by_group=True, is_empty=True),
         [Action.MARK, Action.COMPLETE],
     ),
-    "but not when something is left that cannot be shipped": (going(ending=True), [Action.COMPLETE]),
-    "nor when a spot market takes it, which may bring it back": (going(empty=True), [Action.COMPLETE]),
+    "but not when something is left that cannot be shipped": (
+        terminating(is_terminated_by_group=True),
+        [Action.COMPLETE],
+    ),
+    "nor when a spot market takes it, which may bring it back": (terminating(is_empty=True), [Action.COMPLETE]),
 }
 
 
 @pytest.mark.parametrize(("seen", "expected"), CASES.values(), ids=CASES)
-def test_each_state_has_its_action(seen: Seen, expected: list[Action]) -> None:
+def test_each_state_has_its_action(seen: InstanceState, expected: list[Action]) -> None:
     assert decide(seen) == expected
 
 

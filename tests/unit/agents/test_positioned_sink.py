@@ -15,7 +15,7 @@ from tests.support.shipping import SPOOL, Writer, event
 class Memory(PositionedSink[Move]):
     """Keeps events and positions in memory."""
 
-    store, mended_by = "memory", "set it"
+    store, repair_hint = "memory", "set it"
 
     def __init__(self, spool: Spool, positions: dict[str, str]) -> None:
         super().__init__(spool)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper import segment_cleanup
-from primetime.agents.shipper.segment_cleanup import Awaited, Retirement
+from primetime.agents.shipper.segment_cleanup import Awaited, SegmentCleanup
 from primetime.storage.spool import segment_reader
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_reader import Sealed, SegmentReader
@@ -33,9 +33,9 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     return clock
 
 
-def retirement(spool: Path, awaited: Awaited) -> Retirement:
+def retirement(spool: Path, awaited: Awaited) -> SegmentCleanup:
     Writer(spool).write(event(1)).seal()
-    found = Retirement(Spool(spool), Ledger(MemoryHbase()), {"redis": awaited})
+    found = SegmentCleanup(Spool(spool), Ledger(MemoryHbase()), {"redis": awaited})
     found.add(SEGMENT, Row(state=DONE))
     return found
 

@@ -80,17 +80,17 @@ def test_incomplete_requests_are_aborted(tmp_path: Path, monkeypatch: pytest.Mon
     report(tmp_path / "status.json", tmp_path)
     with exporting(tmp_path / "status.json") as port, ExitStack() as asking:
         with monkeypatch.context() as patched:
-            patched.setattr(exporter, "PATIENCE_S", 0.3)
+            patched.setattr(exporter, "CLIENT_TIMEOUT_S", 0.3)
             hung = [
                 asking.enter_context(socket.create_connection(("127.0.0.1", port), PATIENCE_S))
-                for _ in range(exporter.MOST_AT_ONCE + 1)
+                for _ in range(exporter.MAX_REQUESTS + 1)
             ]
             assert [one.recv(1) for one in hung] == [b""] * len(hung)
         wait_for(lambda: answers(port), "there is room again")  # a moment after the last one was hung up on
 
 
 def test_too_many_simultaneous_connections_are_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(exporter, "PATIENCE_S", PATIENCE_S)  # none of them is given up meanwhile
+    monkeypatch.setattr(exporter, "CLIENT_TIMEOUT_S", PATIENCE_S)  # none of them is given up meanwhile
     report(tmp_path / "status.json", tmp_path)
     with exporting(tmp_path / "status.json") as port, ExitStack() as asking:
 
@@ -98,7 +98,7 @@ def test_too_many_simultaneous_connections_are_closed(tmp_path: Path, monkeypatc
             asking.enter_context(socket.create_connection(("127.0.0.1", port), PATIENCE_S))
             return answers(port)
 
-        assert not all(is_answered_beside_one_more() for _ in range(3 * exporter.MOST_AT_ONCE))
+        assert not all(is_answered_beside_one_more() for _ in range(3 * exporter.MAX_REQUESTS))
 
 
 def test_a_used_port_is_a_clear_error(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

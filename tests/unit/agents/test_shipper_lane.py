@@ -8,7 +8,7 @@ import pytest
 
 from primetime.agents.shipper import lane_status
 from primetime.agents.shipper import sink_worker as lane_module
-from primetime.agents.shipper.sink_worker import Courtesy
+from primetime.agents.shipper.sink_worker import Throttle
 
 
 @pytest.fixture
@@ -20,36 +20,36 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> list[float]:
 
 
 def test_it_waits_while_others_are_behind_and_no_longer_than_told(clock: list[float]) -> None:
-    courtesy = Courtesy(lambda: True, most_s=10, share=0.1)
+    throttle = Throttle(lambda: True, max_pause_s=10, share=0.1)
     waited = []
     for now in (1000, 1009, 1010, 1500):
         clock[0] = now
-        waited.append(courtesy.waits())
+        waited.append(throttle.waits())
     assert waited == [True, True, False, False]
 
 
 def test_it_waits_anew_once_others_had_caught_up(clock: list[float]) -> None:
     behind = [True]
-    courtesy = Courtesy(lambda: behind[0], most_s=10, share=0.1)
-    courtesy.waits()
+    throttle = Throttle(lambda: behind[0], max_pause_s=10, share=0.1)
+    throttle.waits()
     clock[0] += 20
     behind[0] = False
-    caught_up = courtesy.waits()
+    caught_up = throttle.waits()
     behind[0] = True
-    assert (caught_up, courtesy.waits()) == (False, True)
+    assert (caught_up, throttle.waits()) == (False, True)
 
 
 def test_after_its_patience_it_uses_only_its_share_of_the_time(clock: list[float]) -> None:
     behind = [True]
-    courtesy = Courtesy(lambda: behind[0], most_s=10, share=0.1)
-    courtesy.waits()
+    throttle = Throttle(lambda: behind[0], max_pause_s=10, share=0.1)
+    throttle.waits()
     clock[0] += 20
-    assert not courtesy.waits()
-    assert courtesy.rest_s(0.05) == pytest.approx(0.45)
-    assert courtesy.rest_s(5) == 10  # a step that took long does not stop it for a minute
+    assert not throttle.waits()
+    assert throttle.rest_s(0.05) == pytest.approx(0.45)
+    assert throttle.rest_s(5) == 10  # a step that took long does not stop it for a minute
     behind[0] = False
-    courtesy.waits()
-    assert courtesy.rest_s(0.05) == 0
+    throttle.waits()
+    assert throttle.rest_s(0.05) == 0
 
 
 class FullBatches:
@@ -72,11 +72,11 @@ class FullBatches:
 def test_a_lane_that_is_behind_rests_between_its_batches_only_while_others_are_too(
     tmp_path: Path, clock: list[float], behind: bool, pause_s: float
 ) -> None:
-    courtesy = Courtesy(lambda: behind, most_s=10, share=0.1)
-    courtesy.waits()
+    throttle = Throttle(lambda: behind, max_pause_s=10, share=0.1)
+    throttle.waits()
     clock[0] += 20
-    lane = lane_module.Lane("redis-0", FullBatches(clock), tmp_path, 0.02, 0.1, courtesy)
-    assert lane._once(5000) == pytest.approx(pause_s)
+    lane = lane_module.Lane("redis-0", FullBatches(clock), tmp_path, 0.02, 0.1, throttle)
+    assert lane._step(5000) == pytest.approx(pause_s)
 
 
 def test_a_lane_without_events_does_not_ask_whether_others_are_behind(tmp_path: Path, clock: list[float]) -> None:
@@ -91,10 +91,10 @@ def test_a_lane_without_events_does_not_ask_whether_others_are_behind(tmp_path: 
         asked.append(clock[0])
         return True
 
-    lane = lane_module.Lane("redis-0", Trickle(clock), tmp_path, 0.02, 0.1, Courtesy(behind, most_s=10, share=0.1))
+    lane = lane_module.Lane("redis-0", Trickle(clock), tmp_path, 0.02, 0.1, Throttle(behind, max_pause_s=10, share=0.1))
     for now in (0, 20, 30, 40, 50, 55, 60):
         clock[0] = now
-        lane._once(5000)
+        lane._step(5000)
     assert (asked, sizes) == ([0, 20, 30, 55, 60], [5000])
 
 
@@ -115,6 +115,6 @@ def test_the_wait_after_a_failure_doubles_up_to_five_seconds(tmp_path: Path, clo
             raise OSError("no answer")
 
     lane = lane_module.Lane("hbase-0", Down(clock), tmp_path, 0.02, 0.1)
-    waits = [lane._once(5000) for _ in range(9)]
+    waits = [lane._step(5000) for _ in range(9)]
     most = [0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 5, 5, 5]
     assert [wait / of for wait, of in zip(waits, most, strict=True)] == pytest.approx([0.75] * 9, abs=0.25)

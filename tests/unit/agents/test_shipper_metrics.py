@@ -110,10 +110,10 @@ def test_a_position_inside_a_record_is_as_old_as_the_next_one_or_the_last_one_as
 def test_an_old_or_missing_status_gives_no_metrics(tmp_path: Path) -> None:
     path = tmp_path / "status.json"
     with pytest.raises(PrimetimeError, match="not there yet"):
-        exporter.fresh(path)
+        exporter.read_fresh_status(path)
     now_ms = time.time_ns() // 1_000_000
     lane_status.write(path, {"at_ms": now_ms - 60_000})
     with pytest.raises(PrimetimeError, match="60 s old: the shipper's supervisor stands still"):
-        exporter.fresh(path)
+        exporter.read_fresh_status(path)
     lane_status.write(path, {"at_ms": now_ms})
-    assert exporter.fresh(path) == {"at_ms": now_ms}
+    assert exporter.read_fresh_status(path) == {"at_ms": now_ms}

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper import status
-from primetime.agents.shipper.orphan_segments import Warden
+from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.spool_survey import survey
 from primetime.storage.spool import segment_reader
 from primetime.storage.spool.directory import Spool
@@ -103,15 +103,15 @@ def test_redis_counts_what_comes_after_it(tmp_path: Path, bad_block: Bad) -> Non
 def test_other_dead_writers_segments_are_closed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for number in (1, 2, 3):
         Writer(tmp_path, number).write(event(number)).die()
-    closes = Warden._close
+    closes = OrphanCloser._close
 
-    def failing(self: Warden, segment: object, fd: int) -> None:
+    def failing(self: OrphanCloser, segment: object, fd: int) -> None:
         if str(segment) == FIRST:
             raise OSError(errno.EIO, os.strerror(errno.EIO))
         closes(self, segment, fd)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(Warden, "_close", failing)
-    warden, spool = Warden(Spool(tmp_path)), Spool(tmp_path)
+    monkeypatch.setattr(OrphanCloser, "_close", failing)
+    warden, spool = OrphanCloser(Spool(tmp_path)), Spool(tmp_path)
     with pytest.raises(OSError, match=f"{FIRST}: its writer is dead"):
         patrol(warden, 3)
     assert [path.stem for path in sorted(spool.directory.glob("*.closed"))] == [SECOND, THIRD]

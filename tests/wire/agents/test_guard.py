@@ -16,8 +16,16 @@ from typing import Any
 import pytest
 
 from primetime.agents.guard import show_freeze
-from primetime.agents.guard.agent import Agent, Places
-from primetime.agents.guard.decision import CALM_S, EMPTY_S, FLOWS_S, HEARTBEAT_S, LOGS_S, SENT_ON_S, Action
+from primetime.agents.guard.agent import Agent, HostPaths
+from primetime.agents.guard.decision import (
+    CONNECTION_TAIL_S,
+    EMPTY_S,
+    HEARTBEAT_S,
+    LATE_AFTER_S,
+    LOG_FLUSH_TIMEOUT_S,
+    RELEASE_AFTER_S,
+    Action,
+)
 from primetime.agents.guard.member import Member
 from primetime.artifacts import bundle
 from primetime.drivers.aws import metadata as instance_metadata
@@ -50,7 +58,7 @@ class Instance:
     services: Aws
     id: str
     metadata: MetadataServer
-    places: Places
+    places: HostPaths
     ended: bool = False
     heartbeats: int = 0
     now: list[float] = field(default_factory=lambda: [1000.0])
@@ -116,7 +124,7 @@ def instance(
     spool = tmp_path / "spool"
     spool.mkdir()
     desk = Folders(tmp_path / "wanted", tmp_path / "results")
-    places = Places(spool, tmp_path / "draining", tmp_path / "run" / "status.json", desk)
+    places = HostPaths(spool, tmp_path / "draining", tmp_path / "run" / "status.json", desk)
     with proxy_before(moto.url) as proxy, metadata_server() as metadata:
         monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
         monkeypatch.setattr(instance_metadata, "_TIMEOUT_S", 60.0)  # here it shares its machine with others
@@ -145,12 +153,12 @@ def steps(agent: Agent, instance: Instance, seconds: float) -> list[Action]:
 def test_an_unshipped_spool_is_protected_from_scaling_in_until_it_is_shipped(instance: Instance) -> None:
     agent = instance.agent()
     segment = Writer(instance.places.spool).write(event(1)).seal()
-    steps(agent, instance, FLOWS_S)
+    steps(agent, instance, LATE_AFTER_S)
     assert not instance.is_protected()  # it may be shipped any moment, and would be before this instance had gone
-    steps(agent, instance, CALM_S)
+    steps(agent, instance, RELEASE_AFTER_S)
     assert instance.is_protected()
     segment.unlink()
-    steps(agent, instance, CALM_S - 1)
+    steps(agent, instance, RELEASE_AFTER_S - 1)
     assert instance.is_protected()
     steps(agent, instance, 3)
     assert not instance.is_protected()
@@ -170,13 +178,13 @@ def test_segments_that_can_never_be_shipped_do_not_protect_an_instance(instance:
     segment = Writer(instance.places.spool).write(event(1)).seal()
     instance.places.status.parent.mkdir()
     instance.places.status.write_text(json.dumps({"sinks": {"hbase": {"kept": {segment.stem: "corrupt"}}}}))
-    steps(instance.agent(), instance, CALM_S + 2)
+    steps(instance.agent(), instance, RELEASE_AFTER_S + 2)
     assert not instance.is_protected()
 
 
 def test_a_protection_of_a_dead_guard_is_removed(instance: Instance) -> None:
     instance.services.scaling.ex_protect_members(GROUP, [instance.id], True)
-    steps(instance.agent(), instance, CALM_S + 2)
+    steps(instance.agent(), instance, RELEASE_AFTER_S + 2)
     assert not instance.is_protected()
 
 
@@ -204,7 +212,7 @@ def test_a_terminating_instance_waits_briefly_until_its_logs_are_stored(instance
     instance.places = replace(instance.places, logged=logged)
     agent = instance.agent()
     instance.has_to_go()
-    assert Action.COMPLETE not in steps(agent, instance, EMPTY_S + LOGS_S)
+    assert Action.COMPLETE not in steps(agent, instance, EMPTY_S + LOG_FLUSH_TIMEOUT_S)
     assert Action.COMPLETE in steps(agent, instance, 5)
 
 
@@ -220,10 +228,10 @@ def test_an_instance_with_stored_logs_terminates_immediately(instance: Instance,
 
 
 def test_a_draining_instance_serves_phones_that_the_balancer_still_sends(instance: Instance) -> None:
-    instance.sent_on_s = SENT_ON_S
+    instance.sent_on_s = CONNECTION_TAIL_S
     agent = instance.agent()
     instance.has_to_go()
-    steps(agent, instance, SENT_ON_S)
+    steps(agent, instance, CONNECTION_TAIL_S)
     assert not instance.is_balanced() and not instance.places.draining.exists()
     steps(agent, instance, 5)
     assert instance.places.draining.exists()
@@ -278,15 +286,15 @@ def test_a_spool_is_not_marked_as_shipped_if_it_may_be_used_or_has_events(why: s
 
 def test_an_adopted_spool_protects_the_instance_until_it_is_shipped(instance: Instance) -> None:
     other, agent = instance.volume("/dev/sdg"), instance.agent()
-    steps(agent, instance, 2 * CALM_S)
+    steps(agent, instance, 2 * RELEASE_AFTER_S)
     assert instance.is_protected()
     instance.has_to_go()
-    steps(agent, instance, 2 * CALM_S)
+    steps(agent, instance, 2 * RELEASE_AFTER_S)
     assert not instance.ended
     results = instance.places.desk.results  # type: ignore[attr-defined]
     results.mkdir()
     (results / request(other)).write_text("shipped\n")
-    steps(agent, instance, 2 * CALM_S)
+    steps(agent, instance, 2 * RELEASE_AFTER_S)
     assert instance.ended and other.id not in instance.volumes()
 
 
@@ -334,7 +342,7 @@ def test_a_restarted_guard_finishes_wherever_the_first_one_was_killed(
 
     with monkeypatch.context() as patched, pytest.raises(Death):
         patched.setattr(Agent, "_do", dying)
-        steps(first, instance, FLOWS_S + 2 if at is Action.PROTECT else 2)
+        steps(first, instance, LATE_AFTER_S + 2 if at is Action.PROTECT else 2)
         instance.has_to_go()
         steps(first, instance, 5)
         segment.unlink()
@@ -372,7 +380,7 @@ def test_under_load_every_acknowledged_event_is_stored_before_the_hook_is_comple
             sender = threading.Thread(target=send)
             sender.start()
             draining, status = server.root / "run" / "draining", shipper.run / "status.json"
-            instance.places = Places(shipper.spool, draining, status, instance.places.desk)
+            instance.places = HostPaths(shipper.spool, draining, status, instance.places.desk)
             agent = instance.agent(time.monotonic)
             until = time.monotonic() + 180
             while len(acknowledged) < 100:

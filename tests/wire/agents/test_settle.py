@@ -150,10 +150,10 @@ def test_a_long_query_holds_the_new_tables_up_and_no_other_reader(warehouse: Pos
         with warehouse.connect(autocommit=False) as connection:
             swap.begin(connection)
             with pytest.raises(PrimetimeError, match="queries on viewer_shows"):
-                swap.finish(connection, ["reader"], patience_s=0)
+                swap.finish(connection, ["reader"], timeout_s=0)
             assert rows(warehouse, "SELECT count(*) FROM answers") == [(0,)]
             analyst.rollback()
-            swap.finish(connection, ["reader"], patience_s=0)
+            swap.finish(connection, ["reader"], timeout_s=0)
 
 
 def test_a_query_that_fails_keeps_its_audience_and_stops_no_other(warehouse: PostgresServer, tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from bench.ports import free_port
-from primetime.agents.shipper.exporter import MOST_AT_ONCE
+from primetime.agents.shipper.exporter import MAX_REQUESTS
 from primetime.verify.prometheus_text import samples
 from tests.support.shipping import Writer
 from tests.wire.agents.test_shipper_process import Shipper, fill, lanes_of, wait_for
@@ -91,7 +91,7 @@ def test_a_client_that_never_reads_does_not_stop_shipping(shipper: Shipper) -> N
     shipper.start()
     wait_for(lambda: told(shipper))
     with ExitStack() as hung:
-        for _ in range(2 * MOST_AT_ONCE):
+        for _ in range(2 * MAX_REQUESTS):
             hung.enter_context(socket.create_connection(("127.0.0.1", shipper.metrics_port))).sendall(b"GET /metr")
         written = fill(shipper.spool, 1)
         wait_for(lambda: shipper.segments() == [])

@@ -153,7 +153,7 @@ def test_answers_are_complete_while_tables_are_replaced(server: PostgresServer, 
         for _ in range(5):
             with server.connect(autocommit=False) as connection:
                 swap.begin(connection)
-                connection.execute(f"INSERT INTO {swap.MAKING}.answers SELECT * FROM answers")
+                connection.execute(f"INSERT INTO {swap.STAGING_SCHEMA}.answers SELECT * FROM answers")
                 swap.finish(connection, ["reader", "app"])
         assert set(asked) == {(200, "anna")}
 

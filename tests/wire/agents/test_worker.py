@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from primetime.agents.worker.config import Config, Queue
-from primetime.agents.worker.consumer import Taker
+from primetime.agents.worker.consumer import Consumer
 from primetime.core.paths import REPO
 from primetime.drivers.aws.sqs import QueuesDriver
 from tests.support.servers import frames
@@ -92,13 +92,15 @@ def made(queues: QueuesDriver, visible_after_s: int = 60, tries: int = 0, **more
 
 
 @contextmanager
-def taking(queues: QueuesDriver, queue: Queue, app: str, at_once: int = 1, release: Path = Path()) -> Iterator[Taker]:
-    taker = Taker(Config(app, release / "slots", release / "worker.json", at_once, 0, (queue,)), queues)
-    taker.run()
+def taking(
+    queues: QueuesDriver, queue: Queue, app: str, at_once: int = 1, release: Path = Path()
+) -> Iterator[Consumer]:
+    consumer = Consumer(Config(app, release / "slots", release / "worker.json", at_once, 0, (queue,)), queues)
+    consumer.run()
     try:
-        yield taker
+        yield consumer
     finally:
-        taker.end(0)
+        consumer.end(0)
 
 
 def left(queues: QueuesDriver, queue: Queue) -> tuple[int, int]:
@@ -141,12 +143,12 @@ def test_a_stopping_worker_lets_its_job_finish(queues: QueuesDriver) -> None:
         may_end.wait()
         return 200
 
-    with serving(patient) as app, taking(queues, queue, app.url) as taker:
+    with serving(patient) as app, taking(queues, queue, app.url) as consumer:
         queues.send(queue.url, "{}")
         queues.send(queue.url, "{}")
         begun.wait()
         threading.Timer(1, may_end.set).start()
-        assert taker.end(within_s=60)
+        assert consumer.end(within_s=60)
         assert left(queues, queue) == (1, 0)
     assert len(app.got) == 1
 
@@ -159,10 +161,10 @@ def test_the_message_of_a_job_that_does_not_finish_in_time_is_returned(queues: Q
         never.wait(60)
         return 200
 
-    with serving(endless) as app, taking(queues, queue, app.url) as taker:
+    with serving(endless) as app, taking(queues, queue, app.url) as consumer:
         queues.send(queue.url, "{}")
         begun.wait()
-        assert not taker.end(within_s=0)
+        assert not consumer.end(within_s=0)
         assert left(queues, queue) == (1, 0)
         never.set()
 
@@ -205,11 +207,11 @@ def test_a_process_of_the_release_gets_the_message_but_not_the_worker_s_environm
 def test_a_process_that_fails_or_is_stopped_keeps_its_message(queues: QueuesDriver, tmp_path: Path) -> None:
     queue = made(queues, process="job", visible_after_s=600)
     release = script(tmp_path, f"echo $$ >> {tmp_path}/began; [ $MESSAGE_TRY = 2 ] || exit 1; sleep 600")
-    with taking(queues, queue, "", release=release) as taker:
+    with taking(queues, queue, "", release=release) as consumer:
         queues.send(queue.url, "{}")
         began = tmp_path / "began"
         wait_for(lambda: began.exists() and len(began.read_text().split()) == 2, "the second try")
-        assert not taker.end(within_s=0)
+        assert not consumer.end(within_s=0)
         assert left(queues, queue) == (1, 0)
     assert not Path(f"/proc/{began.read_text().split()[1]}").exists()
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 import pytest
 
 from primetime.agents.guard.member import Member
-from primetime.agents.worker.decision import Act
-from primetime.agents.worker.member import SPARE_EVERY_S, Care
+from primetime.agents.worker.decision import Action
+from primetime.agents.worker.member import SPARE_EVERY_S, InstanceLifecycle
 from primetime.drivers.aws import metadata as instance_metadata
 from primetime.drivers.aws.metadata import Metadata
 from primetime.inventory.ec2.resources import Aws
@@ -35,7 +35,7 @@ class Work:
     def stop(self) -> None:
         self.did.append("stopped")
 
-    def give_back(self) -> None:
+    def return_messages(self) -> None:
         self.did.append("gave back")
 
 
@@ -48,12 +48,12 @@ class Instance:
     metadata: MetadataServer
     id: str
     work: Work
-    care: Care
+    lifecycle: InstanceLifecycle
     now: list[float]
 
-    def after(self, seconds: float) -> list[Act]:
+    def after(self, seconds: float) -> list[Action]:
         self.now[0] += seconds
-        return self.care.step()
+        return self.lifecycle.step()
 
     def state(self) -> tuple[str, bool]:
         member = self.services.scaling.ex_member(self.id)[1]
@@ -75,46 +75,46 @@ def instance(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) ->
         now, work = [1000.0], Work()
         told = Metadata({"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.url})
         member = Member(told, services.scaling, services.balancing)
-        care = Care(member, work, 600.0, lambda: now[0])
-        yield Instance(services, hooks, metadata, members[0].id, work, care, now)
+        lifecycle = InstanceLifecycle(member, work, 600.0, lambda: now[0])
+        yield Instance(services, hooks, metadata, members[0].id, work, lifecycle, now)
 
 
 def test_it_is_protected_from_its_first_job_until_a_minute_after_the_last(instance: Instance) -> None:
-    instance.care.begin_work()
+    instance.lifecycle.begin_work()
     assert instance.state() == ("InService", True)
     assert instance.after(2) == []
     instance.work.idle = 61
-    assert instance.after(61) == [Act.RELEASE]
+    assert instance.after(61) == [Action.RELEASE]
     assert instance.state() == ("InService", False)
 
 
 def test_without_messages_it_terminates_itself_and_is_not_replaced(instance: Instance) -> None:
     instance.work.idle = 601
-    assert Act.LEAVE in instance.after(601)
+    assert Action.LEAVE in instance.after(601)
     [group] = instance.services.scaling.list_auto_scale_groups([GROUP])
     assert group.desired == 1
     instance.metadata.paths["autoscaling/target-lifecycle-state"] = "Terminated"
-    assert instance.after(2) == [Act.STOP, Act.COMPLETE]
+    assert instance.after(2) == [Action.STOP, Action.COMPLETE]
     assert (instance.id, "drain", "CONTINUE") in instance.hooks.completed
 
 
 def test_it_stays_at_its_group_s_minimum(instance: Instance) -> None:
     instance.services.scaling.update_auto_scale_group(GROUP, MinSize=2)
     instance.work.idle = 601
-    assert instance.after(601) == [Act.RELEASE]
+    assert instance.after(601) == [Action.RELEASE]
     assert instance.after(SPARE_EVERY_S) == []
     instance.services.scaling.update_auto_scale_group(GROUP, MinSize=0)
-    assert instance.after(SPARE_EVERY_S) == [Act.LEAVE]
+    assert instance.after(SPARE_EVERY_S) == [Action.LEAVE]
 
 
 def test_after_a_spot_notice_jobs_may_finish_and_are_then_returned(instance: Instance) -> None:
     instance.metadata.paths["spot/instance-action"] = '{"action": "terminate"}'
-    assert Act.STOP in instance.after(1)
-    assert Act.GIVE_BACK not in instance.after(60)
-    assert Act.GIVE_BACK in instance.after(35)
+    assert Action.STOP in instance.after(1)
+    assert Action.GIVE_BACK not in instance.after(60)
+    assert Action.GIVE_BACK in instance.after(35)
     assert instance.work.did == ["stopped", "gave back"]
     instance.work.idle = 0.5
-    assert instance.after(1) == [Act.COMPLETE]
+    assert instance.after(1) == [Action.COMPLETE]
 
 
 def test_a_worker_restarted_on_a_terminating_instance_completes_the_hook(instance: Instance) -> None:
@@ -122,5 +122,5 @@ def test_a_worker_restarted_on_a_terminating_instance_completes_the_hook(instanc
     instance.services.scaling.ex_terminate_member(instance.id, True)
     instance.metadata.paths["autoscaling/target-lifecycle-state"] = "Terminated"
     instance.work.idle = 1
-    assert instance.after(1) == [Act.STOP, Act.COMPLETE]
+    assert instance.after(1) == [Action.STOP, Action.COMPLETE]
     assert (instance.id, "drain", "CONTINUE") in instance.hooks.completed
