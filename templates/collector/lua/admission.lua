@@ -1,9 +1,9 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A crowd that connects at once may be more than the cores can shake hands with. Phones that have waited for too long
--- give up and come again, and work done for them is lost: without a limit, nobody is served in the end. So a handshake
--- begins only with a phone that is still there and has not waited for long. The others are refused before their keys
--- are computed, for a tenth of the cost, and come again a moment later.
--- Called by nginx for each ClientHello. The kernel knows how long ago it came.
+-- Admission control for TLS handshakes. When many clients connect at once, the CPUs cannot complete all handshakes.
+-- Clients that wait too long give up and retry, which wastes the work done for them, so without a limit nobody is
+-- served. A handshake therefore starts only if the client is still connected and has not waited long. Other clients are
+-- rejected before the key exchange, at a tenth of the cost, and retry a moment later.
+-- Runs for each ClientHello. Its age comes from the kernel's TCP_INFO.
 
 local ffi = require "ffi"
 local base = require "resty.core.base"

@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Answers with a sentence.
+-- Plain-text HTTP responses.
 
 local config = require "collector.config"
 
@@ -12,7 +12,7 @@ function M.text(status, sentence)
     ngx.print(sentence, "\n")
 end
 
--- For now: the same request, sent again, is safe and welcome.
+-- A temporary failure: the client can safely send the same request again.
 function M.unavailable(sentence)
     ngx.header["Retry-After"] = config.retry_after_s
     return M.text(503, sentence)

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- GET /e: one event in the query string, for callers that cannot post. It becomes JSON with its keys in one order, so
--- that a beacon sent again has the same bytes, and then goes the way of every batch.
+-- GET /e: one event in the query string, for clients that cannot POST. The event is encoded as JSON with a fixed key
+-- order, so that a retried beacon has the same bytes. It then takes the same path as a batch.
 
 local intake = require "collector.intake"
 local token = require "collector.config".tokens ~= "off" and require "collector.token"
@@ -9,7 +9,7 @@ local KEYS = { "id", "show", "pos_ms", "user", "type", "at" }
 local NUMBERS = { pos_ms = true, at = true }
 local KNOWN = {}
 for _, key in ipairs(KEYS) do KNOWN[key] = true end
-if token then KNOWN.t = true end -- the token, which is no part of the event
+if token then KNOWN.t = true end -- the token, which is not part of the event
 
 local escapes = { ['"'] = '\\"', ["\\"] = "\\\\" }
 for byte = 0, 31 do escapes[string.char(byte)] = ("\\u%04x"):format(byte) end
@@ -20,7 +20,7 @@ local function byte_of(digits)
     return string.char(tonumber(digits, 16))
 end
 
--- Percent-decoding as forms do it: a plus is a space. Nil when a percent sign has no two hex digits.
+-- Percent-decodes like an HTML form: a plus is a space. Returns nil if a percent sign lacks two hex digits.
 local function decode(text)
     if text:gsub("%%%x%x", ""):find("%", 1, true) then return nil end
     return (text:gsub("+", " "):gsub("%%(%x%x)", byte_of))
@@ -39,7 +39,7 @@ local function parse(query)
     return values
 end
 
--- The values as one JSON object; numbers have been checked to be digits only, strings are escaped here.
+-- Encodes the values as a JSON object. Numbers are already checked to be digits; strings are escaped here.
 local function encode(values)
     local members = {}
     for _, key in ipairs(KEYS) do

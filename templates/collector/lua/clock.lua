@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Two clocks: one that only goes forward, for deadlines and ages, and the wall clock, which somebody may set.
+-- Two clocks: a monotonic one for deadlines and ages, and the wall clock, which can be changed.
 
 local ffi = require "ffi"
 
@@ -16,18 +16,18 @@ local time = ffi.new "struct clock_timespec"
 
 local M = {}
 
--- Seconds since some moment.
+-- Monotonic seconds, updated once per iteration of nginx's event loop.
 function M.now()
     return tonumber(C.ngx_current_msec) / 1000
 end
 
--- The same to the microsecond, for what is measured; seconds since another moment.
+-- Monotonic seconds with microsecond precision, for measurements. Not comparable with now().
 function M.exact()
     C.clock_gettime(MONOTONIC, time)
     return tonumber(time.sec) + tonumber(time.nsec) / 1e9
 end
 
--- Epoch milliseconds, a whole number.
+-- Epoch milliseconds, as an integer.
 function M.wall_ms()
     return math.floor(ngx.now() * 1000 + 0.5)
 end

@@ -1,7 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Writes the groups, one after another, and says how the spool is doing. One long-lived loop per worker, in a timer:
--- no request ever leads a commit, so none can wait longer than its own deadline. Timers, like content handlers, may
--- call ngx.run_worker_thread: both are resumed in the same way (the hangs it is known for are of earlier phases).
+-- Group commit: writes the groups one after another, and reports the spool's health. Each worker runs one long-lived
+-- loop in a timer. No request ever performs a commit, so none waits beyond its own deadline. Timers, like content
+-- handlers, may call ngx.run_worker_thread: both are resumed in the same way (its known hangs concern earlier phases).
 
 local semaphore = require "ngx.semaphore"
 local clock = require "collector.clock"
@@ -11,18 +11,18 @@ local disk = require "collector.disk"
 local groups = require "collector.group"
 local keeper = require "collector.keeper"
 
-local TICK_S = 0.25 -- how exact the age of an idle segment is, and how soon an exiting worker is noticed
-local LAST_LINE_ROOM = 64 -- for "E1" and its three numbers
-local FIRST_TRY, LAST_TRY = 4, 64 -- commits from one try to the next, as tries bring nothing
+local TICK_S = 0.25 -- precision of an idle segment's age, and delay in noticing that the worker exits
+local LAST_LINE_ROOM = 64 -- for the trailer: "E1" and its three numbers
+local FIRST_TRY, LAST_TRY = 4, 64 -- commits between probes for larger groups; doubles while probes fail
 
 local wake = assert(semaphore.new())
 local current -- the open segment: { fd, number, place, bytes, records, events, opened, marks, damaged }
-local busy_since -- when the commit in progress began
-local began = 0 -- when the last one did, by the exact clock
-local worth = config.small_requests -- how many requests a group waits for
-local every, next_try = FIRST_TRY, FIRST_TRY -- commits between tries, and until the next one
+local busy_since -- start of the commit in progress
+local began = 0 -- start of the last commit, by the exact clock
+local worth = config.small_requests -- number of requests that a group waits for
+local every, next_try = FIRST_TRY, FIRST_TRY -- commits between probes, and until the next probe
 local state = "starting" -- then running, stopped
-local draining, looked = false, 0 -- whether somebody wants the spool to become empty, and when that was looked up
+local draining, looked = false, 0 -- whether the drain file exists, and when that was last checked
 
 local M = {}
 
@@ -42,7 +42,7 @@ local function begin()
     end
     keeper.begun()
     current = { fd = file.fd, number = file.number, place = place, bytes = 0, records = 0, events = 0,
-                opened = clock.now(), marks = found } -- marks: unverified events may be marked
+                opened = clock.now(), marks = found } -- marks: the shipper reads P2 records
     return true
 end
 
@@ -72,14 +72,14 @@ local function write(group)
     if not bytes then
         segment.damaged = true
         retire()
-        keeper.report(problem) -- nothing is begun for a second: a broken disk must not eat numbers
+        keeper.report(problem) -- pauses new segments for a second: a broken disk must not use up numbers
         return nil, problem
     end
     segment.bytes, segment.records, segment.events = bytes, segment.records + 1, segment.events + group.count
     return true
 end
 
--- The file is in memory, as all of the folder: looking for it never waits for a disk.
+-- The file is on a memory file system, so this check never waits for a disk.
 local function look_whether_draining()
     if clock.now() - looked < TICK_S then return end
     looked = clock.now()
@@ -88,12 +88,12 @@ local function look_whether_draining()
     if file then file:close() end
 end
 
--- A sync costs as much as many requests, whatever it writes. So a group of few rests until a little while after the
--- last commit began, that more may join it. But where a few clients send one request after the other, all of them are
--- soon there, and nobody would come: a group waits for no more requests than came the last time, and only tries, now
--- and then, whether there are more.
+-- A sync costs as much as many requests, however little it writes. So a small group lingers until shortly after the
+-- start of the previous commit, to let more requests join. But if a few clients send requests back to back, all of them
+-- arrive quickly and waiting longer gains nothing. So a group waits for no more requests than arrived last time, and
+-- only probes for more now and then.
 local function rest()
-    local left_ms = math.ceil((config.rest_s - (clock.exact() - began)) * 1000) -- timers know no less
+    local left_ms = math.ceil((config.rest_s - (clock.exact() - began)) * 1000) -- timers have 1 ms resolution
     if left_ms <= 0 then return end
     next_try = next_try - 1
     local trying = next_try <= 0
@@ -127,12 +127,12 @@ local function commit(group)
     groups.finish(group, ran and stored, problem)
 end
 
--- Tells the loop that a group is there.
+-- Signals the loop that a group is waiting.
 function M.wake()
     if wake:count() < 1 then wake:post() end
 end
 
--- Why a request would get a 503 now; nil when it would not.
+-- Returns the reason why a request would get a 503 now, or nil.
 function M.refusal()
     if state == "stopped" then return "the collector is stopping" end
     if draining then return "the collector is draining" end
@@ -140,7 +140,7 @@ function M.refusal()
     if not current and keeper.problem then return keeper.problem end
 end
 
--- The same, and nil only once the worker has its place and a segment to write to.
+-- Like refusal(), but also returns a reason until the worker has a slot and a segment to write to.
 function M.not_ready()
     local starting = state == "starting" or not (current or keeper.has_prepared())
     return M.refusal() or (starting and "the collector is starting") or nil
@@ -154,12 +154,12 @@ function M.is_stopped()
     return state == "stopped"
 end
 
--- Runs until the worker exits and everyone has an answer.
+-- Runs until the worker exits and every request has a response.
 function M.run()
     state = "running"
     repeat
         wake:wait(TICK_S)
-        look_whether_draining() -- first: what was accepted until now is written below, and then nothing more comes
+        look_whether_draining() -- first: what was accepted so far is written below, and nothing arrives later
         while groups.is_gathering() do
             rest()
             commit(groups.take())

@@ -1,11 +1,11 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Web pages of declared origins (collector_origins) may send events and read the answers: the Fetch standard's CORS.
--- headers() is called for every answer by nginx.conf, preflight() by the handlers; without origins, by nobody.
+-- CORS, as in the Fetch standard: pages from the declared origins (collector_origins) may send events and read the
+-- responses. nginx.conf calls headers() for every response, and the handlers call preflight(). Off without origins.
 
 local answer = require "collector.answer"
 local config = require "collector.config"
 
-local KEEP_S = 7200 -- how long a browser need not ask again; Chromium takes no more
+local KEEP_S = 7200 -- how long a browser may cache a preflight; this is Chromium's maximum
 
 local declared = {}
 for _, origin in ipairs(config.origins) do declared[origin] = origin end
@@ -17,7 +17,7 @@ local function allowed()
     return origin and (declared["*"] or declared[origin])
 end
 
--- Vary in any case: a cache must not give one origin's answer to another.
+-- Always sets Vary: a cache must not serve one origin's response to another.
 function M.headers()
     ngx.header["Vary"] = "Origin"
     local origin = allowed()
@@ -26,7 +26,7 @@ function M.headers()
     ngx.header["Access-Control-Expose-Headers"] = "Retry-After"
 end
 
--- Answers an OPTIONS request that asks whether `method` may be used; nil when this is none.
+-- Responds to a preflight request for `method` and returns true. Returns nil for any other request.
 function M.preflight(method)
     if not config.origins[1] or ngx.req.get_method() ~= "OPTIONS" or not ngx.var.http_origin then return nil end
     ngx.header["Cache-Control"] = "no-store"

@@ -1,19 +1,19 @@
 -- Managed by primetime (roles/collector); edits are lost
--- What has been counted, by all workers together. Each counts in tables of its own, which takes no lock, and adds them
--- to the memory that all share a few times a second (tell); exposition.lua shows them. That memory outlives a reload
--- and a worker's death, not a restart.
+-- Metric counters of all workers. Each worker counts in its own tables, without a lock, and flushes them to shared
+-- memory a few times a second (tell). exposition.lua serves them. The shared memory survives a reload and the death of
+-- a worker, but not a restart.
 
 local shared = ngx.shared.counters
 local floor = math.floor
 
 local M = {
-    EVERY_S = 0.25, -- how often a worker tells; what it has not told is lost when it is killed
-    -- upper bounds of what is counted in each: 2 s is when requests are refused
+    EVERY_S = 0.25, -- flush interval; a killed worker loses its unflushed counts
+    -- upper bounds of the histogram buckets; requests are rejected after 2 s
     SECONDS = { 0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2 },
     EVENTS = { 1, 3, 10, 30, 100, 300, 1000, 3000, 10000, 30000 },
 }
 
-local requests = { events = {}, beacon = {}, other = {} } -- by route: by status
+local requests = { events = {}, beacon = {}, other = {} } -- route -> status -> count
 local written = { commits = 0, failed = 0, events = 0, bytes = 0, micros = 0 }
 local by_seconds, by_events = {}, {} -- by bucket
 local leaving = false
@@ -29,7 +29,7 @@ local function up(counts, key)
     counts[key] = (counts[key] or 0) + 1
 end
 
--- What is shown before there is any: a rate needs a number to begin with.
+-- Initializes the main series to zero, because a rate needs a starting value.
 function M.begin()
     shared:add("start", ngx.now())
     for _, route in ipairs { "events", "beacon" } do
@@ -37,7 +37,7 @@ function M.begin()
     end
 end
 
--- A group is on disk, `seconds` after its turn came.
+-- Counts a group that is on disk. Its commit took `seconds`.
 function M.committed(group, seconds)
     written.commits = written.commits + 1
     written.events = written.events + group.count
@@ -60,7 +60,7 @@ local function add(prefix, counts)
     end
 end
 
--- Adds what this worker has counted to the shared memory.
+-- Flushes this worker's counts to shared memory.
 function M.tell()
     for route, by_status in pairs(requests) do add("requests " .. route, by_status) end
     add("written", written)
@@ -68,19 +68,20 @@ function M.tell()
     add("by_events", by_events)
 end
 
--- From now on nobody tells any more: each request is told by itself.
+-- The flush timer has ended, so from now on each request is flushed immediately.
 function M.leave()
     leaving = true
     M.tell()
 end
 
--- A request of one of the routes gets its answer.
+-- Counts a response on one of the routes.
 function M.answered(route, status)
     up(requests[route], status)
     if leaving then M.tell() end
 end
 
--- Any other: one that nginx refused by itself has been sent to another location, and is counted where it wanted to go.
+-- Counts any other response. A request that nginx itself rejected was redirected to another location, and is counted
+-- under the route that it asked for.
 function M.answered_elsewhere()
     local path = (ngx.var.request_uri or ""):match("^[^?]*")
     M.answered(path == "/events" and "events" or path == "/e" and "beacon" or "other", ngx.status)

@@ -1,7 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
--- The one way from the event loop to the disk: a function of segment.lua, slot.lua or survey.lua, run in a thread pool.
--- For the loops of committer.lua, keeper.lua and lookout.lua only: requests never wait for a thread, but for the
--- first of these.
+-- All disk access from the event loop: runs a function of segment.lua, slot.lua or survey.lua in a thread pool. Only
+-- the loops of committer.lua, keeper.lua and lookout.lua may use it. A request waits for the committer's loop, never
+-- directly for a thread.
 
 local M = {}
 
@@ -11,12 +11,12 @@ local function run(pool, module, name, ...)
     return first, second, third, fourth
 end
 
--- The function's results, or nil and a sentence, also when it could not be run at all.
+-- Returns the function's results, or nil and an error message, also if it could not be run.
 function M.call(module, name, ...)
     return run("spool", module, name, ...)
 end
 
--- The same in a thread that nobody else waits for.
+-- Like call(), but in a separate pool that commits never wait for.
 function M.look(module, name, ...)
     return run("lookout", module, name, ...)
 end

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Bodies that do not begin with an array: compressed, after a byte order mark, in another encoding. What can be read is
--- turned into the events that the sender had; of anything else the true cause is told. Others never come here.
+-- Handles bodies that do not start with "[": gzip, a byte order mark, or another encoding. Decodes the body if
+-- possible, and otherwise reports the real cause. Ordinary bodies bypass this module.
 
 local ffi = require "ffi"
 local config = require "collector.config"
@@ -20,11 +20,11 @@ const char *zlibVersion(void);
 ]]
 
 local GZIP_ONLY, FINISH, STREAM_END = 31, 4, 1
-local stream, unpacked -- made for the first one that is compressed
+local stream, unpacked -- allocated for the first compressed body
 
 local M = {}
 
--- The limit is the same inside as outside, so a small body cannot become a large one.
+-- The size limit also applies after decompression, so a small body cannot expand into a large one.
 local function gunzip(body)
     stream = stream or ffi.new("struct encoding_stream")
     unpacked = unpacked or ffi.new("uint8_t[?]", config.body_max_bytes + 1)
@@ -45,7 +45,7 @@ local function gunzip(body)
     return ffi.string(unpacked, config.body_max_bytes + 1 - room)
 end
 
--- The body as scanner.lua reads it; or nil, the status and the sentence to refuse it with.
+-- Returns the decoded body for scanner.lua, or nil, an HTTP status and an error message.
 function M.plain(body)
     local first, second, third = body:byte(1, 3)
     if first == 0x1F and second == 0x8B then return gunzip(body) end

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- GET /metrics, on a port of its own: what counters.lua and lookout.lua have put into the shared memory, and nginx's
--- own count of connections, in Prometheus' text format. Never waits for a disk. What each means: docs/metrics.md.
+-- GET /metrics, on its own port, in Prometheus' text format. Serves the values that counters.lua and lookout.lua put in
+-- shared memory, and nginx's connection counts. Never waits for a disk. docs/metrics.md describes the metrics.
 
 local ffi = require "ffi"
 local answer = require "collector.answer"
@@ -95,7 +95,7 @@ local function connections(lines)
         get("handshakes refused"))
 end
 
--- A worker that has not said so lately is not.
+-- A worker that has not reported recently counts as not ready.
 local function ready()
     for worker = 0, ngx.worker.count() - 1 do
         if get("ready " .. worker) ~= 1 then return 0 end

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Groups of events: while one is being written, the next one gathers, in the other of two buffers. One write and one
--- sync then answer for everyone in it. Filled by intake.lua, taken and answered by committer.lua.
+-- Groups of events, double-buffered: while one group is being written, the next one fills the other buffer. One write
+-- and one sync then acknowledge all requests in a group. intake.lua fills a group, and committer.lua commits it.
 
 local ffi = require "ffi"
 local semaphore = require "ngx.semaphore"
@@ -10,10 +10,10 @@ local scanner = require "collector.scanner"
 
 ffi.cdef "void *malloc(size_t size);"
 
-local HEADER_ROOM = 96 -- before the lines, for segment.append: "P2", five numbers and a checksum
+local HEADER_ROOM = 96 -- before the lines, for the header of segment.append: "P2", five numbers, a checksum
 
--- Half a segment: a group always fits into an empty one. It is only touched, and so only takes memory, as far as
--- groups have grown; what gathers while a disk is stuck ends here.
+-- Half a segment, so a group always fits in an empty one. Only the pages that groups have touched use memory. This also
+-- limits how much accumulates while the disk is stuck.
 local CAPACITY = config.segment_bytes / 2
 
 local function buffer()
@@ -24,7 +24,7 @@ end
 
 local gathering, idle = nil, {}
 for number = 1, config.tokens == "marked" and 4 or 2 do idle[number] = buffer() end
-local enough, wanted = assert(semaphore.new()), nil -- until a group has so many requests its writer waits
+local enough, wanted = assert(semaphore.new()), nil -- the committer waits until a group has `wanted` requests
 local pointer = ffi.typeof("const uint8_t *")
 
 local M = { HEADER_ROOM = HEADER_ROOM }
@@ -35,16 +35,15 @@ local function new()
              stored = false, done = assert(semaphore.new()) }
 end
 
--- Between tokens CR, LF and TAB mean no more than a space; in an event's bytes they would end its line. There are none
--- in strings: the scanner refuses raw control characters.
+-- Between JSON tokens, CR, LF and TAB are equivalent to a space, but they would break the one-line-per-event format.
+-- Strings contain none, because the scanner rejects raw control characters.
 local function replace_breaks(lines, from, to)
     for at = from, to - 1 do
         if lines[at] < 0x20 then lines[at] = 0x20 end
     end
 end
 
--- A group's record ends with its unverified events, so they gather in a buffer of their own. The group's own numbers
--- are of all.
+-- Unverified events come last in a record, so they have their own buffer. The group's totals include them.
 local function unverified_of(group)
     if not group.unverified then
         local lines = table.remove(idle)
@@ -53,14 +52,14 @@ local function unverified_of(group)
     return group.unverified
 end
 
--- Adds the `count` events of `body` that the scanner has just found; the group to wait for, or nil when it is full.
+-- Adds the `count` events that the scanner just found in `body`. Returns the group to wait for, or nil if it is full.
 function M.add(body, count, unverified)
     local group = gathering
     if not group then
         group = new()
         gathering = group
     end
-    if group.bytes + #body > CAPACITY then return nil end -- brackets and commas make up for the newlines
+    if group.bytes + #body > CAPACITY then return nil end -- newlines replace the brackets and commas
     local source, lines, first = ffi.cast(pointer, body), group.lines, group.bytes
     local last = unverified and unverified_of(group) or group.unverified
     if unverified then
@@ -84,7 +83,7 @@ function M.add(body, count, unverified)
     return group
 end
 
--- True when the group is on disk within the deadline; a result that comes later is nobody's answer.
+-- Returns true if the group reaches the disk within the deadline. A later success is not acknowledged.
 function M.wait(group)
     local deadline = clock.now() + config.deadline_s
     group.done:wait(config.deadline_s)
@@ -95,21 +94,21 @@ function M.is_gathering()
     return gathering ~= nil
 end
 
--- Waits until the group that gathers has `requests` of them, at most `seconds`; how many it has then.
+-- Waits up to `seconds` until the filling group has `requests` requests. Returns how many it has.
 function M.let_grow(requests, seconds)
     wanted = requests
     if gathering.requests < requests then enough:wait(seconds) end
     return gathering.requests
 end
 
--- The group that has gathered, to be written; the next event starts another one.
+-- Returns the filled group for writing. The next event starts a new group.
 function M.take()
     local group = gathering
     gathering = nil
     return group
 end
 
--- Answers everyone who still waits, and gives the buffer to the next group.
+-- Wakes all waiting requests, and releases the buffers for the next group.
 function M.finish(group, stored, problem)
     group.stored, group.problem = stored, problem
     idle[#idle + 1] = group.lines

@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- GET /live says that the process answers, whatever its disk does; GET /ready that a batch would be taken now.
+-- GET /live: the process responds, whatever the state of its disk. GET /ready: a batch would be accepted now.
 
 local answer = require "collector.answer"
 local committer = require "collector.committer"

@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- POST /events: a batch is checked, put into the group that gathers, and answered when that group is on disk.
+-- POST /events: validates a batch, adds it to the filling group, and responds once that group is on disk.
 
 local answer = require "collector.answer"
 local committer = require "collector.committer"
@@ -15,11 +15,11 @@ local ARRAY = 0x5B
 
 local M = {}
 
--- Gives the batch to the group: that group, or nil, the status and the sentence to refuse it with.
--- `claim`: what its token allows, if tokens are looked at.
+-- Adds the batch to a group and returns the group, or nil, an HTTP status and an error message.
+-- `claim` is what the request's token allows, if tokens are checked.
 function M.accept(body, claim)
     local count, problem = scanner.scan(body, claim)
-    if not count and claim and not token.required then -- is it the token alone that does not fit?
+    if not count and claim and not token.required then -- the batch may be valid and only mismatch the token
         count, problem = scanner.scan(body)
         if count then token.stray() end
         claim = nil
@@ -43,13 +43,13 @@ local function refuse(status, sentence)
     return answer.text(status, sentence)
 end
 
--- Waits for the group that accept() gave, and answers; or refuses with what it said. Counted for `route`.
+-- Takes the results of accept(): waits for the group and responds, or sends the error. Counts under `route`.
 function M.answer(route, group, status, sentence)
     if not group then
         refuse(status, sentence)
     elseif groups.wait(group) then
         counters.answered(route, 204)
-        return ngx.exit(204) -- does not come back
+        return ngx.exit(204) -- does not return
     else
         status = 503
         answer.unavailable(group.problem or "the disk is slow: send the same bytes again")
@@ -57,18 +57,18 @@ function M.answer(route, group, status, sentence)
     counters.answered(route, status)
 end
 
--- A request with another method than `allowed`.
+-- Responds to a request whose method is not `allowed`.
 function M.wrong_method(route, allowed)
     if not cors.preflight(allowed) then answer.wrong_method(allowed) end
     counters.answered(route, ngx.status)
 end
 
--- What @draining answers.
+-- The handler of the location @draining.
 function M.draining()
     return answer.unavailable("the collector is draining: send the same bytes again, on a new connection")
 end
 
--- In a function of its own, so that the body can be collected while its request waits.
+-- A separate function, so that the body can be garbage-collected while its request waits.
 local function read()
     local claim, refused, why
     if token then claim, refused, why = token.check() end

@@ -1,7 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
--- JSON values, skipped byte by byte: what is inside a value is checked (RFC 8259, and UTF-8), never decoded.
--- Positions are 0-based; every function returns the position after what it skipped, or -1
--- after fail(). The text ends with a NUL (Lua strings do), which is valid nowhere: no loop needs a bounds check.
+-- Skips JSON values byte by byte. Values are validated (RFC 8259 and UTF-8), never decoded.
+-- Positions are 0-based. Every function returns the position after what it skipped, or -1 after fail(). The text ends
+-- with a NUL (as all Lua strings do), which is valid nowhere, so no loop needs a bounds check.
 
 local ffi = require "ffi"
 local bit = require "bit"
@@ -10,9 +10,9 @@ local band = bit.band
 
 local QUOTE, COMMA, COLON, OBJECT, ARRAY = 0x22, 0x2C, 0x3A, 0x7B, 0x5B
 local MINUS, PLUS, DOT, ZERO, NINE = 0x2D, 0x2B, 0x2E, 0x30, 0x39
-local MAX_DEPTH = 32 -- objects and arrays in each other, the event included
+local MAX_DEPTH = 32 -- nesting of objects and arrays, including the event itself
 
--- What a byte means inside a string: 0 is plain, so that the inner loop has one comparison.
+-- Byte classes inside a string. Plain is 0, so that the inner loop has one comparison.
 local PLAIN, END, BACKSLASH, CONTROL, TWO, THREE, FOUR, STRAY = 0, 1, 2, 3, 4, 5, 6, 7
 local class = ffi.new("uint8_t[256]")
 for byte = 0x00, 0x1F do class[byte] = CONTROL end
@@ -22,7 +22,7 @@ for byte = 0xE0, 0xEF do class[byte] = THREE end
 for byte = 0xF0, 0xF4 do class[byte] = FOUR end
 class[QUOTE], class[0x5C] = END, BACKSLASH
 
--- After a backslash: 1 stands for itself, 5 is u and four hex digits.
+-- Length of an escape after its backslash: 1 for a single character, 5 for u and four hex digits.
 local escape = ffi.new("uint8_t[256]")
 for byte in ('"\\/bfnrt'):gmatch(".") do escape[byte:byte()] = 1 end
 escape[0x75] = 5
@@ -41,7 +41,7 @@ local function fail(i, problem)
     return -1
 end
 
--- Spaces and line breaks from i on. CR, LF and TAB raise the `breaks` flag: the copy of the event must replace them.
+-- Skips whitespace from i. CR, LF and TAB set the `breaks` flag: the copy of the event must replace them.
 local function space(p, i)
     local byte = p[i]
     while byte <= 0x20 do
@@ -59,7 +59,7 @@ local function continuation(p, i)
     return band(p[i], 0xC0) == 0x80
 end
 
--- One character of two to four bytes: well-formed UTF-8 only (Unicode 15, table 3-7).
+-- Skips one character of two to four bytes. Accepts only well-formed UTF-8 (Unicode 15, table 3-7).
 local function character(p, i, kind)
     local first, second = p[i], p[i + 1]
     if kind == TWO and continuation(p, i + 1) then return i + 2 end
@@ -74,7 +74,7 @@ local function character(p, i, kind)
     return fail(i, "has invalid UTF-8")
 end
 
--- From inside a string (i is after the opening quote) to after its closing quote.
+-- Skips the rest of a string, from after its opening quote to after its closing quote.
 local function string_end(p, i)
     while true do
         local kind = class[p[i]]
@@ -100,7 +100,7 @@ local function string_end(p, i)
     end
 end
 
--- The same for an event's own key. A backslash is refused: no parser may read another key than was compared here.
+-- Like string_end, for an event's top-level key. Rejects escapes, so that no parser can read a different key.
 local function key_end(p, i)
     local kind = class[p[i]]
     while kind == PLAIN do
@@ -155,16 +155,16 @@ local function scalar(p, i)
     return fail(i, "is not JSON")
 end
 
--- After a key: its colon, and the spaces around it.
+-- Skips the colon after a key, and the whitespace around it.
 local function colon(p, i)
     i = space(p, i)
     if p[i] ~= COLON then return fail(i, "is not JSON: a key needs a colon") end
     return space(p, i + 1)
 end
 
--- An object or array, without recursion: traces of recursive functions are not compiled.
+-- Skips an object or array. Not recursive, because LuaJIT does not compile traces of recursive functions.
 local function container(p, i)
-    local depth = 1 -- the event around it
+    local depth = 1 -- the enclosing event
     ::opening::
     depth = depth + 1
     if depth > MAX_DEPTH then return fail(i, "is nested deeper than 32") end

@@ -1,29 +1,29 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Keeps the spool around the segment that is being written: takes a place in it, has the next segment's space ready
--- before anybody waits for it, and seals finished segments. A loop of its own, so that none of this delays a commit.
+-- Spool housekeeping: claims a slot, preallocates the next segment before it is needed, and seals finished segments.
+-- Runs in its own loop, so that none of this delays a commit.
 
 local semaphore = require "ngx.semaphore"
 local clock = require "collector.clock"
 local config = require "collector.config"
 local disk = require "collector.disk"
 
-local TICK_S = 0.25 -- how soon it notices that a retry is due, or that the worker is exiting
-local RETRY_S = 1 -- a full disk or spool is looked at again this often
+local TICK_S = 0.25 -- delay in noticing that a retry is due, or that the worker is exiting
+local RETRY_S = 1 -- retry interval when the disk or the spool is full
 
 local wake, ready = assert(semaphore.new()), assert(semaphore.new())
 local prepared -- the reserved file of the next segment: { fd, number }
 local finished = {} -- segments to seal
 local last_number
-local last_bytes = 0 -- of the segment that was finished last
+local last_bytes = 0 -- size of the last finished segment
 local retry_at = 0
 
-local M = { problem = nil, place = nil, done = false } -- place: { worker, ulid, lock }
+local M = { problem = nil, place = nil, done = false } -- place: the claimed slot, { worker, ulid, lock }
 
 local function signal(sem)
     if sem:count() < 1 then sem:post() end
 end
 
--- Says why no segment can be begun for now (nil: it can); an operator reads it once, not every second.
+-- Sets the reason why no segment can be started (nil clears it). Logs it once, not on every retry.
 local function report(problem)
     if problem and problem ~= M.problem then ngx.log(ngx.ERR, "spool: ", problem) end
     M.problem = problem
@@ -38,7 +38,7 @@ local function claim()
     M.place, last_number = { worker = worker, ulid = ulid, lock = lock }, number
 end
 
--- Bytes of the next segment to fill with zeros: as many as the last one took, and at least what is configured.
+-- Returns how many bytes of the next segment to zero-fill: the last one's size, and at least the configured amount.
 local function to_fill()
     if config.filled_bytes == 0 then return 0 end
     return math.min(math.max(config.filled_bytes, last_bytes), config.segment_bytes)
@@ -59,8 +59,8 @@ local function seal(segment)
     if not ok then ngx.log(ngx.ERR, "spool: left for the shipper to close: ", problem) end
 end
 
--- The file for the next segment; waits while it is being prepared, up to `deadline`, else nil and why. It stays the
--- keeper's until begun() or abandon(): nothing else is prepared while it gets its name.
+-- Returns the file for the next segment, waiting until `deadline` for it to be prepared; otherwise nil and the reason.
+-- The keeper owns the file until begun() or abandon(), so nothing else is prepared while it is being renamed.
 function M.next_segment(deadline)
     while not prepared and not M.problem do
         local left = deadline - clock.now()
@@ -76,7 +76,7 @@ function M.begun()
     signal(wake)
 end
 
--- The file could not become a segment: starts over, from what is on disk.
+-- The file could not become a segment. Releases the slot, to start again from the state on disk.
 function M.abandon(problem)
     local place, fd = M.place, prepared.fd
     M.place, prepared = nil, nil
@@ -103,10 +103,10 @@ local function step()
     if clock.now() < retry_at then return end
     if not M.place then claim() end
     if M.place and not prepared then prepare() end
-    if prepared and clock.now() >= retry_at then report(nil) end -- the committer may have reported in the meantime
+    if prepared and clock.now() >= retry_at then report(nil) end -- the committer may have reported an error since
 end
 
--- Runs until `stopped()`, then leaves the spool as it would like to find it.
+-- Runs until `stopped()` is true and all segments are sealed, then releases the slot.
 function M.run(stopped)
     while true do
         local ok, err = pcall(step)

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Looks at the spool once a second, in one worker for all of them, so that GET /metrics (exposition.lua) never waits
--- for a disk. While the disk stands still, what was last seen stays, with the time at which it was seen.
+-- Scans the spool once a second, in one worker only, so that GET /metrics (exposition.lua) never waits for a disk.
+-- While the disk is stuck, the last values remain, with the time of their scan.
 
 local clock = require "collector.clock"
 local config = require "collector.config"

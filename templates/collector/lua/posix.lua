@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- The system calls of the spool, each true (or a number) or nil and a sentence. All of them may block, so only
--- segment.lua and slot.lua call them, in a thread of the pool, never the event loop.
+-- The spool's system calls. Each returns true (or a value), or nil and an error message. All of them may block, so they
+-- must run in a pool thread, never in the event loop.
 
 local ffi = require "ffi"
 local bit = require "bit"
@@ -42,7 +42,7 @@ char *strerror(int number);
 
 local AT_FDCWD, STATX_BASIC = -100, 0x7FF
 local LOCK_EX, LOCK_NB, F_OFD_SETLK, F_WRLCK = 2, 4, 37, 1
-local MODE = ffi.new("unsigned int", 416) -- 0640: the shipper reads by the folder's group
+local MODE = ffi.new("unsigned int", 416) -- 0640: the shipper reads through the directory's group
 
 local M = { RDONLY = 0, RDWR = 2, CREAT = 64, EXCL = 128, TRUNC = 512, ENOENT = 2, EINTR = 4, EEXIST = 17 }
 local CLOEXEC = 0x80000
@@ -73,13 +73,13 @@ function M.link(from, to) return checked(C.link(from, to), "link " .. to) end
 function M.unlink(path) return checked(C.unlink(path), "unlink " .. path) end
 function M.lock(fd) return checked(C.flock(fd, bit.bor(LOCK_EX, LOCK_NB)), "flock") end
 
--- Locks one byte until the file is closed. Like flock, and unlike plain fcntl locks, it belongs to the open file.
+-- Locks one byte until the file is closed. Like flock, and unlike plain fcntl locks, the open file owns the lock.
 function M.lock_byte(fd, byte)
     local range = ffi.new("struct spool_flock", { F_WRLCK, 0, byte, 1, 0 })
     return checked(C.fcntl(fd, F_OFD_SETLK, range), "lock")
 end
 
--- All of `length` bytes, or nil and why.
+-- Writes all `length` bytes, or returns nil and an error message.
 function M.write(fd, buffer, length, offset)
     buffer = ffi.cast("const char *", buffer)
     local written = 0
@@ -94,7 +94,7 @@ function M.write(fd, buffer, length, offset)
     return true
 end
 
--- The first 127 bytes of a small file, or nil and why.
+-- Returns the first 127 bytes of a file, or nil and an error message.
 function M.read(path)
     local fd, problem, number = M.open(path, M.RDONLY)
     if not fd then return nil, problem, number end
@@ -105,7 +105,7 @@ function M.read(path)
     return text, why
 end
 
--- A folder's entries are only on disk when the folder itself is synced.
+-- Directory entries are durable only after the directory itself is synced.
 function M.sync_folder(path)
     local fd, problem = M.open(path, M.RDONLY)
     if not fd then return nil, problem end
@@ -127,7 +127,7 @@ function M.names(path)
     return names
 end
 
--- Bytes a file takes on disk, and its time of change in seconds; nil when it is not there.
+-- Returns a file's disk usage in bytes and its mtime in seconds, or nil if it does not exist.
 function M.stat(path)
     local result = ffi.new("struct spool_statx")
     if C.statx(AT_FDCWD, path, 0, STATX_BASIC, result) < 0 then return nil end

@@ -1,8 +1,8 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A body has a deadline as a whole. nginx only ends clients that say nothing (client_body_timeout); one that sends a
--- byte now and then would keep its place for days. Called by intake.lua around the reading of each body, so it makes no
--- system call and no garbage. Where reading fails, the request ends without coming back here: what stands in a place
--- may be about a request that is gone, and is compared before anything is done about it.
+-- Enforces a deadline for reading a whole request body. nginx only times out silent clients (client_body_timeout), so a
+-- client that trickles bytes could hold its connection for days. This code runs around every body read, so it makes no
+-- system calls and no garbage. If a read fails, the request ends without calling finish(). An entry may therefore refer
+-- to a request that is gone, and is checked before it is acted on.
 
 local ffi = require "ffi"
 local base = require "resty.core.base"
@@ -24,16 +24,16 @@ local SWEEP_S = 1
 
 local request_type = ffi.typeof("struct reading_request *")
 local PLACES = config.open_files
-local places = ffi.new("struct reading_place[?]", PLACES) -- by file descriptor; a deadline of 0: nothing is being read
+local places = ffi.new("struct reading_place[?]", PLACES) -- by file descriptor; deadline 0 means no read
 local highest = 0
 
 local M = {}
 
--- The body of the current request is being read. Returns its place, for finish().
+-- Starts the deadline for the current request's body. Returns its index, for finish().
 function M.begin()
     local request = ffi.cast(request_type, base.get_request())
     local fd = request.connection.fd
-    if fd >= PLACES then return 0 end -- the limit of open files is not the collector's own: no deadline then
+    if fd >= PLACES then return 0 end -- the open-file limit is not the configured one: no deadline
     local place = places[fd]
     place.deadline, place.request, place.connection = clock.now() + config.body_deadline_s, request, request.connection
     if fd > highest then highest = fd end
@@ -44,12 +44,12 @@ function M.finish(fd)
     places[fd].deadline = 0
 end
 
--- nginx never frees a connection's structure, and lets it point to another request, or to none, when this one is gone.
+-- nginx never frees a connection structure. When a request ends, the structure points to another request or to none.
 local function is_same(place, fd)
     return place.connection.fd == fd and place.connection.request == place.request
 end
 
--- Ends the connections whose bodies are late: nginx reads the end, and gives up the request.
+-- Shuts down connections whose bodies are overdue. nginx then reads EOF and aborts the request.
 local function sweep()
     local now = clock.now()
     for fd = 0, highest do

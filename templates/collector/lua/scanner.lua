@@ -1,7 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A batch of events, checked and sliced: the collector's half of the contract "Event" (primetime/core/event.py is the
--- other). Called by intake.lua for every request, so it makes no garbage: where events begin and end is left in two
--- arrays, valid until the next scan.
+-- Validates a batch and finds the boundaries of its events. This is the collector's half of the event format;
+-- primetime/core/event.py is the other. It runs for every request, so it makes no garbage: the start and end offsets
+-- are left in two arrays, which are valid until the next scan.
 
 local ffi = require "ffi"
 local bit = require "bit"
@@ -15,7 +15,7 @@ local key_end, string_end, value = json.key_end, json.string_end, json.value
 ffi.cdef "int memcmp(const void *a, const void *b, size_t n);"
 
 local MAX_EVENTS, MAX_POS_MS, ULID_LENGTH = 100, 86400000, 26
-local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis keeps each (primetime/storage/classify.py)
+local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis stores both (primetime/storage/classify.py)
 local QUOTE, COMMA, OBJECT, ARRAY, ZERO, NINE = 0x22, 0x2C, 0x7B, 0x5B, 0x30, 0x39
 local ID, SHOW, POS = 1, 2, 4
 local NAMES = { [ID] = "id", [SHOW] = "show", [POS] = "pos_ms" }
@@ -29,11 +29,11 @@ local declared = {}
 for _, show in ipairs(config.shows) do declared[show] = true end
 local last_show, last_length = config.shows[1], #config.shows[1] -- most requests are about one show
 
-local only_show, only_user -- what a token is for, while a batch with one is scanned
+local only_show, only_user -- the token's claim, while a batch with a token is scanned
 
 local M = { starts = ffi.new("int32_t[?]", MAX_EVENTS), ends = ffi.new("int32_t[?]", MAX_EVENTS), breaks = false }
 
--- 26 reads without a branch: half the time of a loop that can stop early.
+-- 26 reads without a branch take half the time of a loop that can stop early.
 local function ulid(p, i, length)
     if p[i] ~= QUOTE or i + ULID_LENGTH + 1 > length or p[i + ULID_LENGTH + 1] ~= QUOTE then
         return fail(i, "has an id that is not a ULID")
@@ -67,7 +67,7 @@ local function position(p, i)
         pos_ms = pos_ms * 10 + p[i] - ZERO
         i = i + 1
     end
-    local after = p[i] -- a dot, say, and this is another number than the one that was read
+    local after = p[i] -- must end the number: after a dot, say, the value would differ from the digits read
     if i == start or pos_ms > MAX_POS_MS or (p[start] == ZERO and i - start > 1)
         or (after ~= COMMA and after ~= OBJECT + 2 and after > 0x20) then
         return fail(start, "has a pos_ms that is not a whole number from 0 to 86400000")
@@ -82,7 +82,7 @@ local function text(p, i, most, not_text, too_long)
     return after
 end
 
--- One event: i at its {; returns the position after its }, or -1.
+-- Scans one event, with i at its {. Returns the position after its }, or -1.
 local function event(p, i, length)
     local seen = 0
     i = space(p, i + 1)
@@ -135,8 +135,8 @@ local function event(p, i, length)
     return i + 1
 end
 
--- The number of events in `body`; or nil and a sentence that names the event's index and what is wrong.
--- `claim`: the show, and the viewer if any, that all of them have to be of.
+-- Returns the number of events in `body`, or nil and a message with the event's index and the problem.
+-- `claim` is the show, and optionally the viewer, that all events must belong to.
 function M.scan(body, claim)
     only_show, only_user = claim and claim.show, claim and claim.viewer
     local p, length, count = ffi.cast(bytes, body), #body, 0

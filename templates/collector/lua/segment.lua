@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A segment's life on disk, from reserved space to sealed file: the contract "Spool". Runs in a thread of the pool,
--- called by keeper.lua and committer.lua; keeps no state, since each call may meet another Lua VM.
+-- A segment's life cycle on disk, from preallocated space to sealed file. Runs in a pool thread. Holds no state,
+-- because each call may run in a different Lua VM.
 
 local ffi = require "ffi"
 local clock = require "collector.clock"
@@ -24,9 +24,9 @@ local function path_of(spool, ulid, worker, number)
     return ("%s/%s-w%02d-%010d"):format(spool, ulid, worker, number)
 end
 
--- Writes zeros to the first `length` bytes, a little at a time: a commit's sync queues behind each. To write to a block
--- that is only reserved costs each sync of a record another write, of the block's state, and with a journal a commit
--- of that. On a slow disk the rest stays reserved after `most_s`: somebody may be about to need this segment.
+-- Zero-fills the first `length` bytes in small steps, because a commit's sync queues behind each step. Writing to a
+-- block that is only reserved adds a metadata write to each record's sync, and a journal commit if there is a journal.
+-- On a slow disk, the rest stays only reserved after `most_s`, because the segment may be needed soon.
 local function fill_with_zeros(fd, length, most_s)
     local zeros, ends, ok, problem = ffi.new("char[?]", ZEROS), clock.exact() + most_s, true, nil
     for offset = 0, length - 1, ZEROS do
@@ -39,19 +39,19 @@ local function fill_with_zeros(fd, length, most_s)
 end
 
 local function fill(fd, number, reserve, filled, most_s)
-    local ok, problem = posix.lock(fd) -- held from birth: a reader never sees an open segment without its lock
+    local ok, problem = posix.lock(fd) -- held from creation: a reader never sees a live segment unlocked
     if ok then ok, problem = posix.reserve(fd, reserve) end
     if ok then ok, problem = fill_with_zeros(fd, filled, most_s) end
-    if ok then ok, problem = posix.set_time(fd, number) end -- what for: slot.lua, last_number
+    if ok then ok, problem = posix.set_time(fd, number) end -- read by last_number in slot.lua
     if ok then ok, problem = posix.sync(fd) end
     return ok, problem
 end
 
--- Reserves the space of segment `number` before anybody waits for it, and fills the first part of it with zeros, for at
--- most `most_s`. Returns its open, locked file.
+-- Preallocates segment `number` before it is needed, and zero-fills its first part for at most `most_s`. Returns its
+-- open, locked file descriptor.
 function M.prepare(spool, worker, number, reserve, filled, most_s, budget, ulid)
     local path = next_path(spool, worker)
-    posix.unlink(path) -- one that a killed worker has left
+    posix.unlink(path) -- left by a killed worker
     local used, unknown = survey.usage(spool)
     if not used then return nil, unknown end
     if used + reserve > budget then
@@ -68,8 +68,8 @@ function M.prepare(spool, worker, number, reserve, filled, most_s, budget, ulid)
     return nil, problem
 end
 
--- Makes the prepared file segment `number`: the number is on disk before the segment appears. Returns true, and whether
--- the shipper has said that it reads records that have unverified events.
+-- Turns the prepared file into segment `number`. The number is on disk before the segment appears. Returns true, and
+-- whether the shipper has declared that it reads records with unverified events.
 function M.begin(spool, ulid, worker, number)
     if not posix.stat(next_path(spool, worker)) then return nil, "the space reserved for the next segment is gone" end
     local ok, problem = slot.publish_number(spool, worker)
@@ -80,10 +80,10 @@ function M.begin(spool, ulid, worker, number)
     return true, posix.stat(spool .. "/spool.P2") ~= nil
 end
 
--- Writes and syncs one record at `offset`. Its lines are at `address`, a pointer into the worker's memory as a number;
--- the room before them is for the header, so that one write does. Returns the offset after the record.
--- `more`, if any, is where the record's other lines are, `more_bytes` long; `count` is of all. `unverified` is how many
--- the header says to be so, the last ones; nil: it says nothing.
+-- Writes and syncs one record at `offset`, and returns the offset after it.
+-- `address` points to the event lines in the worker's memory, as a number. The space before them is for the header, so
+-- that one write is enough. `more`, if given, points to another `more_bytes` of lines. `count` covers both parts.
+-- `unverified` is the number of trailing events that the header marks as unverified; nil writes a P1 header.
 function M.append(fd, offset, sequence, address, bytes, count, received_ms, more, more_bytes, unverified)
     local lines = ffi.cast("char *", ffi.cast("uintptr_t", address))
     local whole = bytes + (more_bytes or 0)
@@ -103,9 +103,9 @@ function M.append(fd, offset, sequence, address, bytes, count, received_ms, more
     return offset + #header + whole
 end
 
--- Ends a segment at `bytes`, and closes its file in any case: without its lock, the shipper closes what is left open.
--- The last line goes into reserved space before the rest of that is given back, so a full disk cannot stop it.
--- A damaged file is never synced again: a second sync may say that lost pages are on disk.
+-- Seals a segment at `bytes`. Always closes the file: once the lock is free, the shipper closes an unsealed segment.
+-- The trailer is written into reserved space before the rest is released, so a full disk cannot prevent it.
+-- A damaged file is never synced again, because a second sync may report success for lost pages.
 function M.seal(spool, ulid, worker, number, fd, bytes, records, events, damaged)
     local path = path_of(spool, ulid, worker, number)
     local last = ("E1 %d %d %d\n"):format(records, events, bytes)

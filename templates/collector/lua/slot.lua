@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A worker's place in the spool: its ULID, its two digits WW, and the last number that WW has used with that ULID.
--- Runs in a thread of the pool, called by keeper.lua; keeps no state, since each call may meet another Lua VM.
+-- A worker's slot ("place") in the spool: a ULID, two digits WW, and the last segment number used with both. Runs in a
+-- pool thread. Holds no state, because each call may run in a different Lua VM.
 
 local posix = require "collector.posix"
 
@@ -24,7 +24,7 @@ local function new_ulid(now_ms)
     return table.concat(letters)
 end
 
--- Writes `text` to the file `draft`; publishing it under its own name is then one step, whole or not at all.
+-- Writes and syncs the temporary file `draft`, which can then be published atomically under its final name.
 local function write_draft(draft, text)
     local fd, problem = posix.open(draft, posix.RDWR + posix.CREAT + posix.TRUNC)
     if not fd then return nil, problem end
@@ -34,7 +34,7 @@ local function write_draft(draft, text)
     return ok, why
 end
 
--- Made once, by whichever worker is first: a link never replaces what is there.
+-- Creates a file once. The first worker wins, because link never replaces an existing file.
 local function make_once(spool, path, text)
     local draft = path .. "." .. posix.pid()
     local ok, problem = write_draft(draft, text)
@@ -67,7 +67,7 @@ local function prefix(spool, worker)
     return ("%s/w%02d"):format(spool, worker)
 end
 
--- Whether a place has ever had a number. A spool without a list of them is an older one, which says nothing: then yes.
+-- Returns whether a slot has ever had a number. An older spool has no list of slots: then assume that it has.
 local function was_used(spool, worker)
     return (posix.read(places_path(spool)) or ""):sub(worker + 1, worker + 1) ~= "-"
 end
@@ -81,8 +81,8 @@ local function note_use(spool, worker)
     return ok, why
 end
 
--- In two steps, so that a full disk shows in the first one, while nobody waits. The place's ULID stands behind the
--- number where it is not the spool's.
+-- Step one of two (see publish_number), so that a full disk fails here, while no request waits. The slot's ULID follows
+-- the number if it differs from the spool's.
 function M.draft_number(spool, worker, number, ulid)
     local own = ulid and ulid .. "\n" ~= posix.read(spool .. "/spool.ulid") and " " .. ulid or ""
     return write_draft(prefix(spool, worker) .. ".number.new", number .. own .. "\n")
@@ -99,12 +99,12 @@ function M.publish_number(spool, worker)
     return posix.sync_folder(spool)
 end
 
--- The last number used by `worker`, and its ULID. Numbers that were lost begin anew with a ULID that no segment has had:
--- the stores know segments by both, and take one that they have seen for shipped.
+-- Returns the last number used by `worker`, and its ULID. If the number file was lost, numbering restarts under a new
+-- ULID: the stores identify a segment by both, and would treat a repeated name as already shipped.
 --
--- A crash between writing a number and showing its segment would leave a gap, which
--- is the sign of a loss; segment.prepare therefore writes the number it is meant for into the time of `.next`: when it
--- is the last number used, that segment has never appeared, and the number is given back.
+-- A crash between writing a number and creating its segment would leave a gap, which signals data loss. So
+-- segment.prepare stores the intended number in the mtime of `.next`. If that equals the last number used, the segment
+-- never appeared, and the number is used again.
 local function last_number(spool, ulid, worker, now_ms)
     local path = prefix(spool, worker) .. ".number"
     local text, problem, missing = posix.read(path)
@@ -128,14 +128,14 @@ local function last_number(spool, ulid, worker, now_ms)
     local names, why = posix.names(spool)
     if not names then return nil, why end
     local pattern = ("^%s%%-w%02d%%-(%%d+)%%."):format(ulid, worker)
-    for _, name in ipairs(names) do -- a number file that went back in time must never lead to overwriting a segment
+    for _, name in ipairs(names) do -- a stale number file must never cause a segment to be overwritten
         number = math.max(number, tonumber(name:match(pattern)) or 0)
     end
     return number, ulid
 end
 
--- Takes the first free WW, by locking that byte of spool.ulid: workers of the old configuration keep theirs while they
--- finish, and a killed worker's is free again. Returns the file that holds the lock, WW, its last number, its ULID.
+-- Claims the first free WW by locking that byte of spool.ulid. After a reload, old workers hold their slots until they
+-- exit, and a killed worker's slot is free again. Returns the lock's descriptor, WW, its last number and its ULID.
 function M.claim(spool, now_ms)
     local ulid, problem = spool_ulid(spool, now_ms)
     if not ulid then return nil, problem end
@@ -153,7 +153,7 @@ function M.claim(spool, now_ms)
     return nil, "all 100 places in " .. spool .. " are taken"
 end
 
--- Gives the place back, with the space reserved for a segment that will not come. `next` may be nil.
+-- Releases the slot, and deletes the preallocated file of the unused next segment. `next` may be nil.
 function M.release(spool, worker, lock, next)
     if next then
         posix.unlink(prefix(spool, worker) .. ".next")
@@ -163,7 +163,7 @@ function M.release(spool, worker, lock, next)
     return posix.close(lock)
 end
 
--- Gives the place back as a crash would, `.next` included: the next claim finds out what has become of its number.
+-- Releases the slot as a crash would, leaving `.next`. The next claim determines whether its number was used.
 function M.abandon(lock, next)
     posix.close(next)
     return posix.close(lock)

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- What lies in the spool. Runs in a thread of a pool, called by segment.lua and lookout.lua; keeps no state, since each
--- call may meet another Lua VM.
+-- Measures the spool's contents. Runs in a pool thread. Holds no state, because each call may run in a different Lua
+-- VM.
 
 local posix = require "collector.posix"
 
@@ -17,15 +17,15 @@ local function usage(spool, names)
     return total
 end
 
--- What the spool takes on disk. Reserved space counts: the budget is never overrun, however fast events come.
+-- Returns the spool's disk usage. Reserved space counts, so the budget is never exceeded, however fast events arrive.
 function M.usage(spool)
     local names, problem = posix.names(spool)
     if not names then return nil, problem end
     return usage(spool, names)
 end
 
--- The same, how many segments there are, and when the oldest event in them was received (epoch milliseconds; 0 when
--- there is none). Segments are read to their first line, of each writer up to the first that has one.
+-- Returns the disk usage, the number of segments, and the receive time of the oldest event (epoch milliseconds, or 0).
+-- Reads only the first line of each source's segments, up to the first segment that has a record.
 function M.look(spool)
     local names, problem = posix.names(spool)
     if not names then return nil, problem end

@@ -1,8 +1,9 @@
 -- Managed by primetime (roles/collector); edits are lost
--- A viewer's token, signed by the app's own backend: v1.ENDS.SHOW.VIEWER.SIGNATURE, where ENDS is epoch seconds, VIEWER is
--- percent-encoded, and SIGNATURE the first 16 bytes of HMAC-SHA256 over all before the last dot, in base64url. It comes
--- as `Authorization: Bearer` or, from beacons, which have no headers, as `?t=`. A viewer `*` is a backend of one's own,
--- which sends for everyone. The keys are two, so that one can be changed while the other is in use.
+-- Viewer tokens, signed by the app's backend: v1.ENDS.SHOW.VIEWER.SIGNATURE. ENDS is the expiry in epoch seconds, and
+-- VIEWER is percent-encoded. SIGNATURE is the first 16 bytes of the HMAC-SHA256 of everything before the last dot, in
+-- base64url. A token comes in `Authorization: Bearer`, or in `?t=` from beacons, which cannot set headers. The viewer
+-- `*` is a trusted backend that sends for everyone. There are two keys, so that one can be rotated while the other is
+-- in use.
 
 local ffi = require "ffi"
 local config = require "collector.config"
@@ -25,7 +26,7 @@ if config.tokens ~= "off" then
     for key in io.lines(config.token_keys) do keys[#keys + 1] = key end
 end
 
--- `marks`: events that come without a good token are accepted, and stored as unverified.
+-- `marks`: events without a valid token are accepted, and stored as unverified.
 local M = { required = config.tokens == "required", marks = config.tokens == "marked" }
 
 local function is_signed(text, signature)
@@ -38,7 +39,7 @@ local function is_signed(text, signature)
     return good
 end
 
--- What the request's token says, as { show, viewer }; or nil, the word it is counted by, and a sentence.
+-- Returns the token's claim, { show, viewer }; or nil, the metric label for the failure, and an error message.
 local function read()
     local token = (ngx.var.http_authorization or ""):match("^[Bb]earer +(%S+)$") or ngx.var.arg_t
     if not token then return nil, "none", "a token is needed: send Authorization: Bearer TOKEN, or ?t=TOKEN" end
@@ -54,7 +55,7 @@ local function count(word)
     ngx.shared.counters:incr("tokens " .. word, 1, 0)
 end
 
--- Before a body is read: what the token allows; or nil, and when tokens are required the status and the sentence.
+-- Call before reading the body. Returns the claim; or nil, plus an HTTP status and a message if tokens are required.
 function M.check()
     local claim, word, sentence = read()
     if claim then return claim end
@@ -64,7 +65,7 @@ function M.check()
     return nil, 401, sentence
 end
 
--- After it was understood: whether its viewer may send so many events now; or nil, the status and the sentence.
+-- Applies the viewer's rate limit to a valid batch. Returns true, or nil, an HTTP status and an error message.
 function M.spend(claim, events)
     if claim.viewer then
         local so_far = sent:incr(claim.show .. " " .. claim.viewer, events, 0, WINDOW_S) or 0
@@ -81,7 +82,7 @@ function M.spend(claim, events)
     return true
 end
 
--- Events of another show or viewer than the token's.
+-- Counts a batch whose show or viewer differs from its token's.
 function M.stray()
     count("stray")
 end

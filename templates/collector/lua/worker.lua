@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Starts the two loops of a worker process, when nginx starts it: also after a crash, and after a reload. Beside them
--- it tells, a few times a second, what it has counted and whether it takes traffic.
+-- Starts a worker's committer and keeper loops whenever nginx starts the worker, including after a crash or a reload.
+-- Also publishes the worker's counters and readiness a few times a second.
 
 local committer = require "collector.committer"
 local counters = require "collector.counters"
@@ -10,12 +10,12 @@ local reading = require "collector.reading"
 
 local NEVER_S = 1e9
 local GLANCE_S = 0.02
-local READY_FOR_S = 3 -- a worker that stands still for longer does not count as ready
+local READY_FOR_S = 3 -- a worker that is stuck for longer does not count as ready
 
 local M = {}
 
--- An exiting nginx ends pending timers at once, and then itself as soon as no timer is left; it does not wait for
--- threads. So this one is pending for ever, and holds the worker until its segments are sealed.
+-- An exiting nginx fires pending timers at once, and exits as soon as no timer is left, without waiting for threads.
+-- This timer stays pending until then, and keeps the worker alive until its segments are sealed.
 local function see_off()
     committer.wake()
     while not keeper.done do ngx.sleep(GLANCE_S) end
