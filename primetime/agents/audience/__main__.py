@@ -72,7 +72,7 @@ def _settle(options: argparse.Namespace, config: Config) -> int:
         reason = str(error).strip().splitlines()[-1]
         raise PrimetimeError(f"PostgreSQL: {reason}: nothing has changed, run this again when it answers") from error
     for audience, failure in result.wrong.items():
-        logging.error("audience %s has the viewers that it had before: %s", audience, failure)
+        logging.error("audience %s retains its previous viewers: %s", audience, failure)
     if options.json:
         print(msgspec.json.encode(result).decode())
     return 3 if result.wrong else 0

@@ -106,10 +106,7 @@ class Lookup:
             self._connection.finish()
             self._connection = None
         callbacks = [
-            callback
-            for batch in (self._in_flight, self._waiting)
-            for of_viewer in batch.values()
-            for callback in of_viewer
+            callback for batch in (self._in_flight, self._waiting) for pending in batch.values() for callback in pending
         ]
         self._in_flight, self._waiting = {}, {}
         for callback in callbacks:

@@ -53,7 +53,7 @@ class Settled:
 def settle(
     config: Config,
     shows: Sequence[str] | None = None,
-    say: Progress = lambda _: None,
+    progress: Progress = lambda _: None,
     removed: Sequence[str] = (),
 ) -> Settled:
     """Write the files of `shows` (None: those that are due, if any), and rebuild all tables from all files.
@@ -77,13 +77,13 @@ def settle(
             for show in removed:
                 shutil.rmtree(parquet.file_of(config.parquet, show).parent, ignore_errors=True)
             for show in shows:
-                say(f"writing the file of {show}")
+                progress(f"writing the file of {show}")
                 with connect_duckdb(config, work) as duck:
                     result.shows[show] = parquet.write(duck, postgres, show, config.parquet, work)
             with connect_duckdb(config, work) as duck, postgres.transaction():
                 swap.begin(postgres)
                 if parquet.shows(config.parquet):
-                    _build_tables(config, postgres, duck, work, result, say)
+                    _build_tables(config, postgres, duck, work, result, progress)
                 swap.finish(postgres, READERS)
                 due.record_files(postgres, config, result.shows, removed)
     return result
@@ -121,7 +121,7 @@ def _build_tables(
     duck: DuckDBPyConnection,
     work: Path,
     result: Settled,
-    say: Progress,
+    progress: Progress,
 ) -> None:
     newest_first = parquet.shows_newest_first(duck, config.parquet)
     parquet.bring(postgres, "SELECT viewer, friend FROM friends", work / "friends.csv")
@@ -133,20 +133,20 @@ def _build_tables(
     (work / "friends.csv").unlink()
     steps = _steps(config, newest_first)
     if config.spark:
-        spark.compute(config, steps, duck, work, say)
+        spark.compute(config, steps, duck, work, progress)
     else:
         for table, query in steps:
-            say(f"computing {table}")
+            progress(f"computing {table}")
             duck.execute(f"CREATE TABLE {table} AS {query}")
     duck.execute(f"CREATE TABLE lists AS {LISTS if config.suggestions else NO_LISTS}")
     duck.execute("CREATE TABLE audience_members (audience VARCHAR, viewer VARCHAR)")
     parquet.confine(duck, config.parquet)
     for number, (name, audience) in enumerate(config.audiences.items()):
-        say(f"looking for audience {name}")
+        progress(f"looking for audience {name}")
         _insert_members(postgres, duck, name, audience.sql or f"SELECT viewer FROM audience_{number}", result)
     duck.execute(f"CREATE VIEW answers AS {ANSWERS}")
     for table, query in _published(bool(config.suggestions)):
-        say(f"bringing {table} into PostgreSQL")
+        progress(f"bringing {table} into PostgreSQL")
         result.rows[table] = swap.fill(postgres, duck, table, query, work)
 
 

@@ -53,7 +53,7 @@ def text_at(keys: Sequence[str]) -> str:
 
 
 def compute(
-    config: Config, steps: Iterable[tuple[str, str]], duck: DuckDBPyConnection, work: Path, say: Progress
+    config: Config, steps: Iterable[tuple[str, str]], duck: DuckDBPyConnection, work: Path, progress: Progress
 ) -> None:
     """Compute the tables in Spark, and expose them as DuckDB views. Raises PrimetimeError with Spark's reason."""
     job = Job(
@@ -68,13 +68,13 @@ def compute(
     duck.execute(f"COPY friends TO {literal(str(job.friends))} (FORMAT parquet)")
     job_file, log = work / "job.json", work / "spark.log"
     job_file.write_bytes(msgspec.json.encode(job, enc_hook=str))
-    _run(config, job_file, log, say)
+    _run(config, job_file, log, progress)
     for table, _ in job.steps:
         files = literal(str(job.made / table / "*.parquet"))
         duck.execute(f"CREATE VIEW {table} AS SELECT * FROM read_parquet({files})")
 
 
-def _run(config: Config, job_file: Path, log: Path, say: Progress) -> None:
+def _run(config: Config, job_file: Path, log: Path, progress: Progress) -> None:
     paths = [os.environ.get("PYTHONPATH"), str(config.spark)]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, paths)), "SPARK_LOCAL_IP": "127.0.0.1"}
     command = [sys.executable, "-m", __name__, str(job_file)]
@@ -85,7 +85,7 @@ def _run(config: Config, job_file: Path, log: Path, say: Progress) -> None:
         assert process.stdout
         try:
             for table in process.stdout:
-                say(f"computing {table.strip()}")
+                progress(f"computing {table.strip()}")
         except BaseException:
             process.kill()
             process.stdout.read()  # wait for the JVM to exit: it writes to a directory that is about to be removed

@@ -77,7 +77,7 @@ class _Server(socketserver.ThreadingTCPServer):
         except ConnectionError:  # the client disconnected before it was accepted
             raise
         except OSError as error:  # the listening socket is broken, and polling it again would spin
-            raise PrimetimeError(f"the port for metrics is lost: {error}") from error
+            raise PrimetimeError(f"the metrics socket failed: {error}") from error
 
     def process_request(self, request: Any, client_address: Any) -> None:
         if self._slots.acquire(blocking=False):
@@ -103,7 +103,7 @@ def read_fresh_status(path: Path) -> dict[str, Any]:
         raise PrimetimeError(f"{path}: not there yet: the shipper has just started") from error
     age_s = time.time() - status["at_ms"] / 1000
     if age_s > STALE_S:
-        raise PrimetimeError(f"{path}: {age_s:.0f} s old: the shipper's supervisor stands still")
+        raise PrimetimeError(f"{path}: {age_s:.0f} s old: the shipper's supervisor is stuck")
     return status
 
 

@@ -50,7 +50,7 @@ class Gaps:
             return False
         lost = {}
         for start, end in runs:
-            log.error("%s: segments %d to %d are lost: gone without having been stored", source, start, end)
+            log.error("%s: segments %d to %d are lost: they disappeared before they were stored", source, start, end)
             row = replace(rows.get(start, Row()), state=LOST)
             lost[SegmentId(source, start)] = row.noted(last=str(end))
         self._ledger.write(lost)

@@ -21,7 +21,7 @@ from primetime.agents.shipper.gaps import Gaps
 from primetime.agents.shipper.lane_status import Progress
 from primetime.agents.shipper.returned_segments import ReusedNames, matching_row
 from primetime.agents.shipper.segment_cleanup import Awaited, SegmentCleanup
-from primetime.agents.shipper.sink import Part, SinkSettings
+from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
@@ -73,29 +73,29 @@ class Settings(SinkSettings):
     dead_letters: int
 
 
-def make(part: Part, settings: Settings) -> HbaseSink:
+def make(assignment: Assignment, settings: Settings) -> HbaseSink:
     keep_freed_memory()
     (host, port), *others = ((host, settings.port) for host in settings.hosts)
     awaited = {
-        name: Awaited(Progress(part.run, name, sink.lanes).passed, sink.grace_s, sink.keep_s)
-        for name, sink in part.sinks.items()
+        name: Awaited(Progress(assignment.run, name, sink.lanes).passed, sink.grace_s, sink.keep_s)
+        for name, sink in assignment.sinks.items()
         if sink is not settings
     }
     hbase = DirectHbase(host, port, settings.timeout_s, user="shipper", others=others)
     return HbaseSink(
-        part.spool,
+        assignment.spool,
         hbase,
         for_events=hbase.another(),
-        mine=part.has,
+        owns=assignment.has,
         batch_events=settings.batch_events,
         others=awaited,
         most_dead_letters=settings.dead_letters,
-        forgotten=forgotten_cache.from_hbase(hbase, part.run),
+        forgotten=forgotten_cache.from_hbase(hbase, assignment.run),
     )
 
 
 class HbaseSink:
-    """Ships the segments that `mine` accepts. After a `retryable` error, the next `step` retries the same batch.
+    """Ships the segments that `owns` accepts. After a `retryable` error, the next `step` retries the same batch.
 
     With a second client in `for_events`, HBase stores the next batch while the ledger is written for the previous one.
     """
@@ -108,14 +108,14 @@ class HbaseSink:
         hbase: Hbase,
         *,
         for_events: Hbase | None = None,
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         others: Mapping[str, Awaited] | None = None,
         most_dead_letters: int = MAX_PER_SOURCE,
         settle_s: float = SETTLE_S,
         forgotten: ForgottenCache | None = None,
     ) -> None:
-        self._spool, self._hbase, self._owns = spool, for_events or hbase, mine
+        self._spool, self._hbase, self._owns = spool, for_events or hbase, owns
         self._sends_ahead = for_events is not None
         self._batch_events = batch_events
         self._forgotten = forgotten
@@ -219,7 +219,7 @@ class HbaseSink:
             if read or self._spool.exists(segment):
                 continue
             shipment = self._shipments[segment]
-            log.error("%s: lost: removed by somebody when %d bytes of it were stored", segment, shipment.row.bytes)
+            log.error("%s: lost: deleted from the spool after only %d bytes were stored", segment, shipment.row.bytes)
             self._ledger.write({segment: replace(shipment.row, state=LOST)})
             shipment.close()
             del self._shipments[segment]

@@ -41,7 +41,7 @@ class Batch:
 
 
 class KinesisSink(PositionedSink[Batch]):
-    """Sends the sources that `mine` accepts. `connect` is retried until it returns a client."""
+    """Sends the sources that `owns` accepts. `connect` is retried until it returns a client."""
 
     retryable: tuple[type[Exception], ...] = (PrimetimeError,)
     may_start_late = True
@@ -53,13 +53,13 @@ class KinesisSink(PositionedSink[Batch]):
         stream: str,
         *,
         name: str = "kinesis",
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         selector: Selector | None = None,
         batch_events: int = 5000,
         rest_s: float = 0.0,
         settle_s: float = SETTLE_S,
     ) -> None:
-        super().__init__(spool, mine, batch_events, settle_s)
+        super().__init__(spool, owns, batch_events, settle_s)
         self.store = f"stream {stream}"
         self.repair_hint = f"`primetime archive SHOW --to kinesis:{stream}` sends a show from the store"
         self._stream, self._rest_s = Stream(stream, connect), rest_s
@@ -128,7 +128,7 @@ class Positions:
         except OSError as error:
             message = str(error)
         if message and message != self._last_error:
-            log.error("positions are not written, so events will be sent again after a restart: %s", message)
+            log.error("cannot save positions, so events will be sent again after a restart: %s", message)
         self._last_error = message
 
     def _path(self, source: str) -> Path:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from primetime.agents.shipper.sink import Part, Sink, SinkSettings
+from primetime.agents.shipper.sink import Assignment, Sink, SinkSettings
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -19,17 +19,17 @@ class Settings(SinkSettings):
     rest_s: float = 0.2  # pause after a partial batch, because AWS bills per record
 
 
-def make(part: Part, settings: Settings) -> Sink:
+def make(assignment: Assignment, settings: Settings) -> Sink:
     from primetime.agents.shipper.kinesis_lane import KinesisSink
     from primetime.agents.shipper.selector import Selector
     from primetime.drivers.aws.kinesis import StreamsDriver
 
     return KinesisSink(
-        part.spool,
+        assignment.spool,
         lambda: StreamsDriver(region=settings.region),
         settings.stream,
-        name=part.name_of(settings),
-        mine=part.has,
+        name=assignment.name_of(settings),
+        owns=assignment.has,
         selector=Selector(settings.shows, settings.types),
         batch_events=settings.batch_events,
         rest_s=settings.rest_s,

@@ -66,7 +66,7 @@ class OrphanCloser:
             os.fsync(fd)  # the sidecar must never claim more bytes than survive a power cut
         except OSError as error:  # no retry: a second fsync may report success for lost pages
             reason = f"cannot be synced: {error.strerror}"
-        reader = SegmentReader(fd, patience_s=0)
+        reader = SegmentReader(fd, error_timeout_s=0)
         while not reader.ended:
             reader.read(Closed(), 100_000)
         sidecar = {

@@ -32,23 +32,23 @@ class Applied(NamedTuple):
 
 
 class PositionedSink(Generic[Batch]):
-    """Consumes the sources that `mine` accepts, each from the position that the store reports."""
+    """Consumes the sources that `owns` accepts, each from the position that the store reports."""
 
     retryable: tuple[type[Exception], ...]
     store = ""  # the store's name in log messages
     repair_hint = ""  # tells the operator how to repair a gap or an invalid position
-    whole = False  # read records without splitting them into events (see SourceReader)
+    unsplit = False  # read records without splitting them into events (see SourceReader)
     may_start_late = False  # segments removed before the sink first ran are not reported as a gap
     forgotten: ForgottenCache | None = None  # viewers whose events are dropped
 
     def __init__(
         self,
         spool: Spool,
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         settle_s: float = SETTLE_S,
     ) -> None:
-        self._spool, self._owns, self._settle_s = spool, mine, settle_s
+        self._spool, self._owns, self._settle_s = spool, owns, settle_s
         self._batch_events = batch_events
         self._readers: dict[str, SourceReader] = {}
         self._pending: dict[str, tuple[Move, Batch]] = {}
@@ -116,12 +116,12 @@ class PositionedSink(Generic[Batch]):
         self._reloaded_s[source] = now
         position = self.position(source)
         if position != reader.position:
-            reader.go(position)
+            reader.seek(position)
 
     def _step(self, source: str, kinds: dict[int, Kind]) -> int:
         if source not in self._readers:
             self._readers[source] = SourceReader(
-                self._spool, source, self.position(source), self._settle_s, whole=self.whole
+                self._spool, source, self.position(source), self._settle_s, unsplit=self.unsplit
             )
         reader = self._readers[source]
         if source not in self._pending:
@@ -137,16 +137,20 @@ class PositionedSink(Generic[Batch]):
         del self._pending[source]
         if isinstance(result, str):  # the position was moved or lost in the store, or a response was lost
             log.warning(
-                "%s: %s is at %s, not at %s: going there", source, self.store, result or "no position", move.start
+                "%s: %s is at %s, not at %s: continuing from there",
+                source,
+                self.store,
+                result or "no position",
+                move.start,
             )
-            reader.go(result)
+            reader.seek(result)
             return 0
         if move.gap and (move.start or not self.may_start_late):
             log.error(
                 "%s: not in %s: %s to %s was removed before: %s",
                 *(source, self.store, move.start, move.end, self.repair_hint),
             )
-        reader.moved(move)
+        reader.advance(move)
         self._batches += 1
         self._events += result.events
         self._resent += result.resent

@@ -13,7 +13,7 @@ from pathlib import Path
 import redis
 
 from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
-from primetime.agents.shipper.sink import Part, SinkSettings
+from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.counts.client import FENCED, KEEP_S, Login, connect, script, through_sentinels
 from primetime.storage.counts.encoding import encode
 from primetime.storage.spool.directory import SegmentId, Spool
@@ -32,17 +32,19 @@ class Settings(SinkSettings):
     sentinel_port: int = 0
 
 
-def make(part: Part, settings: Settings) -> RedisSink:
+def make(assignment: Assignment, settings: Settings) -> RedisSink:
     login = Login(settings.user, Path(settings.password).read_text)
     if settings.sentinels:
         client = through_sentinels(login, [(host, settings.sentinel_port) for host in settings.sentinels])
     else:
         client = connect(login, host=settings.host, port=settings.port)
-    return RedisSink(part.spool, client, mine=part.has, batch_events=settings.batch_events, grace_s=settings.grace_s)
+    return RedisSink(
+        assignment.spool, client, owns=assignment.has, batch_events=settings.batch_events, grace_s=settings.grace_s
+    )
 
 
 class RedisSink(PositionedSink[bytes]):
-    """Counts the sources that `mine` accepts.
+    """Counts the sources that `owns` accepts.
 
     Out-of-memory errors (`noeviction`) are retryable: this sink waits for free memory while the HBase sink continues.
     """
@@ -56,12 +58,12 @@ class RedisSink(PositionedSink[bytes]):
         spool: Spool,
         client: redis.Redis,
         *,
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         grace_s: float = 0,
         settle_s: float = SETTLE_S,
     ) -> None:
-        super().__init__(spool, mine, batch_events, settle_s)
+        super().__init__(spool, owns, batch_events, settle_s)
         self._client = client
         self._keep_s = int(KEEP_S + grace_s)  # an event may be counted up to `grace_s` late
         self._apply = script(client)

@@ -52,7 +52,7 @@ def matching_row(fd: int, row: Row, state: State) -> Row | None:
     prefix = read_prefix(fd, row.bytes)
     if prefix is None or prefix[:2] != (row.records, row.read) or row.crc not in (0, prefix.crc):
         return None
-    if row.state == DONE and SegmentReader(fd, row.bytes, row.records, row.read, patience_s=0).read(state, 1):
+    if row.state == DONE and SegmentReader(fd, row.bytes, row.records, row.read, error_timeout_s=0).read(state, 1):
         return None
     return replace(row, crc=prefix.crc)
 
@@ -71,13 +71,13 @@ class ReusedNames:
         return segment in self._segments
 
     def add(self, segment: SegmentId) -> None:
-        log.warning("%s: another segment of this name was stored before: this one is shipped as a new one", segment)
+        log.warning("%s: a segment with this name is already stored: shipping this one under a new name", segment)
         self._segments.add(segment)
 
     def rename(self, scanned: Mapping[SegmentId, Kind]) -> None:
         """Rename the segments that no longer have a writer."""
         for segment in list(self._segments):
             if scanned.get(segment) in (Kind.SEALED, Kind.CLOSED):
-                log.info("%s: is %s now", segment, self._spool.rename_to_new_source(segment))
+                log.info("%s: renamed to %s", segment, self._spool.rename_to_new_source(segment))
             if scanned.get(segment) is not Kind.OPEN:
                 self._segments.discard(segment)

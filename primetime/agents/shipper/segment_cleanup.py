@@ -63,7 +63,7 @@ class SegmentCleanup:
                 if late := {name for name in blocking if name not in waiting.passed_s}:
                     self._ledger.write({segment: waiting.row.noted(**dict.fromkeys(late, "not waited for"))})
                     log.warning(
-                        "%s: removed before %s had it: that says what to do once it is back",
+                        "%s: removed before %s consumed it: that sink will log the repair command when it recovers",
                         segment,
                         " and ".join(sorted(late)),
                     )
@@ -84,7 +84,7 @@ class SegmentCleanup:
             self._spool.remove(segment)
         except OSError as error:
             if segment not in self._stuck:
-                log.error("%s: is stored, and cannot be removed: %s", segment, error)
+                log.error("%s: is stored, but cannot be removed: %s", segment, error)
             self._stuck.add(segment)
             return False
         self._stuck.discard(segment)

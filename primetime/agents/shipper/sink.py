@@ -37,7 +37,7 @@ class SinkSettings:
 
 
 @dataclass(frozen=True)
-class Part:
+class Assignment:
     """A lane's assignment: a subset of the workers that write to one spool."""
 
     spool: Spool

@@ -7,7 +7,7 @@ from dataclasses import MISSING, dataclass, fields
 from typing import Any
 
 from primetime.agents.shipper import hbase_sink, kinesis_sink, redis_sink, warehouse_sink
-from primetime.agents.shipper.sink import Part, Sink, SinkSettings
+from primetime.agents.shipper.sink import Assignment, Sink, SinkSettings
 from primetime.core.errors import PrimetimeError
 
 
@@ -16,7 +16,7 @@ class Kind:
     """A sink kind's settings class, and the factory that builds a lane's sink."""
 
     settings: type[SinkSettings]
-    make: Callable[[Part, Any], Sink]
+    make: Callable[[Assignment, Any], Sink]
 
 
 # In order of priority: a sink yields to those above it if its settings say so. HBase is always present. It stores every

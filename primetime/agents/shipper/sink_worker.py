@@ -32,7 +32,7 @@ class Throttle:
         self._others_are_behind, self._max_pause_s, self._share = others_are_behind, max_pause_s, share
         self._since: float | None = None
 
-    def waits(self) -> bool:
+    def should_wait(self) -> bool:
         """Return whether the lane should still pause for the other sinks."""
         if not self._others_are_behind():
             self._since = None
@@ -92,7 +92,7 @@ class Lane:
     def _step(self, batch_events: int) -> float:
         """Run one step, and return the seconds to wait before the next."""
         self._stepped = False
-        if self._throttle and not self._is_idle and self._throttle.waits():
+        if self._throttle and not self._is_idle and self._throttle.should_wait():
             return self._poll_idle_s
         started = time.monotonic()
         try:
@@ -100,7 +100,7 @@ class Lane:
         except self._sink.retryable as error:
             return self._back_off(error)
         if self._failing_since is not None:
-            log.info("works again after %.1f s", time.monotonic() - self._failing_since)
+            log.info("recovered after %.1f s", time.monotonic() - self._failing_since)
         self._failures, self._failing_since = 0, None
         self._stepped, self._is_idle = events > 0, events == 0
         if self._is_idle and self._throttle:

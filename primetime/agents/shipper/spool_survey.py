@@ -59,7 +59,7 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
     valid = {"hbase": tuple(hbase) == (0, 0, 0), "redis": redis == 0}
     seconds: list[tuple[int, int]] = []
     with spool.opened(segment) as fd:
-        reader = SegmentReader(fd, patience_s=0)
+        reader = SegmentReader(fd, error_timeout_s=0)
         for record in _records(reader, spool, segment, kind):
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
                 seconds.append((record.received_ms, reader.events - len(record.events)))
@@ -107,7 +107,7 @@ def pending(spool: Spool, positions: Mapping[str, str]) -> Iterator[tuple[bytes,
             continue
         after = int(offset) if segment.number == int(number) else 0
         with contextlib.suppress(FileNotFoundError), spool.opened(segment) as fd:
-            for record in _records(SegmentReader(fd, patience_s=0), spool, segment, kind):
+            for record in _records(SegmentReader(fd, error_timeout_s=0), spool, segment, kind):
                 at = record.payload_at
                 for index, event in enumerate(record.events):
                     if at >= after:

@@ -23,7 +23,7 @@ from primetime.agents.shipper.config import Config
 from primetime.agents.shipper.forgotten_cache import from_file
 from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.positioned_sink import PositionedSink
-from primetime.agents.shipper.sink import Part, SinkSettings
+from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.agents.shipper.sink_kinds import kind, lane_names, sink_of
 from primetime.agents.shipper.sink_worker import Lane, Throttle
 from primetime.storage.spool.directory import Spool
@@ -69,7 +69,7 @@ def _run_lane(config: Config, sinks: Mapping[str, SinkSettings], name: str, supe
     if settings.waits_s:
         higher_priority = takewhile(sink_name.__ne__, sinks)
         throttle = Throttle(lane_status.Backlog(config.run, higher_priority), settings.waits_s, settings.share)
-    sink = sink_kind.make(Part(Spool(config.spool), config.run, number, settings.lanes, sinks), settings)
+    sink = sink_kind.make(Assignment(Spool(config.spool), config.run, number, settings.lanes, sinks), settings)
     if isinstance(sink, PositionedSink):
         sink.forgotten = from_file(config.run)
     active_s, idle_s = (max(ms / 1000, settings.rest_s) for ms in (config.poll_active_ms, config.poll_idle_ms))
@@ -103,7 +103,7 @@ class Supervisor:
         for file in self._config.run.glob("lane-*.json"):
             file.unlink()
         self._spool.remove_orphans()
-        log.info("shipping %s by %s", self._config.spool, ", ".join(self._lanes))
+        log.info("shipping %s with lanes %s", self._config.spool, ", ".join(self._lanes))
         code = None
         try:
             while code is None and not stop.is_set():
@@ -124,7 +124,7 @@ class Supervisor:
                 child.deaths += 1
                 child.in_a_row = 0 if now > child.start_s + RESTART_MAX_S else min(child.in_a_row + 1, 10)
                 pause_s = min(2.0**child.in_a_row, RESTART_MAX_S)
-                log.error("%s: died with %s: starting it again in %d s", name, child.process.exitcode, pause_s)
+                log.error("%s: exited with code %s: restarting in %d s", name, child.process.exitcode, pause_s)
                 child.process, child.start_s = None, now + pause_s
             if now >= child.start_s:
                 child.process = _processes.Process(target=child.run, args=(os.getpid(),), name=name)
@@ -168,7 +168,7 @@ class Supervisor:
         if segments - kept.keys():
             return None
         for segment in sorted(segments):
-            log.error("%s: left: %s", segment, kept[segment])
+            log.error("%s: cannot be shipped: %s", segment, kept[segment])
         return 3
 
     def _stop(self) -> None:

@@ -40,12 +40,12 @@ class Batch:
 
 
 class WarehouseSink(PositionedSink[Batch]):
-    """Stores the sources that `mine` accepts."""
+    """Stores the sources that `owns` accepts."""
 
     # Invalid events are reported in the query result. An exception concerns PostgreSQL itself, and is temporary.
     retryable: tuple[type[Exception], ...] = (psycopg.Error,)
     store = "PostgreSQL"
-    whole = True
+    unsplit = True
     repair_hint = "`primetime warehouse rebuild` fills it"
 
     def __init__(
@@ -53,11 +53,11 @@ class WarehouseSink(PositionedSink[Batch]):
         spool: Spool,
         login: Login,
         *,
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         settle_s: float = SETTLE_S,
     ) -> None:
-        super().__init__(spool, mine, batch_events, settle_s)
+        super().__init__(spool, owns, batch_events, settle_s)
         self._login = login
         self._connection: Connection | None = None
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from primetime.agents.shipper.allocator import keep_freed_memory
-from primetime.agents.shipper.sink import Part, Sink, SinkSettings
+from primetime.agents.shipper.sink import Assignment, Sink, SinkSettings
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -19,10 +19,10 @@ class Settings(SinkSettings):
     password: str
 
 
-def make(part: Part, settings: Settings) -> Sink:
+def make(assignment: Assignment, settings: Settings) -> Sink:
     from primetime.agents.shipper.warehouse_lane import WarehouseSink
     from primetime.storage.warehouse.client import Login
 
     keep_freed_memory()
     login = Login(settings.host, settings.port, settings.user, Path(settings.password).read_text)
-    return WarehouseSink(part.spool, login, mine=part.has, batch_events=settings.batch_events)
+    return WarehouseSink(assignment.spool, login, owns=assignment.has, batch_events=settings.batch_events)

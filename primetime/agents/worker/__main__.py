@@ -50,10 +50,10 @@ def run(settings: config.Config, stop: threading.Event) -> None:
     if settings.metrics_address:
         metrics_server = Teller((settings.metrics_address, settings.metrics_port), consumer.metrics)
         threading.Thread(target=metrics_server.serve_forever, daemon=True).start()
-    log.info("taking messages of %s", ", ".join(queue.name for queue in settings.queues))
+    log.info("consuming %s", ", ".join(queue.name for queue in settings.queues))
     stop.wait()
     if not consumer.end(settings.drain_s):
-        log.warning("jobs took longer than %g s: their messages come again", settings.drain_s)
+        log.warning("jobs took longer than %g s: their messages will be redelivered", settings.drain_s)
 
 
 def _lifecycle(settings: config.Config, consumer: Consumer) -> InstanceLifecycle:

@@ -84,7 +84,7 @@ class Consumer:
     def metrics(self) -> str:
         """Return the metrics in Prometheus' text format."""
         with self._change:
-            counts, queue_names = dict(self._counts), [source.queue.name for source in self._in_flight]
+            counts, queue_names = dict(self._counts), [delivery.queue.name for delivery in self._in_flight]
         lines = ["# TYPE app_jobs_total counter"]
         lines += [f'app_jobs_total{{queue="{name}",outcome="{outcome}"}} {n}' for (name, outcome), n in counts.items()]
         lines += ["# TYPE app_jobs_held gauge"]
@@ -158,7 +158,7 @@ class Consumer:
             try:
                 self._queues.hide(source.url, message.receipt, source.visible_after_s)
             except (PrimetimeError, OSError) as error:
-                log.error("%s: message %s may be done twice: %s", source.name, message.id, error)
+                log.error("%s: message %s may be processed twice: %s", source.name, message.id, error)
         delivery.extension_stopped.set()
 
     def _work(self) -> None:
@@ -167,12 +167,12 @@ class Consumer:
             delivery = self._todo.get()
             delivery.started.set()
             try:
-                failure = "the worker ends" if self._stop.is_set() else self._run_job(delivery)
+                failure = "the worker is stopping" if self._stop.is_set() else self._run_job(delivery)
                 delivery.done.set()
                 delivery.extension_stopped.wait(RETRY_S)  # an extension in progress would hide the message again
                 self._finish(delivery, failure)
             except (PrimetimeError, OSError) as error:
-                log.error("%s: message %s will come again: %s", delivery.queue.name, delivery.message.id, error)
+                log.error("%s: message %s will be redelivered: %s", delivery.queue.name, delivery.message.id, error)
             finally:
                 delivery.done.set()
                 with self._change:
@@ -201,4 +201,4 @@ class Consumer:
         try:
             self._queues.hide(source.url, message.receipt, after_s)
         except NotThere:
-            log.info("%s: message %s is with another worker already", source.name, message.id)
+            log.info("%s: message %s was already received by another worker", source.name, message.id)

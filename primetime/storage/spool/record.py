@@ -27,15 +27,15 @@ class Record(NamedTuple):
     payload_at: int
     end: int
     received_ms: int
-    events: list[bytes]  # one item per event; if parsed with `whole`, a single item with one line per event
+    events: list[bytes]  # one item per event; if parsed with `unsplit`, a single item with one line per event
     crc: int = 0  # from the header, already checked
-    whole: int = 0  # if parsed with `whole`, the number of events; otherwise 0
+    unsplit_count: int = 0  # if parsed with `unsplit`, the number of events; otherwise 0
     unverified: int = 0  # number of events, at the end of the record, that had no valid token
 
     @property
     def number(self) -> int:
         """The number of events."""
-        return self.whole or len(self.events)
+        return self.unsplit_count or len(self.events)
 
     def has_verified(self, index: int) -> bool:
         """Return whether the event at `index` had a valid token, or came from a collector that marks no events."""
@@ -64,7 +64,9 @@ class Truncated(NamedTuple):
     events: int = 0
 
 
-def parse(buffer: bytes, at: int, base: int, seq: int, whole: bool = False) -> Record | Trailer | Malformed | Truncated:
+def parse(
+    buffer: bytes, at: int, base: int, seq: int, unsplit: bool = False
+) -> Record | Trailer | Malformed | Truncated:
     """Parse the item at `buffer[at]`, which is at offset `base + at` of its segment.
 
     `buffer` must contain no zero bytes (unwritten space). `seq` is the sequence number that the record must have. With
@@ -83,7 +85,7 @@ def parse(buffer: bytes, at: int, base: int, seq: int, whole: bool = False) -> R
     crc, view = int(checksum, 16), memoryview(buffer)
     if crc32(view[payload_at:end], crc32(view[at : payload_at - _CRC_AND_NEWLINE])) != crc:
         return Malformed("wrong checksum")
-    if whole:  # the checksum matches, so the header's event count can be trusted
+    if unsplit:  # the checksum matches, so the header's event count can be trusted
         return Record(
             base + at, base + payload_at, base + end, int(received_ms), [buffer[payload_at : end - 1]], crc, int(count)
         )

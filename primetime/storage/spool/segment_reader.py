@@ -62,14 +62,14 @@ class SegmentReader:
         records: int = 0,
         events: int = 0,
         *,
-        patience_s: float = UNREADABLE_S,
-        whole: bool = False,
+        error_timeout_s: float = UNREADABLE_S,
+        unsplit: bool = False,
     ) -> None:
         self.offset, self.records, self.events = offset, records, events
-        self._error_timeout_s, self._unreadable_since = patience_s, float("inf")
+        self._error_timeout_s, self._unreadable_since = error_timeout_s, float("inf")
         self.finished = False
         self.fault: Fault | None = None
-        self._fd, self._whole = fd, whole
+        self._fd, self._unsplit = fd, unsplit
         self._from_start = offset == 0  # and never read while live: only then is its verdict final
         self._buffer, self._base, self._at = b"", offset, 0
         self._chunk = _CHUNK_MIN
@@ -101,7 +101,7 @@ class SegmentReader:
         count, until = 0, self.offset + _MAX_READ_BYTES
         self._update_state(state)
         while count < max_events and self.offset < until and not self.ended:
-            item = parse(self._buffer, self._at, self._base, self.records + 1, self._whole)
+            item = parse(self._buffer, self._at, self._base, self.records + 1, self._unsplit)
             if isinstance(item, Record):
                 records.append(item)
                 count += item.number
@@ -204,7 +204,7 @@ class SegmentReader:
         If the segment is intact and ends at or before the offset, its writer (or a power cut) rolled back data that was
         never acknowledged. But a cursor that counts fewer records or events than the segment has is wrong.
         """
-        reread = SegmentReader(self._fd, patience_s=0)
+        reread = SegmentReader(self._fd, error_timeout_s=0)
         while not reread.ended:
             reread.read(state, 100_000)
         if reread.fault:

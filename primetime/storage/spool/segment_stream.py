@@ -41,12 +41,12 @@ class Move:
     events: list[bytes] = field(default_factory=list)
     quarter: int = 0
     gap: bool = False
-    whole: int = 0
+    unsplit_count: int = 0
     unverified: list[bytes] = field(default_factory=list)
 
     @property
     def count(self) -> int:
-        return self.whole or len(self.events) + len(self.unverified)
+        return self.unsplit_count or len(self.events) + len(self.unverified)
 
 
 class SourceReader:
@@ -56,14 +56,14 @@ class SourceReader:
     """
 
     def __init__(
-        self, spool: Spool, source: str, position: str, settle_s: float = SETTLE_S, *, whole: bool = False
+        self, spool: Spool, source: str, position: str, settle_s: float = SETTLE_S, *, unsplit: bool = False
     ) -> None:
-        self._spool, self._source, self._settle_s, self._whole = spool, source, settle_s, whole
+        self._spool, self._source, self._settle_s, self._unsplit = spool, source, settle_s, unsplit
         self._reader: SegmentReader | None = None
         self._fd = -1
-        self.go(position)
+        self.seek(position)
 
-    def go(self, position: str) -> None:
+    def seek(self, position: str) -> None:
         """Continue from `position`, and discard anything read ahead."""
         self.close()
         matched = POSITION.fullmatch(position or "1:0")
@@ -73,12 +73,12 @@ class SourceReader:
         self.number, self._offset = int(matched[1]), int(matched[2])
         self._missing_since: float | None = None
 
-    def moved(self, move: Move) -> None:
+    def advance(self, move: Move) -> None:
         """Advance past `move`, which the sink has applied."""
         if move.end.partition(":")[0] == str(self.number):
             self.position = move.end
         else:
-            self.go(move.end)
+            self.seek(move.end)
 
     def next(self, kinds: Mapping[int, Kind], max_events: int) -> Move | None:
         """Return the next move of up to `max_events` events. `kinds` is a fresh scan of the source, by number."""
@@ -113,7 +113,7 @@ class SourceReader:
 
     def _open(self, segment: SegmentId) -> SegmentReader:
         self._fd = self._spool.open(segment)
-        self._reader = SegmentReader(self._fd, whole=self._whole)
+        self._reader = SegmentReader(self._fd, unsplit=self._unsplit)
         return self._reader
 
     def _advance_to_position(self, reader: SegmentReader, segment: SegmentId, state: State) -> bool:
@@ -147,14 +147,21 @@ class SourceReader:
                 unverified += part[verified:]
             else:
                 events += part
-            count += record.whole or len(part)
+            count += record.unsplit_count or len(part)
             self._consumed += len(part)
             self._offset = record.payload_at + sum(map(len, record.events[: self._consumed])) + self._consumed
             if self._consumed == len(record.events):
                 self._queue.popleft()
                 self._consumed = 0
-        whole = count if self._whole else 0
-        return Move(self.position, f"{self.number}:{self._offset}", events, quarter, whole=whole, unverified=unverified)
+        unsplit_count = count if self._unsplit else 0
+        return Move(
+            self.position,
+            f"{self.number}:{self._offset}",
+            events,
+            quarter,
+            unsplit_count=unsplit_count,
+            unverified=unverified,
+        )
 
     def _skip_gap(self, kinds: Mapping[int, Kind], segment: SegmentId) -> Move | None:
         """Return a move past missing segments, once it is certain that they will not appear."""

@@ -44,8 +44,8 @@ class DeadLetter:
 class DeadLetters:
     """The dead letter table, for the sources that one sink reads."""
 
-    def __init__(self, hbase: Hbase, most: int = MAX_PER_SOURCE) -> None:
-        self._hbase, self._limit = hbase, most
+    def __init__(self, hbase: Hbase, limit: int = MAX_PER_SOURCE) -> None:
+        self._hbase, self._limit = hbase, limit
         self._stored: dict[str, set[bytes]] = {}  # rows by source
         self._used: dict[str, int] = {}  # rows that count against the limit, by source
 

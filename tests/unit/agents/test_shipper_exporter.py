@@ -72,7 +72,7 @@ def test_it_returns_the_current_status_and_never_an_old_one(tmp_path: Path) -> N
         report(path, tmp_path, age_s=60)
         code, said = refused(port)
         assert code == 503
-        assert re.fullmatch(rf"{path}: \d+ s old: the shipper's supervisor stands still\n", said)
+        assert re.fullmatch(rf"{path}: \d+ s old: the shipper's supervisor is stuck\n", said)
         assert refused(port, "/")[0] == 404
 
 

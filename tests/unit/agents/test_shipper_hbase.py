@@ -439,6 +439,6 @@ def test_a_lane_leaves_other_lanes_workers_alone(tmp_path: Path) -> None:
     for worker in (0, 1):
         Writer(tmp_path, worker=worker).write(event(worker)).seal()
     hbase = MemoryHbase()
-    shipper = sink(tmp_path, hbase, mine=lambda segment: segment.worker == 1)
+    shipper = sink(tmp_path, hbase, owns=lambda segment: segment.worker == 1)
     ship(shipper, lambda: len(Spool(tmp_path).scan()) == 1)
     assert hbase.events() == [event(1)]

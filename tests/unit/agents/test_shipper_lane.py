@@ -24,31 +24,31 @@ def test_it_waits_while_others_are_behind_and_no_longer_than_told(clock: list[fl
     waited = []
     for now in (1000, 1009, 1010, 1500):
         clock[0] = now
-        waited.append(throttle.waits())
+        waited.append(throttle.should_wait())
     assert waited == [True, True, False, False]
 
 
 def test_it_waits_anew_once_others_had_caught_up(clock: list[float]) -> None:
     behind = [True]
     throttle = Throttle(lambda: behind[0], max_pause_s=10, share=0.1)
-    throttle.waits()
+    throttle.should_wait()
     clock[0] += 20
     behind[0] = False
-    caught_up = throttle.waits()
+    caught_up = throttle.should_wait()
     behind[0] = True
-    assert (caught_up, throttle.waits()) == (False, True)
+    assert (caught_up, throttle.should_wait()) == (False, True)
 
 
 def test_after_its_patience_it_uses_only_its_share_of_the_time(clock: list[float]) -> None:
     behind = [True]
     throttle = Throttle(lambda: behind[0], max_pause_s=10, share=0.1)
-    throttle.waits()
+    throttle.should_wait()
     clock[0] += 20
-    assert not throttle.waits()
+    assert not throttle.should_wait()
     assert throttle.rest_s(0.05) == pytest.approx(0.45)
     assert throttle.rest_s(5) == 10  # a step that took long does not stop it for a minute
     behind[0] = False
-    throttle.waits()
+    throttle.should_wait()
     assert throttle.rest_s(0.05) == 0
 
 
@@ -73,7 +73,7 @@ def test_a_lane_that_is_behind_rests_between_its_batches_only_while_others_are_t
     tmp_path: Path, clock: list[float], behind: bool, pause_s: float
 ) -> None:
     throttle = Throttle(lambda: behind, max_pause_s=10, share=0.1)
-    throttle.waits()
+    throttle.should_wait()
     clock[0] += 20
     lane = lane_module.Lane("redis-0", FullBatches(clock), tmp_path, 0.02, 0.1, throttle)
     assert lane._step(5000) == pytest.approx(pause_s)

@@ -113,7 +113,7 @@ def test_an_old_or_missing_status_gives_no_metrics(tmp_path: Path) -> None:
         exporter.read_fresh_status(path)
     now_ms = time.time_ns() // 1_000_000
     lane_status.write(path, {"at_ms": now_ms - 60_000})
-    with pytest.raises(PrimetimeError, match="60 s old: the shipper's supervisor stands still"):
+    with pytest.raises(PrimetimeError, match="60 s old: the shipper's supervisor is stuck"):
         exporter.read_fresh_status(path)
     lane_status.write(path, {"at_ms": now_ms})
     assert exporter.read_fresh_status(path) == {"at_ms": now_ms}

@@ -35,7 +35,9 @@ def bad_block(monkeypatch: pytest.MonkeyPatch) -> Bad:
         return pread(fd, min(length, at - offset), offset)
 
     monkeypatch.setattr(os, "pread", failing)
-    monkeypatch.setattr(segment_reader.SegmentReader.__init__, "__kwdefaults__", {"patience_s": 0, "whole": False})
+    monkeypatch.setattr(
+        segment_reader.SegmentReader.__init__, "__kwdefaults__", {"error_timeout_s": 0, "unsplit": False}
+    )
     return broken.__setitem__
 
 
@@ -61,7 +63,9 @@ def test_all_other_segments_and_the_part_before_the_bad_block_are_stored(tmp_pat
 
 
 def test_a_short_disk_error_is_retried(tmp_path: Path, bad_block: Bad, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(segment_reader.SegmentReader.__init__, "__kwdefaults__", {"patience_s": 60, "whole": False})
+    monkeypatch.setattr(
+        segment_reader.SegmentReader.__init__, "__kwdefaults__", {"error_timeout_s": 60, "unsplit": False}
+    )
     bad_block(SECOND, scene(tmp_path) + 10)
     hbase = MemoryHbase()
     shipper = sink(tmp_path, hbase)
@@ -96,7 +100,7 @@ def test_redis_counts_what_comes_after_it(tmp_path: Path, bad_block: Bad) -> Non
     feed = SourceReader(spool, f"{SPOOL}-w00", "")
     while move := feed.next({segment.number: kind for segment, kind in spool.scan().items()}, 10):
         found += move.events
-        feed.moved(move)
+        feed.advance(move)
     assert (found, feed.position) == ([event(1), event(2), event(4)], "4:0")
 
 

@@ -13,12 +13,12 @@ from tests.support.shipping import RECEIVED_MS, SPOOL, Writer, event, record
 SOURCE = f"{SPOOL}-w00"
 
 
-def moves(spool: Path, feed: SourceReader, most: int = 100) -> list[Move]:
+def moves(spool: Path, reader: SourceReader, max_events: int = 100) -> list[Move]:
     """Every move that there is now, each applied."""
     found = []
-    while move := feed.next({segment.number: kind for segment, kind in Spool(spool).scan().items()}, most):
+    while move := reader.next({segment.number: kind for segment, kind in Spool(spool).scan().items()}, max_events):
         found.append(move)
-        feed.moved(move)
+        reader.advance(move)
     return found
 
 
@@ -34,28 +34,28 @@ def test_a_source_is_read_in_order_of_its_segments(tmp_path: Path) -> None:
     assert events_of(found) == [event(1), event(2), event(3)]
 
 
-@pytest.mark.parametrize("most", [1, 2, 3, 100])
-def test_wherever_the_position_is_no_event_is_left_out_or_read_twice(tmp_path: Path, most: int) -> None:
+@pytest.mark.parametrize("max_events", [1, 2, 3, 100])
+def test_wherever_the_position_is_no_event_is_left_out_or_read_twice(tmp_path: Path, max_events: int) -> None:
     everything = [event(number) for number in range(9)]
     Writer(tmp_path, 1).write(*everything[:4]).write(everything[4]).seal()
     Writer(tmp_path, 2).write(*everything[5:]).seal()
-    found = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, ""), most)
+    found = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, ""), max_events)
     assert events_of(found) == everything
     for taken in range(len(found)):
         position = found[taken].start
-        rest = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, position), most)
+        rest = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, position), max_events)
         assert events_of(rest) == events_of(found[taken:]), position
 
 
 def test_an_open_segment_is_followed_and_left_when_it_is_sealed(tmp_path: Path) -> None:
-    feed = SourceReader(Spool(tmp_path), SOURCE, "")
+    reader = SourceReader(Spool(tmp_path), SOURCE, "")
     writer = Writer(tmp_path, reserve=4096).write(event(1))
-    assert events_of(moves(tmp_path, feed)) == [event(1)]
-    assert moves(tmp_path, feed) == []
+    assert events_of(moves(tmp_path, reader)) == [event(1)]
+    assert moves(tmp_path, reader) == []
     writer.write(event(2))
-    assert events_of(moves(tmp_path, feed)) == [event(2)]
+    assert events_of(moves(tmp_path, reader)) == [event(2)]
     writer.seal()
-    assert [move.end for move in moves(tmp_path, feed)] == ["2:0"]
+    assert [move.end for move in moves(tmp_path, reader)] == ["2:0"]
 
 
 def test_a_move_holds_events_of_one_quarter_only(tmp_path: Path) -> None:
@@ -80,12 +80,12 @@ def test_segments_that_are_gone_are_a_gap(tmp_path: Path) -> None:
 
 
 def test_a_segment_that_disappears_while_it_is_read_is_a_gap(tmp_path: Path) -> None:
-    feed = SourceReader(Spool(tmp_path), SOURCE, "", settle_s=0)
+    reader = SourceReader(Spool(tmp_path), SOURCE, "", settle_s=0)
     writer = Writer(tmp_path, 1).write(event(1))
-    (first,) = moves(tmp_path, feed)
+    (first,) = moves(tmp_path, reader)
     writer.die().unlink()
     Writer(tmp_path, 2).write(event(2)).seal()
-    found = moves(tmp_path, feed)
+    found = moves(tmp_path, reader)
     assert (found[0], events_of(found)) == (Move(first.end, "2:0", gap=True), [event(2)])
 
 
@@ -107,10 +107,10 @@ def test_nothing_after_the_position_is_no_gap(tmp_path: Path) -> None:
 
 def test_the_reader_can_jump_to_another_position(tmp_path: Path) -> None:
     Writer(tmp_path, 1).write(event(1)).seal()
-    feed = SourceReader(Spool(tmp_path), SOURCE, "")
-    moves(tmp_path, feed)
-    feed.go("")
-    assert events_of(moves(tmp_path, feed)) == [event(1)]
+    reader = SourceReader(Spool(tmp_path), SOURCE, "")
+    moves(tmp_path, reader)
+    reader.seek("")
+    assert events_of(moves(tmp_path, reader)) == [event(1)]
 
 
 def test_moves_are_full_while_events_wait(tmp_path: Path) -> None:
@@ -118,5 +118,5 @@ def test_moves_are_full_while_events_wait(tmp_path: Path) -> None:
     events, writer = [event(number) for number in range(18)], Writer(tmp_path)
     for first in range(0, 18, 3):
         writer.write(*events[first : first + 3])
-    found = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, ""), most=5)
+    found = moves(tmp_path, SourceReader(Spool(tmp_path), SOURCE, ""), max_events=5)
     assert [move.events for move in found] == [events[:5], events[5:10], events[10:15], events[15:]]

@@ -285,7 +285,7 @@ def test_an_incomplete_drain_reports_what_is_left(shipper: Shipper) -> None:
     process = shipper.start("--drain")
     assert process.wait(PATIENCE_S) == 3
     assert process.stdout
-    assert "left: corrupt at byte" in process.stdout.read()
+    assert "cannot be shipped: corrupt at byte" in process.stdout.read()
 
 
 def test_a_spool_has_one_shipper(shipper: Shipper) -> None:
@@ -322,7 +322,7 @@ def test_a_failure_and_its_end_are_logged_once(shipper: Shipper) -> None:
     process.terminate()
     assert process.stdout
     said = process.stdout.read()
-    assert (said.count("retrying until it works"), said.count("works again after")) == (1, 1)
+    assert (said.count("retrying until it works"), said.count("recovered after")) == (1, 1)
 
 
 @pytest.mark.parametrize(

@@ -218,7 +218,7 @@ def test_lanes_that_meet_in_a_new_show_store_each_event_once(tmp_path: Path, ser
 
     def run(worker: int) -> None:
         sink = WarehouseSink(
-            Spool(tmp_path), login(server), mine=lambda segment: segment.worker == worker, batch_events=50
+            Spool(tmp_path), login(server), owns=lambda segment: segment.worker == worker, batch_events=50
         )
         deadline = time.monotonic() + PATIENCE_S
         while "2:0" not in sink.report()["positions"].values() and time.monotonic() < deadline:
