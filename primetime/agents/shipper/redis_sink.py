@@ -1,7 +1,7 @@
-"""The Redis sink: live counts, exact under redelivery, with a position of their own in Redis itself.
+"""The Redis sink: live counts that stay exact under redelivery. The position is stored in Redis.
 
-One script (apply.lua) counts a batch and moves the position, or does nothing when the position is another than the
-batch starts at: then the sink goes where the position is.
+One script (apply.lua) counts a batch and advances the position. If the stored position is not the start of the batch,
+the script does nothing, and the sink continues from the stored position.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from pathlib import Path
 import redis
 
 from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
-from primetime.agents.shipper.sink import Part, SinkSettings
+from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.counts.client import FENCED, KEEP_S, Login, connect, script, through_sentinels
 from primetime.storage.counts.encoding import encode
 from primetime.storage.spool.directory import SegmentId, Spool
@@ -22,9 +22,9 @@ from primetime.storage.spool.segment_stream import SETTLE_S, Move
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(SinkSettings):
-    """[redis] in shipper.toml. `password` is the file that has it, read at each login."""
+    """[redis] in shipper.toml. `password` is the path of a file that is read at each login."""
 
-    host: str  # unless there are `sentinels`, which say where the primary is
+    host: str  # ignored if `sentinels` is set: they name the primary
     port: int
     user: str
     password: str
@@ -32,38 +32,40 @@ class Settings(SinkSettings):
     sentinel_port: int = 0
 
 
-def make(part: Part, settings: Settings) -> RedisSink:
+def make(assignment: Assignment, settings: Settings) -> RedisSink:
     login = Login(settings.user, Path(settings.password).read_text)
     if settings.sentinels:
         client = through_sentinels(login, [(host, settings.sentinel_port) for host in settings.sentinels])
     else:
         client = connect(login, host=settings.host, port=settings.port)
-    return RedisSink(part.spool, client, mine=part.has, batch_events=settings.batch_events, grace_s=settings.grace_s)
+    return RedisSink(
+        assignment.spool, client, owns=assignment.has, batch_events=settings.batch_events, grace_s=settings.grace_s
+    )
 
 
 class RedisSink(PositionedSink[bytes]):
-    """Counts the sources for which `mine` says so.
+    """Counts the sources that `owns` accepts.
 
-    Out of memory (`noeviction`) is one of `retryable`: Redis then waits for room, HBase does not.
+    Out-of-memory errors (`noeviction`) are retryable: this sink waits for free memory while the HBase sink continues.
     """
 
     retryable: tuple[type[Exception], ...] = (redis.RedisError,)
     store = "Redis"
-    mended_by = "`primetime ledger reconcile --apply` makes its counts anew"
+    repair_hint = "`primetime ledger reconcile --apply` makes its counts anew"
 
     def __init__(
         self,
         spool: Spool,
         client: redis.Redis,
         *,
-        mine: Callable[[SegmentId], bool] = lambda segment: True,
+        owns: Callable[[SegmentId], bool] = lambda segment: True,
         batch_events: int = 5000,
         grace_s: float = 0,
         settle_s: float = SETTLE_S,
     ) -> None:
-        super().__init__(spool, mine, batch_events, settle_s)
+        super().__init__(spool, owns, batch_events, settle_s)
         self._client = client
-        self._keep_s = int(KEEP_S + grace_s)  # it may be counted so late
+        self._keep_s = int(KEEP_S + grace_s)  # an event may be counted up to `grace_s` late
         self._apply = script(client)
 
     def position(self, source: str) -> str:
