@@ -86,5 +86,5 @@ def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answer
 
 
 def script(client: redis.Redis) -> Any:
-    """apply.lua, to be called with a position's key and a batch of counting.py."""
+    """apply.lua, to be called with a position's key and a batch of encoding.py."""
     return client.register_script(resources.files(__package__).joinpath("apply.lua").read_text())
