@@ -34,7 +34,7 @@ BREAKS = {
         reload=RELOAD,
     ),
     "metrics count its responses": changed(
-        f"{CONF}/lua/collector/counters.lua", "s/up(requests.route., ngx.status)//", *LUA, reload=RELOAD
+        f"{CONF}/lua/collector/counters.lua", "s/up(requests.route., status)//", *LUA, reload=RELOAD
     ),
     "metrics report the spool": changed(
         f"{CONF}/lua/collector/lookout.lua", "s/^    looking = true$/    do return end/", *LUA, reload=RELOAD
