@@ -1,4 +1,4 @@
-"""`python -m primetime.agents.stream_reader --config FILE`: what primetime-stream.service runs."""
+"""Entry point of primetime-stream.service: `python -m primetime.agents.stream_reader --config FILE`."""
 
 from __future__ import annotations
 
@@ -30,29 +30,32 @@ from primetime.drivers.aws.kinesis import StreamsDriver
 log = logging.getLogger("stream")
 
 TOKEN_S = 900
-MOST_REFUSED = 64_000_000  # bytes that are kept of what a collector refuses
+MAX_REFUSED_BYTES = 64_000_000  # size limit of the file of refused events
 
 
 class RefusedEvents:
-    """What a collector will never take, a JSON object a line, in a file of bounded size."""
+    """Stores permanently refused events as JSON lines, in a file of bounded size."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
-        self._told = ""
-        self.number = 0
+        self._last_reason = ""
+        self.count = 0
 
-    def add(self, event: bytes, why: str) -> None:
-        if why != self._told:
-            log.warning("the collector refuses an event (%s): it is in %s", why, self._file)
-        self._told = why
-        self.number += 1
-        if not self._file.exists() or self._file.stat().st_size < MOST_REFUSED:
-            with self._file.open("a") as written:
-                written.write(json.dumps({"why": why, "event": event.decode(errors="backslashreplace")}) + "\n")
+    def add(self, event: bytes, reason: str) -> None:
+        if reason != self._last_reason:
+            log.warning("the collector refused an event (%s): see %s", reason, self._file)
+        self._last_reason = reason
+        self.count += 1
+        if not self._file.exists() or self._file.stat().st_size < MAX_REFUSED_BYTES:
+            with self._file.open("a") as file:
+                file.write(json.dumps({"why": reason, "event": event.decode(errors="backslashreplace")}) + "\n")
 
 
 def _signer(file: str) -> Callable[[str], str] | None:
-    """Signs for every viewer of a show (docs/tokens.md) by the first key of a file, which is read each time."""
+    """Return a function that signs a token for all viewers of a show (docs/tokens.md); None without a key file.
+
+    It reads the first key of the file on every call, so keys can be rotated.
+    """
     if not file:
         return None
 
@@ -67,42 +70,42 @@ def _signer(file: str) -> Callable[[str], str] | None:
 
 @dataclass(frozen=True)
 class Flow:
-    """From a stream to the collector."""
+    """The reader of one stream, and its refused events."""
 
     reader: Reader
     refused: RefusedEvents
 
 
-def _flow(name: str, flow: Mapping[str, Any], config: Mapping[str, Any], stop: Event) -> Flow:
+def _create_flow(name: str, flow: Mapping[str, Any], config: Mapping[str, Any], stop: Event) -> Flow:
     folder = Path(config["folder"])
     refused = RefusedEvents(folder / f"{name}.refused")
     collector = Collector(config["collector"], stop, refused.add, _signer(config["token_key"]))
     checkpoints = Checkpoints(folder / f"{name}.json")
     connect = partial(StreamsDriver, region=flow["region"])
-    return Flow(Reader(connect, flow["stream"], checkpoints, collector.take), refused)
+    return Flow(Reader(connect, flow["stream"], checkpoints, collector.send), refused)
 
 
-def _follow(name: str, flow: Flow, stop: Event) -> None:
-    """Read it for ever. What nobody has foreseen ends the whole process, and systemd starts it again."""
+def _run_flow(name: str, flow: Flow, stop: Event) -> None:
+    """Read a flow until `stop` is set. An unexpected error ends the process, which systemd then restarts."""
     try:
         read(flow.reader, stop.wait)
     except Stopped:
         pass
     except BaseException:
-        log.exception("%s ends", name)
+        log.exception("flow %s failed, exiting", name)
         os._exit(1)
 
 
-def _rendered(flows: Mapping[str, Flow]) -> str:
-    """What Prometheus is told (docs/metrics.md)."""
-    told: dict[str, Callable[[Flow], float]] = {
+def _render_metrics(flows: Mapping[str, Flow]) -> str:
+    """The metrics in Prometheus's text format (docs/metrics.md)."""
+    metrics: dict[str, Callable[[Flow], float]] = {
         "behind_seconds": lambda flow: flow.reader.behind_s,
         "events_total": lambda flow: flow.reader.events,
-        "refused_total": lambda flow: flow.refused.number,
+        "refused_total": lambda flow: flow.refused.count,
     }
     lines = ""
-    for name, value in told.items():
-        lines += "".join(f'primetime_stream_{name}{{flow="{flow}"}} {value(of)}\n' for flow, of in flows.items())
+    for metric, value in metrics.items():
+        lines += "".join(f'primetime_stream_{metric}{{flow="{name}"}} {value(flow)}\n' for name, flow in flows.items())
     return lines
 
 
@@ -117,14 +120,14 @@ def main() -> int:
     stop = Event()
     for signal_ in (signal.SIGTERM, signal.SIGINT):
         signal.signal(signal_, lambda *_: stop.set())
-    flows = {name: _flow(name, flow, config, stop) for name, flow in config.items() if isinstance(flow, dict)}
-    threads = [threading.Thread(target=_follow, args=(name, flow, stop), name=name) for name, flow in flows.items()]
+    flows = {name: _create_flow(name, flow, config, stop) for name, flow in config.items() if isinstance(flow, dict)}
+    threads = [threading.Thread(target=_run_flow, args=(name, flow, stop), name=name) for name, flow in flows.items()]
     for thread in threads:
         thread.start()
     if config["metrics_port"]:
-        teller = Teller((config["metrics_address"], config["metrics_port"]), lambda: _rendered(flows))
-        threading.Thread(target=teller.serve_forever, daemon=True).start()
-    log.info("reading %s", ", ".join(flows) or "nothing: no flow begins in a stream")
+        server = Teller((config["metrics_address"], config["metrics_port"]), lambda: _render_metrics(flows))
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+    log.info("reading %s", ", ".join(flows) or "nothing: no flow has a stream as its source")
     stop.wait()
     for thread in threads:
         thread.join()

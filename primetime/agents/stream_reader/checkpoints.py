@@ -1,4 +1,4 @@
-"""How far a stream was read, shard by shard: a small JSON file that is replaced as a whole."""
+"""The read position of each shard of a stream, in a small JSON file that is replaced atomically."""
 
 from __future__ import annotations
 
@@ -6,35 +6,35 @@ import json
 import os
 from pathlib import Path
 
-ENDED = "ended"  # in place of a sequence number: a shard that was split or merged, and read to its end
+ENDED = "ended"  # the position of a shard that was split or merged, and has been read completely
 
 
 class Checkpoints:
-    """Shard → the sequence number of its last record that collectors have, or ENDED."""
+    """Maps each shard to the sequence number of its last delivered record, or to ENDED."""
 
     def __init__(self, file: Path) -> None:
         self._file = file
-        self._places: dict[str, str] = json.loads(file.read_text()) if file.exists() else {}
+        self._positions: dict[str, str] = json.loads(file.read_text()) if file.exists() else {}
 
-    def of(self, shard: str) -> str:
-        """Empty when nothing of it was read."""
-        return self._places.get(shard, "")
+    def position(self, shard: str) -> str:
+        """The saved position; empty if the shard has not been read."""
+        return self._positions.get(shard, "")
 
-    def move(self, shard: str, place: str) -> None:
-        self._places[shard] = place
+    def save(self, shard: str, position: str) -> None:
+        self._positions[shard] = position
         self._write()
 
-    def keep(self, shards: set[str]) -> None:
-        """Forget shards that the stream has no longer."""
-        if gone := self._places.keys() - shards:
-            for shard in gone:
-                del self._places[shard]
+    def retain(self, shards: set[str]) -> None:
+        """Drop the positions of all other shards, which have expired."""
+        if expired := self._positions.keys() - shards:
+            for shard in expired:
+                del self._positions[shard]
             self._write()
 
     def _write(self) -> None:
         new = self._file.with_suffix(".new")
-        with new.open("w") as written:
-            json.dump(self._places, written)
-            written.flush()
-            os.fsync(written.fileno())
+        with new.open("w") as file:
+            json.dump(self._positions, file)
+            file.flush()
+            os.fsync(file.fileno())
         new.rename(self._file)

@@ -1,4 +1,4 @@
-"""A collector as the reader of a stream sees it: it has the events, or refuses some for good, or is asked again."""
+"""HTTP client for the collector: retries until each event is stored or permanently refused."""
 
 from __future__ import annotations
 
@@ -12,85 +12,85 @@ from threading import Event
 
 log = logging.getLogger("stream")
 
-MOST_EVENTS, MOST_BYTES = 100, 250_000  # of a request: the contract's limits
+MAX_EVENTS, MAX_BYTES = 100, 250_000  # the collector's limits for a request
 TIMEOUT_S = 30.0
-PAUSE_S = (0.2, 5.0)  # between tries: from, to
+MIN_PAUSE_S, MAX_PAUSE_S = 0.2, 5.0  # between retries
 
-Refused = Callable[[bytes, str], None]
+OnRefused = Callable[[bytes, str], None]
 
 
 class Stopped(Exception):
-    """Told to end while events were on their way: they are sent again after the next start."""
+    """The process is stopping with events in flight. They are sent again after the next start."""
 
 
 class Collector:
-    """Takes events at `host:port`. `refused` gets what it will never take, with its sentence.
+    """Posts events to `host:port`. `on_refused` receives each permanently refused event and the reason.
 
-    `authorize` gives the `Authorization` of a request for a show, where collectors ask for tokens.
+    `authorize` returns the `Authorization` header for a show, if the collector requires tokens.
     """
 
     def __init__(
-        self, address: str, stop: Event, refused: Refused, authorize: Callable[[str], str] | None = None
+        self, address: str, stop: Event, on_refused: OnRefused, authorize: Callable[[str], str] | None = None
     ) -> None:
-        self._address, self._stop, self._refused, self._authorize = address, stop, refused, authorize
+        self._address, self._stop, self._on_refused, self._authorize = address, stop, on_refused, authorize
         self._connection: http.client.HTTPConnection | None = None
-        self._told = ""
+        self._last_error = ""
 
-    def take(self, events: list[bytes]) -> None:
-        """Return once it has all of them, or has refused them for good. Stopped when there is no time for that."""
+    def send(self, events: list[bytes]) -> None:
+        """Return when every event is stored or permanently refused. Raises Stopped if `stop` is set before that."""
         for batch in _batches(events):
-            for _, part in self._by_show(batch):
-                self._give(part)
+            for _, part in self._split_by_show(batch):
+                self._deliver(part)
 
-    def _by_show(self, batch: list[bytes]) -> Iterator[tuple[str, list[bytes]]]:
-        """A token is for one show."""
+    def _split_by_show(self, batch: list[bytes]) -> Iterator[tuple[str, list[bytes]]]:
+        """Split a batch by show if tokens are required: a token is valid for one show."""
         shows: dict[str, list[bytes]] = {}
         for event in batch:
-            shows.setdefault(_show(event) if self._authorize else "", []).append(event)
+            shows.setdefault(_show_of(event) if self._authorize else "", []).append(event)
         yield from shows.items()
 
-    def _give(self, events: list[bytes]) -> None:
-        """One request after the other. What is refused as a whole is halved until the culprit stands alone."""
-        waiting = [events]
-        while waiting:
-            batch = waiting.pop()
-            status, sentence = self._ask(batch)
+    def _deliver(self, events: list[bytes]) -> None:
+        """Post a batch. A refused batch is halved until the invalid events are isolated."""
+        pending = [events]
+        while pending:
+            batch = pending.pop()
+            status, message = self._post_with_retries(batch)
             if status == 204:
                 continue
             if len(batch) > 1:
                 middle = len(batch) // 2
-                waiting += [batch[middle:], batch[:middle]]
-            elif lines := _lines(batch[0]):
-                waiting.append(lines)
+                pending += [batch[middle:], batch[:middle]]
+            elif lines := _split_lines(batch[0]):
+                pending.append(lines)
             else:
-                self._refused(batch[0], sentence)
+                self._on_refused(batch[0], message)
 
-    def _ask(self, batch: list[bytes]) -> tuple[int, str]:
-        """The answer that says something of the events: 204, 400 or 413. Whatever else comes is asked again."""
+    def _post_with_retries(self, batch: list[bytes]) -> tuple[int, str]:
+        """Retry until the response is final (204, 400 or 413). Returns its status and text."""
         failures = 0
         while not self._stop.is_set():
             try:
-                status, sentence = self._post(batch)
+                status, message = self._post(batch)
             except (OSError, http.client.HTTPException) as error:
-                status, sentence = 0, str(error) or type(error).__name__
+                status, message = 0, str(error) or type(error).__name__
                 self._close()
             if status in (204, 400, 413):
-                self._told = ""
-                return status, sentence
-            if failures and sentence != self._told:  # once may be a connection that had stood idle for too long
-                log.warning("the collector takes nothing now (%s): trying again", sentence)
-                self._told = sentence
-            most = min(PAUSE_S[0] * 2**failures, PAUSE_S[1])
+                self._last_error = ""
+                return status, message
+            if failures and message != self._last_error:  # a single failure may be an expired idle connection
+                log.warning("the collector is not accepting events, retrying: %s", message)
+                self._last_error = message
+            pause_s = min(MIN_PAUSE_S * 2**failures, MAX_PAUSE_S)
             failures = min(failures + 1, 10)
-            self._stop.wait(random.uniform(most / 2, most))
+            self._stop.wait(random.uniform(pause_s / 2, pause_s))
         raise Stopped
 
     def _post(self, batch: list[bytes]) -> tuple[int, str]:
         self._connection = self._connection or http.client.HTTPConnection(self._address, timeout=TIMEOUT_S)
-        headers = {"Authorization": self._authorize(_show(batch[0]))} if self._authorize else {}
+        headers = {"Authorization": self._authorize(_show_of(batch[0]))} if self._authorize else {}
         self._connection.request("POST", "/events", b"[" + b",".join(batch) + b"]", headers)
-        answer = self._connection.getresponse()
-        return answer.status, answer.read().decode(errors="replace").strip()
+        response = self._connection.getresponse()
+        return response.status, response.read().decode(errors="replace").strip()
 
     def _close(self) -> None:
         if self._connection:
@@ -101,7 +101,7 @@ class Collector:
 def _batches(events: list[bytes]) -> Iterator[list[bytes]]:
     batch, size = list[bytes](), 0
     for event in events:
-        if batch and (len(batch) == MOST_EVENTS or size + len(event) > MOST_BYTES):
+        if batch and (len(batch) == MAX_EVENTS or size + len(event) > MAX_BYTES):
             yield batch
             batch, size = [], 0
         batch.append(event)
@@ -110,14 +110,14 @@ def _batches(events: list[bytes]) -> Iterator[list[bytes]]:
         yield batch
 
 
-def _show(event: bytes) -> str:
-    """The show that an event names; empty when it names none."""
+def _show_of(event: bytes) -> str:
+    """The show of an event; empty if it has none."""
     with contextlib.suppress(ValueError, TypeError, AttributeError):
         return str(json.loads(event).get("show", ""))
     return ""
 
 
-def _lines(event: bytes) -> list[bytes]:
-    """The events of a record that has several, one a line, as many who write to streams have it; else none."""
+def _split_lines(event: bytes) -> list[bytes]:
+    """Split a record of newline-delimited JSON into its events. Empty for any other record."""
     lines = [line for line in event.splitlines() if line.strip()]
     return lines if len(lines) > 1 and all(line.lstrip()[:1] == b"{" for line in lines) else []

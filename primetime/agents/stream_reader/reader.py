@@ -1,14 +1,16 @@
-"""One stream, read shard by shard: a shard that continues others begins when those are at their end."""
+"""Reads the shards of one stream. Each shard has its own pauses and retries; a child starts after its parents end."""
 
 from __future__ import annotations
 
 import logging
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from primetime.agents.stream_reader.checkpoints import ENDED, Checkpoints
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws.errors import AwsError
 from primetime.storage.kinesis.aggregation import taken_apart
 
 if TYPE_CHECKING:
@@ -16,16 +18,48 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("stream")
 
-MOST_RECORDS = 500  # of a page: 25 MB when each is full
-SHARDS_S = 60.0  # between looks at which shards there are
-REST_S = 1.0  # with nothing to read; a shard answers five times a second
-BUSY_S = 0.2
+MAX_RECORDS = 500  # of a page: 25 MB when each is full
+LIST_INTERVAL_S = 60.0
+IDLE_PAUSE_S = 1.0  # after a page that reached the newest record
+BUSY_PAUSE_S = 0.2  # a shard allows five calls a second
+RETRY_PAUSES_S = (1.0, 2.0, 4.0, 5.0)  # Kinesis throttles a shard for 1 s, or for 5 s after a page of 10 MiB
+THROTTLED = "ProvisionedThroughputExceededException"
+
+
+@dataclass
+class Schedule:
+    """The time of the next attempt of a repeated call, and its failures since the last success."""
+
+    due_s: float
+    failures: int = 0
+    last_error: str = ""
+
+    def record_success(self, due_s: float) -> None:
+        self.due_s, self.failures, self.last_error = due_s, 0, ""
+
+    def record_failure(self, now_s: float, summary: str, error: PrimetimeError) -> None:
+        """Back off. A repeated message is logged once."""
+        message = f"{summary}, retrying: {error}".removesuffix(f": {AwsError.next_step}")  # advice for commands
+        if message != self.last_error:
+            log.warning("%s", message)
+        self.due_s = now_s + RETRY_PAUSES_S[min(self.failures, len(RETRY_PAUSES_S) - 1)]
+        self.failures, self.last_error = self.failures + 1, message
+
+
+@dataclass
+class ShardState:
+    """A shard that is being read."""
+
+    schedule: Schedule
+    unread_since_s: float  # when the first attempt at its next page was or is due
+    behind_s: float = 0.0  # as Kinesis reported with the last page
+    iterator: str = ""
 
 
 class Reader:
-    """Reads `stream`, and gives its events to `take`, which returns when a collector has them.
+    """Reads `stream` and passes its events to `send`, which returns when a collector has stored them.
 
-    `connect` is called until it gives a client.
+    `connect` is retried until it returns a client.
     """
 
     def __init__(
@@ -33,14 +67,24 @@ class Reader:
         connect: Callable[[], StreamsDriver],
         stream: str,
         checkpoints: Checkpoints,
-        take: Callable[[list[bytes]], None],
+        send: Callable[[list[bytes]], None],
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._connect, self._stream, self._checkpoints, self._take = connect, stream, checkpoints, take
+        self._connect, self._stream, self._checkpoints, self._send = connect, stream, checkpoints, send
+        self._clock = clock
         self._connected: StreamsDriver | None = None
-        self._shards: dict[str, tuple[str, ...]] = {}
-        self._iterators: dict[str, str] = {}
-        self._looked_s = float("-inf")
-        self.events, self.behind_s = 0, 0.0
+        self._active: dict[str, ShardState] = {}  # replaced as a whole, because the metrics thread reads it
+        self._listing = Schedule(clock())
+        self._parents: dict[str, tuple[str, ...]] = {}
+        self._unlisted_since_s: float | None = clock()  # set while there may be unknown shards to read
+        self.events = 0
+
+    @property
+    def behind_s(self) -> float:
+        """The lag of the slowest shard: Kinesis's figure, plus the time for which the next page is overdue."""
+        now_s, unlisted_since_s = self._clock(), self._unlisted_since_s
+        lags = [shard.behind_s + max(now_s - shard.unread_since_s, 0.0) for shard in self._active.values()]
+        return max([*lags, 0.0 if unlisted_since_s is None else now_s - unlisted_since_s])
 
     @property
     def _client(self) -> StreamsDriver:
@@ -48,48 +92,73 @@ class Reader:
         return self._connected
 
     def step(self) -> float:
-        """Read a page of each shard; how long to wait before the next. PrimetimeError: call it again later."""
-        if time.monotonic() > self._looked_s + SHARDS_S:
-            self._shards = self._client.list_shards(self._stream)
-            self._checkpoints.keep(set(self._shards))
-            self._looked_s = time.monotonic()
-        behind = [self._read(shard) for shard in self._shards if self._is_due(shard)]
-        self.behind_s = max(behind, default=0.0)
-        return BUSY_S if self.behind_s else REST_S
+        """Read a page of each shard that is due. Returns the seconds until the next call is due."""
+        if self._listing.due_s <= self._clock():
+            self._list_shards()
+        for name, shard in self._active.items():
+            if shard.schedule.due_s <= self._clock():
+                self._read_page(name, shard)
+        due_s = min([self._listing.due_s, *(shard.schedule.due_s for shard in self._active.values())])
+        return max(due_s - self._clock(), 0.0)
 
-    def _is_due(self, shard: str) -> bool:
-        parents = [parent for parent in self._shards[shard] if parent in self._shards]
-        return self._checkpoints.of(shard) != ENDED and all(self._checkpoints.of(each) == ENDED for each in parents)
+    def _list_shards(self) -> None:
+        try:
+            self._parents = self._client.list_shards(self._stream)
+        except PrimetimeError as error:
+            self._listing.record_failure(self._clock(), f"{self._stream}: cannot list the shards", error)
+            return
+        self._checkpoints.retain(set(self._parents))
+        self._listing.record_success(self._clock() + LIST_INTERVAL_S)
+        self._update_active()
+        self._unlisted_since_s = None
 
-    def _read(self, shard: str) -> float:
-        """One page; how far that is behind what is written now, in seconds."""
-        iterator = self._iterators.pop(shard, "")  # one that fails, or is older than five minutes, is not used again
-        iterator = iterator or self._client.iterator(self._stream, shard, self._checkpoints.of(shard))
-        page = self._client.get_records(iterator, MOST_RECORDS)
+    def _update_active(self) -> None:
+        now_s = self._clock()
+        readable = filter(self._is_readable, self._parents)
+        self._active = {name: self._active.get(name) or ShardState(Schedule(now_s), now_s) for name in readable}
+
+    def _is_readable(self, name: str) -> bool:
+        """Whether a shard has not ended, and all of its parents have ended or expired."""
+        parents = [parent for parent in self._parents[name] if parent in self._parents]
+        return not self._has_ended(name) and all(map(self._has_ended, parents))
+
+    def _has_ended(self, name: str) -> bool:
+        return self._checkpoints.position(name) == ENDED
+
+    def _read_page(self, name: str, shard: ShardState) -> None:
+        try:
+            position = self._checkpoints.position(name)
+            shard.iterator = shard.iterator or self._client.iterator(self._stream, name, position)
+            page = self._client.get_records(shard.iterator, MAX_RECORDS)
+        except PrimetimeError as error:
+            # A throttled iterator is still valid, and may be far beyond the checkpoint in a shard with few records.
+            if not (isinstance(error, AwsError) and error.code == THROTTLED):
+                shard.iterator = ""
+            shard.schedule.record_failure(self._clock(), f"{self._stream}: cannot read shard {name}", error)
+            return
         events = [event for record in page.records for event in taken_apart(record)]
-        self._take(events)
+        self._send(events)
         self.events += len(events)
         if not page.following:
-            log.info("%s: %s was read to its end", self._stream, shard)
-            self._checkpoints.move(shard, ENDED)
-            self._looked_s = float("-inf")  # for those that go on
-            return 0.0
+            self._finish_shard(name)
+            return
         if page.last:
-            self._checkpoints.move(shard, page.last)
-        self._iterators[shard] = page.following
-        return page.behind_ms / 1000
+            self._checkpoints.save(name, page.last)
+        shard.iterator, shard.behind_s = page.following, page.behind_ms / 1000
+        shard.unread_since_s = self._clock() + (BUSY_PAUSE_S if page.behind_ms else IDLE_PAUSE_S)
+        shard.schedule.record_success(shard.unread_since_s)
+
+    def _finish_shard(self, name: str) -> None:
+        """Record the end of a closed shard, and list the shards again to find its children."""
+        log.info("%s: reached the end of shard %s", self._stream, name)
+        self._checkpoints.save(name, ENDED)
+        self._listing.due_s = self._clock()
+        if self._unlisted_since_s is None:
+            self._unlisted_since_s = self._clock()
+        self._update_active()
 
 
 def read(reader: Reader, wait: Callable[[float], bool]) -> None:
-    """Read until `wait`, which waits so many seconds, says that it is over. A failure is told once."""
-    trouble = ""
-    while True:
-        try:
-            rest_s, said = reader.step(), ""
-        except PrimetimeError as error:
-            rest_s, said = REST_S, str(error)
-        if said and said != trouble:
-            log.warning("trying again: %s", said)
-        trouble = said
-        if wait(rest_s):
-            return
+    """Read until `wait`, which sleeps for the given seconds, returns True."""
+    while not wait(reader.step()):
+        pass

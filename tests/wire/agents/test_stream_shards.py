@@ -1,0 +1,143 @@
+"""A shard that is throttled or fails delays only itself and its children, and shows in the lag."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from primetime.agents.stream_reader.checkpoints import Checkpoints
+from primetime.agents.stream_reader.reader import Reader, read
+from primetime.drivers.aws.kinesis import StreamsDriver
+from tests.support.servers.kinesis_shards import THROTTLED, Shard, Stream, kinesis_stream
+
+
+class Reading:
+    """A reader with a simulated clock, which advances only while the reader waits."""
+
+    def __init__(self, folder: Path) -> None:
+        self.now_s = 0.0
+        self.events: list[bytes] = []
+        connect = partial(StreamsDriver, region="eu-central-1")
+        checkpoints = Checkpoints(folder / "partner.json")
+        self.reader = Reader(connect, "votes", checkpoints, self.events.extend, lambda: self.now_s)
+
+    def run(self, seconds: float) -> None:
+        end_s = self.now_s + seconds
+
+        def wait(pause_s: float) -> bool:
+            self.now_s += pause_s + 0.001
+            return self.now_s >= end_s
+
+        read(self.reader, wait)
+
+
+@pytest.fixture
+def stream(monkeypatch: pytest.MonkeyPatch) -> Iterator[Stream]:
+    with kinesis_stream() as stream:
+        monkeypatch.setenv("AWS_ENDPOINT_URL", stream.url)
+        monkeypatch.setenv("AWS_ACCESS_KEY_ID", "test")
+        monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "test")
+        yield stream
+
+
+@pytest.fixture
+def reading(stream: Stream, tmp_path: Path) -> Reading:
+    return Reading(tmp_path)
+
+
+@pytest.mark.parametrize("error", [THROTTLED, "KMSThrottlingException", "InternalFailureException"])
+def test_a_failing_shard_does_not_stop_the_others(stream: Stream, reading: Reading, error: str) -> None:
+    stream.shards = {"a": Shard([b"a"], error=error), "b": Shard([b"b"]), "c": Shard([b"c"])}
+    reading.run(3)
+    assert reading.events == [b"b", b"c"]
+    stream.shards["a"].error = ""
+    reading.run(10)
+    assert reading.events == [b"b", b"c", b"a"]
+
+
+def test_each_shard_has_its_own_pause(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"throttled": Shard(error=THROTTLED), "idle": Shard(), "busy": Shard([b"x"] * 1000)}
+    reading.run(10)
+    calls = {name: stream.calls["GetRecords", name] for name in stream.shards}
+    assert calls == {"throttled": 4, "idle": 10, "busy": pytest.approx(49, abs=1)}
+
+
+def test_the_lag_grows_while_a_shard_is_not_read(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"a": Shard(), "b": Shard()}
+    reading.run(3)
+    assert reading.reader.behind_s < 0.1
+    stream.shards["a"].error = THROTTLED
+    reading.run(30)
+    assert reading.reader.behind_s == pytest.approx(30, abs=2)
+    stream.shards["a"].error = ""
+    reading.run(7)
+    assert reading.reader.behind_s < 0.1
+
+
+def test_the_lag_grows_while_the_reader_waits_for_the_collector(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"a": Shard()}
+    reading.run(1)
+    reading.now_s += 100
+    assert reading.reader.behind_s == pytest.approx(100, abs=2)
+
+
+def test_a_child_waits_for_both_parents_and_other_shards_do_not(stream: Stream, reading: Reading) -> None:
+    stream.shards = {
+        "child": Shard([b"child"], parents=("a", "b")),
+        "a": Shard([b"a"], is_closed=True),
+        "b": Shard([b"b1", b"b2"], is_closed=True, error=THROTTLED),
+        "other": Shard([b"other"]),
+    }
+    reading.run(10)
+    assert reading.events == [b"a", b"other"]
+    stream.shards["b"].error = ""
+    reading.run(10)
+    assert reading.events == [b"a", b"other", b"b1", b"b2", b"child"]
+    assert reading.reader.behind_s < 0.1
+
+
+def test_known_shards_are_read_while_shards_cannot_be_listed(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"parent": Shard(), "other": Shard()}
+    reading.run(1)
+    stream.listing_error = "LimitExceededException"
+    stream.shards["parent"].is_closed = True
+    stream.shards["child"] = Shard([b"child"], parents=("parent",))
+    reading.run(5)
+    stream.shards["other"].records.append(b"other")
+    reading.run(15)
+    assert reading.events == [b"other"]
+    assert reading.reader.behind_s == pytest.approx(20, abs=2)  # of the child, which is not known yet
+    stream.listing_error = ""
+    reading.run(10)
+    assert reading.events == [b"other", b"child"]
+
+
+def test_the_lag_grows_if_the_stream_was_never_reached(stream: Stream, reading: Reading) -> None:
+    stream.listing_error = "ResourceNotFoundException"
+    reading.run(30)
+    assert reading.reader.behind_s == pytest.approx(30, abs=5)
+
+
+def test_throttling_does_not_undo_the_way_through_a_stretch_without_records(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"a": Shard([None, None, None, b"a"], throttles_every_other_call=True)}
+    reading.run(10)
+    assert reading.events == [b"a"]
+
+
+def test_an_expired_iterator_is_replaced_at_the_checkpoint(stream: Stream, reading: Reading) -> None:
+    stream.shards = {"a": Shard([b"1"])}
+    reading.run(2)
+    stream.expire_iterators()
+    stream.shards["a"].records.append(b"2")
+    reading.run(5)
+    assert reading.events == [b"1", b"2"]
+
+
+def test_a_lasting_error_is_logged_once(stream: Stream, reading: Reading, caplog: pytest.LogCaptureFixture) -> None:
+    stream.shards = {"a": Shard(error=THROTTLED), "b": Shard()}
+    reading.run(20)
+    [message] = caplog.messages
+    assert message == f"votes: cannot read shard a, retrying: kinesis:GetRecords: {THROTTLED}: refused"
