@@ -12,21 +12,23 @@ from pathlib import Path
 from primetime.artifacts import bundle, debs, jars
 from primetime.artifacts.debs import DebSet
 from primetime.core import distributions
+from primetime.core.architectures import AMD64
 from primetime.core.progress import Progress
 from primetime.rolespec.settings import packages
 
-Make = Callable[[Progress, str, Collection[str]], Path]
+Make = Callable[[Progress, str, Collection[str], str], Path]
 
 
-def _shipper(progress: Progress, image: str, groups: Collection[str]) -> Path:
-    return _of(bundle.STREAMING_SHIPPER if "shipper_kinesis" in groups else bundle.SHIPPER)(progress, image, groups)
+def _shipper(progress: Progress, image: str, groups: Collection[str], architecture: str) -> Path:
+    shipper = bundle.STREAMING_SHIPPER if "shipper_kinesis" in groups else bundle.SHIPPER
+    return shipper.ensure(progress, distributions.python(image), architecture)
 
 
 def _of(made: bundle.Bundle) -> Make:
-    return lambda progress, image, _: made.ensure(progress, distributions.python(image))
+    return lambda progress, image, _, architecture: made.ensure(progress, distributions.python(image), architecture)
 
 
-# kind → (roles that need it, function that makes it for an image and the groups of its hosts)
+# kind → (roles that need it, function that makes it for an image, the groups of its hosts and their architecture)
 KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
     "jars": (("zookeeper", "hdfs", "hbase"), lambda progress, *_: jars.ensure(progress)),
     "shipper": (("shipper",), _shipper),
@@ -39,12 +41,14 @@ KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
 }
 
 
-def ensure(groups: Iterable[str], image: str, progress: Progress = lambda _: None) -> dict[str, str]:
+def ensure(
+    groups: Iterable[str], image: str, progress: Progress = lambda _: None, architecture: str = AMD64
+) -> dict[str, str]:
     """Return {kind: local path} of the artifacts for hosts of an image in `groups`. Missing ones are built."""
     here = set(groups)
     wanted = {kind: make for kind, (roles, make) in KINDS.items() if set(roles) & here}
     with ThreadPoolExecutor() as pool:
-        futures = {kind: pool.submit(make, progress, image, here) for kind, make in wanted.items()}
+        futures = {kind: pool.submit(make, progress, image, here, architecture) for kind, make in wanted.items()}
         return {kind: str(future.result()) for kind, future in futures.items()}
 
 

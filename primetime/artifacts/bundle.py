@@ -1,7 +1,7 @@
 """Bundles of the project's own programs for hosts: code and locked wheels in one tar, built on this machine.
 
 Hosts need no package index and no compiler: a role unpacks the tar and runs it with the host's Python. The
-same input and Python give the same bytes, and a bundle's file name contains its version.
+same input, Python and architecture give the same bytes, and a bundle's file name contains its version.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from pathlib import Path
 from primetime.artifacts import loops
 from primetime.artifacts.pip import run_pip
 from primetime.core import distributions
+from primetime.core.architectures import AMD64, MACHINES
 from primetime.core.build_once import build_once
 from primetime.core.loops import BUNDLED, SOURCE
 from primetime.core.paths import PACKAGE, REPO, cache
@@ -26,7 +27,7 @@ from primetime.core.progress import Progress
 from primetime.core.subprocesses import bound
 
 PYTHON = distributions.python(distributions.DEFAULT)
-PLATFORMS = ("manylinux2014_x86_64", "manylinux_2_17_x86_64", "manylinux_2_28_x86_64")
+PLATFORMS = ("manylinux2014", "manylinux_2_17", "manylinux_2_28")
 
 
 @dataclass(frozen=True)
@@ -40,37 +41,38 @@ class Bundle:
     builder: Path | None = None  # lock file of the build tool, for packages that are published as source only
     precompiled: bool = False  # with bytecode, if this machine has the hosts' version of Python
 
-    def path(self, python: str = PYTHON) -> Path:
-        """The path of the tar for a version of Python, whether it exists or not."""
-        return cache() / "bundles" / f"{self.name}-{self.version(python)}.tar"
+    def path(self, python: str = PYTHON, architecture: str = AMD64) -> Path:
+        """The path of the tar for a version of Python and an architecture, whether it exists or not."""
+        return cache() / "bundles" / f"{self.name}-{self.version(python, architecture)}.tar"
 
-    def ensure(self, progress: Progress = lambda _: None, python: str = PYTHON) -> Path:
-        """Return the tar for a version of Python; build it if it is not cached. PrimetimeError if pip fails."""
+    def ensure(self, progress: Progress = lambda _: None, python: str = PYTHON, architecture: str = AMD64) -> Path:
+        """Return the tar; build it if it is not cached. PrimetimeError if pip fails."""
 
         def build(scratch: Path) -> Path:
-            progress(f"building the {self.name} bundle for Python {python}")
-            self._build(scratch / "tree", scratch / "tar", python)
+            progress(f"building the {self.name} bundle for Python {_target(python, architecture)}")
+            self._build(scratch / "tree", scratch / "tar", python, architecture)
             return scratch / "tar"
 
-        return build_once(self.path(python), build)
+        return build_once(self.path(python, architecture), build)
 
-    def version(self, python: str = PYTHON) -> str:
-        """A digest of the lock files, the code and the version of Python."""
+    def version(self, python: str = PYTHON, architecture: str = AMD64) -> str:
+        """A digest of the lock files, the code, the version of Python and the architecture."""
         locks = b"".join(lock.read_bytes() for lock in (self.lock, *self.also))
-        digest = hashlib.sha256(python.encode() + locks)
+        digest = hashlib.sha256(_target(python, architecture).encode() + locks)
         for path in self._sources():
             digest.update(str(path.relative_to(PACKAGE.parent)).encode() + b"\0" + path.read_bytes())
         return digest.hexdigest()[:12]
 
-    def _build(self, tree: Path, tar: Path, python: str) -> None:
+    def _build(self, tree: Path, tar: Path, python: str, architecture: str) -> None:
         for lock in (self.lock, *self.also):
-            shutil.copytree(wheels(lock, python, builder=self.builder), tree, dirs_exist_ok=True)
+            unpacked = wheels(lock, python, builder=self.builder, architecture=architecture)
+            shutil.copytree(unpacked, tree, dirs_exist_ok=True)
         for path in self._sources():
             target = tree / "primetime" / path.relative_to(PACKAGE)
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(path, target)
             if path == SOURCE:
-                shutil.copyfile(loops.ensure(), target.with_name(BUNDLED.name))
+                shutil.copyfile(loops.ensure(architecture), target.with_name(BUNDLED.name))
         if self.precompiled and python == sysconfig.get_python_version():
             _compile(tree)
         pack(tree, tar)
@@ -113,23 +115,33 @@ MOTO = Bundle("moto", _LOCKS / "moto.lock", ())
 GUARD = Bundle("guard", _LOCKS / "guard.lock", (*_EACH, *_AWS, "agents/guard", "agents/shipper", "storage"))
 
 
-def wheels(lock: Path, python: str = PYTHON, *, hashed: bool = True, builder: Path | None = None) -> Path:
+def _target(python: str, architecture: str) -> str:
+    """The hosts' Python as it appears in messages and digests: `3.11`, or `3.11 on arm64`."""
+    return python if architecture == AMD64 else f"{python} on {architecture}"
+
+
+def wheels(
+    lock: Path, python: str = PYTHON, *, hashed: bool = True, builder: Path | None = None, architecture: str = AMD64
+) -> Path:
     """Return the folder with the unpacked wheels of a lock file.
 
     It is cached separately from the code, so a change of the code needs no download. With `hashed`, each wheel must
     have a hash in the lock file. With a `builder`, wheels are built from source: only for packages of pure Python.
     """
     tool = wheels(builder, python) if builder else None  # before `build_once` locks the folder
-    folder = cache() / "wheels" / hashlib.sha256(python.encode() + lock.read_bytes()).hexdigest()[:12]
+    target = python if builder else _target(python, architecture)  # pure Python fits every architecture
+    folder = cache() / "wheels" / hashlib.sha256(target.encode() + lock.read_bytes()).hexdigest()[:12]
 
     def build(scratch: Path) -> Path:
-        install_wheels(scratch / "tree", lock, python, hashed, tool)
+        install_wheels(scratch / "tree", lock, python, hashed, tool, architecture)
         return scratch / "tree"
 
     return build_once(folder, build)
 
 
-def install_wheels(tree: Path, lock: Path, python: str, hashed: bool, builder: Path | None = None) -> None:
+def install_wheels(
+    tree: Path, lock: Path, python: str, hashed: bool, builder: Path | None = None, architecture: str = AMD64
+) -> None:
     """Install the wheels of a lock file into a folder. PrimetimeError if pip fails.
 
     `builder` is a folder with the build tool, for packages that are published as source only.
@@ -139,7 +151,8 @@ def install_wheels(tree: Path, lock: Path, python: str, hashed: bool, builder: P
         words += ["--no-deps", "--use-pep517", "--no-build-isolation"]  # pip would download a builder
         run_pip(words, lock, tree.parent, PYTHONPATH=str(builder))
     else:
-        words += ["--only-binary=:all:", "--python-version", python, *(f"--platform={each}" for each in PLATFORMS)]
+        words += ["--only-binary=:all:", "--python-version", python]
+        words += [f"--platform={platform}_{MACHINES[architecture]}" for platform in PLATFORMS]
         run_pip(words, lock, tree.parent)
 
 

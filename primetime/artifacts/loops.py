@@ -12,28 +12,31 @@ from zipfile import ZipFile
 
 from primetime.artifacts.pip import run_pip
 from primetime.core import loops
+from primetime.core.architectures import AMD64, MACHINES
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.subprocesses import bound
 
 LOCK = REPO / "requirements" / "compiler.lock"
-_COMPILE = ("clang", "--target=x86_64-linux-gnu", "-O2", "-fPIC", "-ffreestanding", "-Wall", "-Wextra", "-Werror", "-c")
+_COMPILE = ("clang", "-O2", "-fPIC", "-ffreestanding", "-Wall", "-Wextra", "-Werror", "-c")
 _LINK = ("ld.lld", "-shared", "--no-undefined", "--strip-all", "-z", "noexecstack")
 
 
-def ensure() -> Path:
+def ensure(architecture: str = AMD64) -> Path:
     """Return the library; build it if it is not cached. PrimetimeError if pip or the compiler fails."""
+    machine = MACHINES[architecture]
+    compile_ = (*_COMPILE, f"--target={machine}-linux-gnu", str(loops.SOURCE), "-o", "loops.o")
 
     def build(scratch: Path) -> Path:
         zig = _fetch_compiler(scratch)
-        for words in ((*_COMPILE, str(loops.SOURCE), "-o", "loops.o"), (*_LINK, "loops.o", "-o", "loops.so")):
+        for words in (compile_, (*_LINK, "loops.o", "-o", "loops.so")):
             done = subprocess.run(bound([str(zig), *words]), cwd=scratch, capture_output=True, text=True)
             if done.returncode:
                 raise PrimetimeError(f"{loops.SOURCE} could not be compiled. The compiler's output:\n{done.stderr}")
         return scratch / "loops.so"
 
-    return build_once(loops.cached(), build)
+    return build_once(loops.cached(machine), build)
 
 
 def _fetch_compiler(scratch: Path) -> Path:

@@ -97,6 +97,7 @@ INLINED void hash_column(u64 count, const u8 *texts, const u64 *lengths, u8 *out
     }
 }
 
+#ifdef __x86_64__
 int has_avx2; /* exported, so that tests can run the code for other processors */
 
 /* The processor must have AVX2, and the kernel must save its registers. */
@@ -115,11 +116,17 @@ __attribute__((constructor)) static void detect_avx2(void) {
 __attribute__((target("avx2"))) static void hash_with_avx2(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
     hash_column(count, texts, lengths, out);
 }
+#endif
 
 /* Writes DIGEST_LENGTH bytes for each text of a column. */
 void digests(u64 count, const u8 *texts, const u64 *lengths, u8 *out) {
-    if (has_avx2) hash_with_avx2(count, texts, lengths, out);
-    else hash_column(count, texts, lengths, out);
+#ifdef __x86_64__
+    if (has_avx2) {
+        hash_with_avx2(count, texts, lengths, out);
+        return;
+    }
+#endif
+    hash_column(count, texts, lengths, out);
 }
 
 /* zlib's CRC-32. */

@@ -57,14 +57,14 @@ class CellColumns:
     values: Texts = field(default_factory=Texts)
 
 
-def cached() -> Path:
+def cached(machine: str = "x86_64") -> Path:
     """The path of this version's library in the cache, whether it exists or not."""
-    return paths.cache() / "loops" / f"{sha256(SOURCE.read_bytes()).hexdigest()[:12]}.so"
+    return paths.cache() / "loops" / f"{sha256(SOURCE.read_bytes()).hexdigest()[:12]}-{machine}.so"
 
 
 @cache
 def library() -> ctypes.CDLL | None:
-    """The compiled loops, or None if they are not built or this machine is not Linux on x86-64."""
+    """The compiled loops, or None if they are not built for this machine's system and processor."""
     try:
         return ctypes.PyDLL(str(BUNDLED if BUNDLED.exists() else cached()))
     except OSError:

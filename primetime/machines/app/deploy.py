@@ -23,6 +23,7 @@ from primetime.inventory.app_release import Deployed, History
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.machines.app.hosts import Process, at_once, processes
+from primetime.machines.ec2.architectures import check_release
 from primetime.topology import Topology
 from primetime.topology.app import App
 
@@ -81,6 +82,7 @@ def _ready(topology: Topology, release: Release) -> list[Process]:
         raise UsageError(
             f"{release.tar} was built for {built_for}, but the hosts of {topology.name} run {needed}: build it again"
         )
+    check_release(topology, release)
     for process in every:
         if process.name not in release.processes:
             raise UsageError(

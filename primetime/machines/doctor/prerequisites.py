@@ -64,6 +64,7 @@ TEST_ALL = {
     "ab": "apache2-utils",
     "mariadbd": "mariadb-server-core",  # the server without a systemd service
     "mariadb": "mariadb-client-core",
+    "qemu-aarch64-static": "qemu-user-static",
 }
 # files that `test` needs, from packages without a command
 TEST_MODULES = {

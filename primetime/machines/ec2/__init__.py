@@ -5,5 +5,5 @@ up_down: the verbs; destroy, roll, roll_plan, lock, change_freeze, prices, cloud
 
 How a machine configures itself: config_bundle (signed), user_data (bootstrap.py and its settings), iam_policy. On the
 machine: bootstrap (fetches, checks, completes the hook) and self_converge (converges, verifies). golden_images and
-image_cleanup: images of converged machines, so that new members start faster.
+image_cleanup: images of converged machines, so that new members start faster. architectures: x86-64 and Graviton.
 """

@@ -6,22 +6,21 @@ A tag of the launch template records it.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 
+from primetime.core.architectures import AMD64
+from primetime.core.architectures import of_size as architecture
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.inventory.ec2.resources import IMAGE, Aws, Key, Thing
+from primetime.machines.ec2.architectures import of_group
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2_cluster import CloudGroup
+
+__all__ = ["DEBIAN", "RELEASES", "architecture", "baked", "bases", "tag_value"]
 
 DEBIAN = "136693071363"  # the account of Debian's cloud team
 RELEASES = {"bookworm": "12"}  # a bundle's wheels are built for its Python
-_ARM = re.compile(r"(a1|[a-z]+[0-9]+g[a-z]*(-[a-z0-9]+)?)\..*")  # Graviton: m7g, c6gn, im4gn, x2gd
-
-
-def architecture(size: str) -> str:
-    """amd64 or arm64, from the name of an instance type."""
-    return "arm64" if _ARM.fullmatch(size) else "amd64"
 
 
 def bases(
@@ -34,19 +33,25 @@ def bases(
         if topology.image not in RELEASES:
             chosen[group.name] = topology.image
             continue
-        held = (pinned or {}).get(group.name) or (_recorded(found, topology, group.name) if pinned is None else "")
+        held = (pinned or {}).get(group.name) or (_recorded(found, topology, group) if pinned is None else "")
         if not held:
-            kind = architecture(group.sizes[0])
+            kind = of_group(group)
             held = newest[kind] = newest.get(kind) or _newest(services, topology.image, kind)
         chosen[group.name] = held
     return chosen
 
 
-def _recorded(found: Mapping[Key, Thing], topology: Topology, group: str) -> str:
-    """The image recorded at a group's launch template, if it is of the same release."""
-    template = found.get(("template", group))
-    release, _, image = (template.extra.tags.get(IMAGE, "") if template else "").partition(" ")
-    return image if release == topology.image else ""
+def tag_value(release: str, image: str, size: str) -> str:
+    """The record of a choice in a launch template's tag: `bookworm ami-0123`, followed by `arm64` for Graviton."""
+    return f"{release} {image} {architecture(size)}".removesuffix(f" {AMD64}")
+
+
+def _recorded(found: Mapping[Key, Thing], topology: Topology, group: CloudGroup) -> str:
+    """The image recorded at a group's launch template, if it is of the same release and architecture."""
+    template = found.get(("template", group.name))
+    recorded: str = template.extra.tags.get(IMAGE, "") if template else ""
+    image = recorded.partition(" ")[2].partition(" ")[0]
+    return image if recorded == tag_value(topology.image, image, group.sizes[0]) else ""
 
 
 def _newest(services: Aws, release: str, kind: str) -> str:

@@ -2,6 +2,9 @@
 
 The version is computed from the files of the repository and the topology, so a plan can name it before anything is
 built. Files are stored by digest, so versions share unchanged files. The signed manifest lists all files.
+
+Wheels and artifacts are built for each architecture of the topology. A machine fetches a file if one of its `selectors`
+is among the file's `groups`.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ import json
 import os
 import tarfile
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -21,12 +24,15 @@ from primetime.artifacts import KINDS, bundle
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project
 from primetime.core.paths import cache as cache_folder
 from primetime.core.progress import Progress
-from primetime.topology import Topology, inventory_groups
+from primetime.machines.ec2.architectures import of_group
+from primetime.topology import Topology, cloud_of, inventory_groups
+from primetime.topology.ec2_cluster import CloudGroup
 
 TREE = ("audiences", "deploy.py", "group_data", "jars", "primetime", "requirements", "roles", "templates")
 LOCK = REPO / "requirements" / "run.lock"
 OWN = (PROJECT_FILE, "audiences", "deploy.py", "group_data", "roles", "templates")  # from the user's project folder
 LEFT_OUT = {"__pycache__", ".mypy_cache", "_share"}
+_WITH_ARTIFACTS = {role for roles, _ in KINDS.values() for role in roles}
 
 
 @dataclass(frozen=True)
@@ -87,19 +93,47 @@ def _files(top: Path) -> Iterator[str]:
 
 def files(topology: Topology, scratch: Path, progress: Progress) -> list[File]:
     """All files that a topology's machines need; builds what is not in the cache. PrimetimeError if that fails."""
-    tree, wheels = scratch / "tree.tar", scratch / "wheels.tar"
+    tree = scratch / "tree.tar"
     _pack_tree(topology, tree)
+    found, used = {tree: File("tree", tree)}, _roles_by_architecture(topology)
+    for architecture, roles in used.items():
+        for file in _files_for(architecture, roles, topology.image, scratch, progress):
+            qualified = tuple(f"{group}@{architecture}" for group in file.groups) or (f"@{architecture}",)
+            shared = found[file.path].groups if file.path in found else ()  # the jars fit every architecture
+            found[file.path] = replace(file, groups=(*shared, *qualified)) if len(used) > 1 else file
+    return list(found.values())
+
+
+def selectors(topology: Topology, group: CloudGroup) -> list[str]:
+    """The names by which a group's machines select their files. UsageError if a group mixes architectures.
+
+    These are its inventory groups. In a cluster of several architectures `@arm64` and `shipper@arm64` are added.
+    """
+    groups = inventory_groups(list(group.roles))
+    if len(_roles_by_architecture(topology)) == 1:
+        return list(groups)
+    return [*groups, *(f"{name}@{of_group(group)}" for name in ("", *groups) if not name or name in _WITH_ARTIFACTS)]
+
+
+def _roles_by_architecture(topology: Topology) -> dict[str, set[str]]:
+    """The inventory groups on the machines of each architecture that the topology uses."""
+    roles: dict[str, set[str]] = {}
+    for group in cloud_of(topology).groups:
+        roles.setdefault(of_group(group), set()).update(inventory_groups(list(group.roles)))
+    return roles
+
+
+def _files_for(architecture: str, groups: set[str], image: str, scratch: Path, progress: Progress) -> Iterator[File]:
+    """The wheels and artifacts for machines of one architecture with these inventory groups."""
     progress("fetching the wheels that machines use to configure themselves")
-    bundle.pack(bundle.wheels(LOCK), wheels)
-    found = [File("tree", tree), File("wheels", wheels)]
-    assert topology.cloud
-    here = {group for each in topology.cloud.groups for group in inventory_groups(list(each.roles))}
+    wheels = scratch / f"wheels-{architecture}.tar"
+    bundle.pack(bundle.wheels(LOCK, architecture=architecture), wheels)
+    yield File("wheels", wheels)
     for roles, make in KINDS.values():
-        if here & set(roles):
-            path = make(progress, topology.image, here)
+        if groups & set(roles):
+            path = make(progress, image, groups, architecture)
             for file in [path] if path.is_file() else sorted(path.iterdir()):
-                found.append(File(str(file.relative_to(cache_folder())), file, roles, cached=True))
-    return found
+                yield File(str(file.relative_to(cache_folder())), file, roles, cached=True)
 
 
 def _pack_tree(topology: Topology, tar: Path) -> None:

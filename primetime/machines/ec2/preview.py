@@ -14,7 +14,7 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.inventory.ec2.resources import Aws, Key, Thing, aws, find
-from primetime.machines.ec2 import base_images
+from primetime.machines.ec2 import architectures, base_images
 from primetime.machines.ec2.desired_state import ROOT_GB, Resource, wanted
 from primetime.machines.ec2.plan import Plan, fingerprint, plan
 from primetime.machines.ec2.prices import Bill, refresh
@@ -87,7 +87,10 @@ class Planned:
 def look(services: Aws, topology: Topology, pinned: Mapping[str, str] | None = None) -> Planned:
     """Preview `up`. `pinned`: base images of a saved plan; {} chooses the newest ones."""
     now = datetime.now(UTC)
+    architectures.check_sizes(topology)
     found = find(services, topology.name)
+    if ("bucket", topology.name) in found:
+        architectures.check_deployed_release(topology)
     begun = base_images.bases(services, topology, found, pinned)
     baked = base_images.baked(found, begun)
     declared = wanted(topology, now, baked, begun)

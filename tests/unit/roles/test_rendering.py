@@ -39,7 +39,7 @@ def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     settings = {"jenkins_war": f"{tmp_path}/jenkins.war", "jenkins_war_sha256": digest, "jenkins_plugins": ""}
     (jars / "jars.tar").touch()
     bundle.touch()
-    monkeypatch.setattr(artifacts, "ensure", lambda groups, image: {"jars": str(jars), "shipper": str(bundle)})
+    monkeypatch.setattr(artifacts, "ensure", lambda *_, **__: {"jars": str(jars), "shipper": str(bundle)})
     groups = {"all": {"roles": ROLES, "count": 1, "memory_mb": 1280}}
     content = {"name": "noted", "provider": "nspawn", "image": "bookworm", "shows": ["a"], "partial": True}
     (tmp_path / "noted.yml").write_text(yaml.safe_dump({**content, "groups": groups, "settings": settings}))

@@ -56,7 +56,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[State]:
     install()
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     monkeypatch.setattr(pyinfra, "is_cli", True)
-    monkeypatch.setattr(artifacts, "ensure", lambda groups, image: dict.fromkeys(artifacts.KINDS, "/made/a-1.tar"))
+    monkeypatch.setattr(artifacts, "ensure", lambda *_, **__: dict.fromkeys(artifacts.KINDS, "/made/a-1.tar"))
     monkeypatch.setattr(tables, "existing", lambda *_: [])
     (tmp_path / "jenkins.war").write_bytes(b"")
     declared = yaml.safe_load((REPO / "inventories/ha.yml").read_text())
