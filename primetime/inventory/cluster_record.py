@@ -20,9 +20,9 @@ NEW = "new"  # value of the record "hdfs" in a new cluster, until HDFS is format
 
 
 def read(topology: Topology, name: str) -> str:
-    """The text of a record; empty if there is none."""
+    """The text of a record; empty if there is none. AwsError if it cannot be read."""
     if topology.cloud:
-        return _read_object(topology, name)
+        return (_aws(topology).read(topology.name, ec2_names.record(name)) or b"").decode().strip()
     path = _folder(topology) / name
     return path.read_text().strip() if path.exists() else ""
 
@@ -37,17 +37,6 @@ def write(topology: Topology, name: str, text: str, services: Aws | None = None)
         return
     _folder(topology).mkdir(parents=True, exist_ok=True)
     write_text(_folder(topology) / name, f"{text}\n")
-
-
-def _read_object(topology: Topology, name: str) -> str:
-    from primetime.drivers.aws.errors import AwsError
-
-    try:
-        return (_aws(topology).read(topology.name, ec2_names.record(name)) or b"").decode().strip()
-    except AwsError as error:
-        if error.refusal.status != 403:
-            raise
-        return ""  # S3 answers 403 for a missing object if the machine may not list the bucket
 
 
 def _folder(topology: Topology) -> Path:

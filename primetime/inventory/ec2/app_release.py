@@ -18,7 +18,6 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 from primetime.artifacts.release import Release
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache
-from primetime.drivers.aws.errors import AwsError
 from primetime.inventory.ec2.resources import Aws, aws
 from primetime.inventory.ec2.ssh import private_key
 from primetime.topology import Topology, cloud_of, ec2_names
@@ -29,7 +28,7 @@ SIGNER = Path("/opt/primetime/.new/key.pem")  # on an EC2 machine: the key from 
 def read(topology: Topology) -> str:
     """The recorded release; empty if there is none. PrimetimeError if the signature is not valid."""
     services = aws(cloud_of(topology).region)
-    content = _object(services, topology, ec2_names.APP_RECORD)
+    content = services.read(topology.name, ec2_names.APP_RECORD)
     if not content:
         return ""
     found = json.loads(content)
@@ -63,7 +62,7 @@ def tar(topology: Topology, version: str, sha256: str) -> Path:
     """A release's tar from the cache or the bucket. PrimetimeError if its checksum is wrong."""
     place = cache() / "releases" / f"{version}-{sha256[:12]}.tar"
     if not place.is_file():
-        content = _object(aws(cloud_of(topology).region), topology, ec2_names.app_release(version))
+        content = aws(cloud_of(topology).region).read(topology.name, ec2_names.app_release(version)) or b""
         if hashlib.sha256(content).hexdigest() != sha256:
             raise PrimetimeError(
                 f"release {version} in the bucket of {topology.name} does not match its checksum: replace it with "
@@ -74,15 +73,6 @@ def tar(topology: Topology, version: str, sha256: str) -> Path:
         new.write_bytes(content)
         new.rename(place)
     return place
-
-
-def _object(services: Aws, topology: Topology, key: str) -> bytes:
-    try:
-        return services.read(topology.name, key) or b""
-    except AwsError as error:
-        if error.refusal.status != 403:
-            raise
-        return b""  # S3 answers 403 for a missing object if the machine may not list the bucket
 
 
 def _public_key(services: Aws, topology: Topology) -> Ed25519PublicKey:

@@ -43,6 +43,8 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
     statements = [
         _allow(["s3:GetObject"], [f"{bucket}/{ec2_names.BUNDLES}/*", f"{bucket}/{ec2_names.FILES}/*"]),
         _allow(["s3:PutObject"], [f"{bucket}/{ec2_names.HOSTS}/{group.name}/*"]),
+        # Without this, S3 answers 403 for a missing object. No prefix can limit it: a GET of an object has none.
+        _allow(["s3:ListBucket"], [bucket]),
         _allow(_LOOK, ["*"]),
     ]
     if {"hdfs/namenode", "hdfs/journalnode"} & set(group.roles):  # records whether HDFS was ever formatted
@@ -57,11 +59,12 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         statements.append(_allow(_LOOK_AT_GROUPS, ["*"]))
         statements.append(_allow(_COME_AND_GO, [f"{scaling}/{topology.name}-{group.name}"]))
         statements.append(
-            _allow(["elasticloadbalancing:DeregisterTargets"], [f"{targets}/{topology.name}-{group.name}/*"])
+            _allow(["elasticloadbalancing:DeregisterTargets"], [f"{targets}/*"], _behind(topology, group))
         )
     itself = f"{begin}:ec2:{region}:{account.number}:instance"
     if group.spool_gb:
         statements.append(_allow(["ec2:ModifyInstanceAttribute"], [f"{itself}/*"], _only_itself(itself)))
+        statements.append(_keeping_spool(topology, group, f"{begin}:ec2:{region}:{account.number}"))
     if "guard" in group.roles and group.scales:
         mine = [f"{scaling}/{topology.name}-{group.name}"]
         statements.append(_allow(["autoscaling:SuspendProcesses", "autoscaling:ResumeProcesses"], mine))
@@ -78,6 +81,20 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
     if readable := secrets.readable(topology, inventory_groups(list(group.roles))):
         statements.append(_allow(["ssm:GetParameter"], [f"{parameters}{name}" for name in readable]))
     return {"Version": "2012-10-17", "Statement": statements}
+
+
+def _behind(topology: Topology, group: CloudGroup) -> dict[str, Any]:
+    """A condition: any target group of this group. By tags, because AWS's limit on names shortens long ones."""
+    return {
+        "StringEquals": {f"aws:ResourceTag/{OWNER}": topology.name},
+        "StringLike": {f"aws:ResourceTag/{NAME}": [group.name, f"{group.name}/*"]},
+    }
+
+
+def _keeping_spool(topology: Topology, group: CloudGroup, ec2: str) -> dict[str, Any]:
+    """AWS lists the volume, beside the instance, as a resource of the call that makes a spool outlive its member."""
+    own = {f"aws:ResourceTag/{OWNER}": topology.name, f"aws:ResourceTag/{NAME}": group.name}
+    return _allow(["ec2:ModifyInstanceAttribute"], [f"{ec2}:volume/*"], {"StringEquals": own})
 
 
 def _streams(flows: list[Flow], account: Account) -> list[str]:

@@ -1,11 +1,13 @@
 """IAM policy for operators of a topology: the permissions that the commands need, and no others.
 
 Actions that AWS cannot restrict to certain resources are allowed for all of them in this region. Changing or deleting
-EC2 resources is only allowed if they have the topology's tag.
+EC2 resources is only allowed if they have the topology's tag. That prevents mistakes, but does not confine a holder
+who wants more: see WARNING.
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -17,12 +19,19 @@ from primetime.topology import Topology, cloud_of, ec2_names
 
 Statement = dict[str, Any]
 
+MANAGED_CHARACTERS, INLINE_CHARACTERS = 6144, 10240  # IAM's limits, without white space
+WARNING = (
+    "this policy amounts to administrator access to the account: its holder can create a role with any permissions "
+    "and start an instance with it. Grant it only to people whom you trust that far, or in an account of its own"
+)
+
 _LOOK = {
     "ec2": (
         *("DescribeVpcs", "DescribeInternetGateways", "DescribeSubnets", "DescribeRouteTables"),
         *("DescribeSecurityGroups", "DescribeLaunchTemplates", "DescribeLaunchTemplateVersions", "DescribeInstances"),
         *("DescribeVolumes", "DescribeImages", "DescribeSnapshots"),
         *("DescribeInstanceTypes", "DescribeInstanceTypeOfferings"),
+        "DescribeAccountAttributes",  # AWS calls it in the caller's name for the first load balancer of an account
     ),
     "autoscaling": (
         *("DescribeAutoScalingGroups", "DescribeLifecycleHooks", "DescribeScheduledActions"),
@@ -38,11 +47,12 @@ _LOOK = {
 _LOOK_EVERYWHERE = (
     "iam:ListRoles",
     "iam:ListInstanceProfiles",
+    *("iam:GetRole", "iam:SimulatePrincipalPolicy"),  # plan checks the caller's own permissions
     "pricing:GetProducts",
 )  # these services have no regions
 _MAKE = (
     *("CreateVpc", "CreateInternetGateway", "CreateSubnet", "CreateRouteTable", "CreateSecurityGroup"),
-    *("CreateLaunchTemplate", "RunInstances", "CreateVolume", "CreateImage", "CreateTags"),
+    *("CreateLaunchTemplate", "RunInstances", "CreateVolume", "CreateImage"),
 )
 _CHANGE = (
     *("AttachInternetGateway", "DetachInternetGateway", "DeleteInternetGateway"),
@@ -53,6 +63,7 @@ _CHANGE = (
     *("ModifyInstanceAttribute", "TerminateInstances"),
     *("ModifyVolume", "AttachVolume", "DetachVolume", "DeleteVolume", "DeleteTags"),
     *("DeregisterImage", "DeleteSnapshot"),
+    "CreateTags",
 )
 _SCALE = (
     *("CreateAutoScalingGroup", "UpdateAutoScalingGroup", "DeleteAutoScalingGroup", "CreateOrUpdateTags"),
@@ -89,6 +100,7 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
     roles = ec2_names.roles(region, name)
     looks = [f"{service}:{action}" for service, actions in _LOOK.items() for action in actions]
     mine = {"StringEquals": {"aws:RequestedRegion": region, f"aws:ResourceTag/{OWNER}": name}}
+    locked = {"StringEquals": {f"aws:ResourceTag/{LOCK}": name}}
     balancing = _balancing(topology, f"{begin}:elasticloadbalancing:{whose}")
     groups = f"{begin}:autoscaling:{whose}:autoScalingGroup:*:autoScalingGroupName/{name}-*"
     machines = [f"{begin}:iam::{account.number}:{kind}{roles}*" for kind in ("role", "instance-profile")]
@@ -98,11 +110,12 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
             _allow("Look", looks, ["*"], here),
             _allow("LookEverywhere", list(_LOOK_EVERYWHERE), ["*"]),
             _allow("Make", _actions("ec2", _MAKE), ["*"], here),
+            _allow("TagAtCreation", ["ec2:CreateTags"], ["*"], {"StringEquals": {"ec2:CreateAction": list(_MAKE)}}),
             _allow("ChangeItsOwn", _actions("ec2", _CHANGE), ["*"], mine),
-            _allow("Unlock", ["ec2:DeleteLaunchTemplate"], ["*"], {"StringEquals": {f"aws:ResourceTag/{LOCK}": name}}),
+            _allow("Unlock", ["ec2:DeleteLaunchTemplate", "ec2:CreateTags"], ["*"], locked),
             _allow("Scale", _actions("autoscaling", _SCALE), [groups]),
             _allow("Balance", _actions("elasticloadbalancing", _BALANCE), balancing),
-            _allow("Roles", _actions("iam", _ROLES), machines),
+            _allow("Roles", _actions("iam", _ROLES), [*machines, *_without_path(topology, account)]),
             _allow("GiveRoles", ["iam:PassRole"], machines[:1], {"StringLike": {"iam:PassedToService": "ec2.*"}}),
             _allow("FirstUse", ["iam:CreateServiceLinkedRole"], ["*"], _linked()),
             _allow(
@@ -113,6 +126,21 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
             *_app_statements(topology, account),
         ],
     }
+
+
+def notes(document: Mapping[str, Any]) -> list[str]:
+    """Sentences for the person who grants the policy."""
+    characters = len(json.dumps(document, separators=(",", ":")))
+    too_long = (
+        f"this policy has {characters:,} characters, and a managed policy at most {MANAGED_CHARACTERS:,}: divide its "
+        f"statements between two policies, or make it the inline policy of a role (at most {INLINE_CHARACTERS:,})"
+    )
+    return [WARNING, too_long] if characters > MANAGED_CHARACTERS else [WARNING]
+
+
+def needs_tag(permission: str) -> bool:
+    """Whether the policy allows this ("ec2:CreateRoute") only for resources with the topology's tag."""
+    return permission in _actions("ec2", _CHANGE)
 
 
 def _app_statements(topology: Topology, account: Account) -> Iterator[Statement]:
@@ -145,6 +173,12 @@ def _balancing(topology: Topology, begin: str) -> list[str]:
             names = [ec2_names.balancer(topology.name, each.replace("/", "-")) for each in targets]
             found += [f"{begin}:targetgroup/{each}/*" for each in names]
     return found or [f"{begin}:targetgroup/{topology.name}-*/*"]
+
+
+def _without_path(topology: Topology, account: Account) -> list[str]:
+    """ARNs of missing roles and profiles. They have no path, so IAM would refuse instead of reporting them missing."""
+    names = ec2_names.role(cloud_of(topology).region, topology.name, "*").rpartition("-")[0]
+    return [f"arn:{account.partition}:iam::{account.number}:{kind}/{names}" for kind in ("role", "instance-profile")]
 
 
 def _linked() -> dict[str, Any]:

@@ -37,6 +37,7 @@ S3_ACTIONS = {  # (verb, whether an object is named) → as S3's API calls it
     ("HEAD", True): "HeadObject",
     ("DELETE", True): "DeleteObject",
 }
+JSON_SERVICES = ("ssm", "sqs", "kinesis", "servicequotas", "pricing")
 Answer = tuple[int, bytes, Mapping[str, str]]
 
 
@@ -89,7 +90,7 @@ class Rule:
     def refusal(self, call: Call) -> Answer:
         """As the service's protocol writes it."""
         message = re.sub(r"{(\w+)}", lambda name: str(call.values.get(name[1], name[1])), self.message)
-        if call.service == "ssm":
+        if call.service in JSON_SERVICES:
             return self.status, json.dumps({"__type": self.code, "message": message}).encode(), {}
         error = f"<Error><Code>{self.code}</Code><Message>{message}</Message></Error>"
         around = {"ec2": "<Response><Errors>{}</Errors></Response>", "s3": "{}"}

@@ -1,6 +1,7 @@
 """A proxy in front of the tests' AWS endpoint, which can throttle, reset connections, lose answers and stay silent.
 
-It also answers like AWS where moto differs (tests/support/aws/behaviours.py).
+It also answers like AWS where moto differs (tests/support/aws/behaviours.py), and with an `authority` it checks
+every call against the caller's policy.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
+from tests.support.aws.authority import Authority
 from tests.support.aws.behaviours import S3_ACTIONS, Behaviours, Call, behaving
 from tests.support.aws.wire import ec2_error, query_error
 
@@ -24,7 +26,7 @@ from tests.support.aws.wire import ec2_error, query_error
 THROTTLED, RESET, LOST, SILENT = "throttled", "reset", "lost", "silent"
 Answer = tuple[int, bytes]
 Whole = tuple[int, bytes, Mapping[str, str]]  # with headers
-KEPT = ("content-length", "content-type", "etag", "last-modified")
+KEPT = ("content-length", "content-type", "etag", "last-modified", "x-amz-bucket-region")
 Faults = Callable[[str], str | None]  # action → which of the above, or None
 
 
@@ -38,6 +40,7 @@ class Proxy:
         self.target = urlsplit(target)
         self.faults: Faults = lambda action: None
         self.behaviours: Behaviours = Behaviours([])
+        self.authority: Authority | None = None
         self.latency_s = 0.0
         self.answers: dict[str, Callable[[dict[str, str]], Answer]] = {}  # of actions that moto does not know
         self.seen: list[tuple[str, str | None]] = []
@@ -93,10 +96,15 @@ class Proxy:
     def _as_aws(self, request: BaseHTTPRequestHandler, body: bytes, key: tuple[str, str]) -> Whole:
         """moto's answer, or what AWS would say in place of it. A refusal is not remembered by the token."""
         call = _call(request, body, self._answered.get(key, (0, b"", {}))[1])
+        caller, _, region, _ = _scope(request)
+        if self.authority and (refusal := self.authority.refusal(caller, region, call)):
+            return refusal
         rule = self.behaviours.of(call)
         if rule and rule.code:
             return rule.refusal(call)
         answer = self._answered[key] = self._answered.get(key) or self._forward(request, body)
+        if self.authority and (refusal := self.authority.hidden(caller, region, call, answer[0])):
+            return refusal
         return rule.edited(answer) if rule else answer
 
     def _forward(self, request: BaseHTTPRequestHandler, body: bytes) -> Whole:
@@ -120,7 +128,8 @@ class Proxy:
         for name, value in {"Content-Length": str(len(text)), **kept}.items():
             request.send_header(name, value)
         request.end_headers()
-        request.wfile.write(text)
+        if request.command != "HEAD":
+            request.wfile.write(text)
 
     def _drop(self, request: BaseHTTPRequestHandler) -> None:
         request.close_connection = True
@@ -137,14 +146,18 @@ def _asked(request: BaseHTTPRequestHandler, body: bytes) -> tuple[str, dict[str,
     return asked["Action"], asked
 
 
-def _call(request: BaseHTTPRequestHandler, body: bytes, before: bytes) -> Call:
+def _scope(request: BaseHTTPRequestHandler) -> list[str]:
+    """Access key, day, region and service of the signature."""
     signed = request.headers["Authorization"] or ""
-    scope = signed.partition("Credential=")[2].partition(",")[0].split("/")
-    service = scope[3] if len(scope) > 3 else ""
+    return [*signed.partition("Credential=")[2].partition(",")[0].split("/"), "", "", ""][:4]
+
+
+def _call(request: BaseHTTPRequestHandler, body: bytes, before: bytes) -> Call:
+    service = _scope(request)[3]
     if service == "s3":
         bucket, _, key = request.path.partition("?")[0].strip("/").partition("/")
         return Call(service, S3_ACTIONS[request.command, bool(key)], {"Bucket": bucket, "Key": key})
-    if service == "ssm":
+    if request.headers["X-Amz-Target"]:
         return Call(service, _asked(request, body)[0], json.loads(body))
     action, asked = _asked(request, body)
     return Call(service, action, asked, before)

@@ -75,6 +75,7 @@ def test_a_guard_may_attach_volumes_only_to_itself_and_delete_only_shipped_ones(
     marks = {"aws:TagKeys": ["primetime:shipped", "primetime:kept"]}
     assert found == {
         ("ec2:ModifyInstanceAttribute", f"{ec2}:instance/*"): itself,
+        ("ec2:ModifyInstanceAttribute", f"{ec2}:volume/*"): {"StringEquals": whose},
         ("ec2:AttachVolume", f"{ec2}:instance/*"): itself,
         ("ec2:DetachVolume", f"{ec2}:instance/*"): itself,
         ("ec2:AttachVolume", f"{ec2}:volume/*"): {"StringEquals": whose},

@@ -18,6 +18,7 @@ from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F4
 
 # allowed for calls that carry tags or roles, or that AWS makes in the caller's name
 BY_OTHER_CALLS = {
+    "ec2:DescribeAccountAttributes",
     *("iam:PassRole", "iam:CreateServiceLinkedRole", "iam:TagRole", "iam:TagInstanceProfile"),
     *("ssm:AddTagsToResource", "elasticloadbalancing:AddTags", "sqs:TagQueue", "cloudwatch:TagResource"),
 }
@@ -29,9 +30,10 @@ OF_LONGER_VERBS = {  # --bake, roll, spool adopt, --refresh-prices, a port or a 
     *("autoscaling:DeleteScheduledAction", "ec2:CreateLaunchTemplateVersion"),
     *("autoscaling:DeletePolicy", "sqs:SetQueueAttributes"),
 }
+OF_ASSUMED_ROLES = {"iam:GetRole"}  # moto's caller is a user
 SAME_SERVICE = {"monitoring": "cloudwatch"}  # CloudWatch signs by another name than its permissions have
 SAME = {"ListObjects": "ListBucket", "HeadBucket": "ListBucket", "HeadObject": "GetObject"}  # one permission
-NEVER_ASKED_FOR = {"sts:GetCallerIdentity", "iam:SimulatePrincipalPolicy", "iam:GetRole"}  # without them plan says less
+NEVER_ASKED_FOR = {"sts:GetCallerIdentity"}  # needs no permission
 
 
 @pytest.mark.parametrize("declared", [QUIET, with_workers(QUIET)], ids=["a show", "with workers"])
@@ -69,4 +71,4 @@ def test_the_policy_has_exactly_the_calls_of_the_commands(
     policy = operator_policy.policy(topology, services.account)
     allowed = {action for each in policy["Statement"] for action in each["Action"]}
     assert called - allowed <= NEVER_ASKED_FOR
-    assert allowed - called <= BY_OTHER_CALLS | OF_LONGER_VERBS
+    assert allowed - called <= BY_OTHER_CALLS | OF_LONGER_VERBS | OF_ASSUMED_ROLES

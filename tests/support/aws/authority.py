@@ -1,0 +1,54 @@
+"""Checks every call through the proxy against the policy of its caller, whom the access key identifies.
+
+An instance has the policy that its role has in moto's IAM at the time of the call. Signatures are not checked here.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field, replace
+
+from moto.core import DEFAULT_ACCOUNT_ID as ACCOUNT
+from moto.iam.models import iam_backends
+
+from tests.support.aws.behaviours import Answer, Call, Rule
+from tests.support.aws.permissions import needs
+from tests.support.aws.policies import Need, Policy, allows
+
+
+@dataclass
+class Authority:
+    """The known callers, and the permissions that were `refused`. An unknown access key may do nothing."""
+
+    users: dict[str, Policy] = field(default_factory=dict)  # access key → policy
+    instances: dict[str, str] = field(default_factory=dict)  # access key, which is the instance's id → role
+    refused: list[Need] = field(default_factory=list)
+
+    def refusal(self, key: str, region: str, call: Call) -> Answer | None:
+        """AWS's answer if the caller lacks a permission for the call."""
+        return self._first_refusal(key, region, call, needs(call, region))
+
+    def hidden(self, key: str, region: str, call: Call, status: int) -> Answer | None:
+        """S3 answers 403 instead of 404 for a missing object, unless the caller may list the bucket."""
+        if status != 404 or call.action not in ("GetObject", "HeadObject"):
+            return None
+        return self._first_refusal(key, region, call, [Need("s3:ListBucket", f"arn:aws:s3:::{call.values['Bucket']}")])
+
+    def _first_refusal(self, key: str, region: str, call: Call, needed: list[Need]) -> Answer | None:
+        context = {"aws:RequestedRegion": [region]}
+        if key in self.instances:
+            context["ec2:SourceInstanceARN"] = [f"arn:aws:ec2:{region}:{ACCOUNT}:instance/{key}"]
+        policy = self._policy(key)
+        for need in needed:
+            if not allows(policy, replace(need, context={**need.context, **context})):
+                self.refused.append(need)
+                code = "UnauthorizedOperation" if call.service == "ec2" else "AccessDenied"
+                message = f"User: {key} is not authorized to perform: {need.action} on resource: {need.resource}"
+                return Rule("policy", (), code, message, 403).refusal(call)
+        return None
+
+    def _policy(self, key: str) -> Policy:
+        if key not in self.instances:
+            return self.users.get(key, {"Statement": []})
+        documents = iam_backends[ACCOUNT]["global"].get_role(self.instances[key]).policies.values()
+        return {"Statement": [each for document in documents for each in json.loads(document)["Statement"]]}

@@ -1,0 +1,121 @@
+"""Instances do their work with the policies of their roles, and can do nothing to others' resources."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from primetime.agents.guard.member import Member
+from primetime.drivers.aws.errors import PermissionMissing
+from primetime.drivers.aws.iam import POLICY
+from primetime.drivers.aws.metadata import Metadata
+from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.tags import ADOPTED_DEVICES, NAME, OWNER, SHIPPED, SPOOL_DEVICE
+from primetime.inventory import app_release, cluster_record
+from primetime.inventory.ec2 import live
+from primetime.machines.ec2 import bootstrap
+from primetime.topology import Topology, ec2_names
+from tests.support.aws.account import ADMINISTRATOR, TEXT, StrictAccount, account  # noqa: F401
+from tests.support.aws.metadata_server import metadata_server
+from tests.support.aws.moto_server import REGION, moto, moto_server  # noqa: F401
+
+WEB = "  web: {roles: [app/web], size: m6i.large, cores: 1, memory_mb: 512, count: 1}\n"
+WITH_APP = f"{TEXT}{WEB}app: {{name: page, source: page}}\n"
+HTTPS = "settings: {collector_certificate: given}\n"
+
+
+def revoke(account: StrictAccount, topology: Topology, group: str, action: str) -> None:  # noqa: F811
+    iam, role = account.as_user(ADMINISTRATOR).iam, ec2_names.role(REGION, topology.name, group)
+    policy = iam.machine_role_policy(role)
+    policy["Statement"].append({"Effect": "Deny", "Action": action, "Resource": "*"})
+    iam.connection.ask("PutRolePolicy", RoleName=role, PolicyName=POLICY, PolicyDocument=json.dumps(policy))
+
+
+def test_a_namenode_reads_and_writes_the_records_of_its_cluster(account: StrictAccount) -> None:  # noqa: F811
+    topology = account.up()
+    account.as_instance(topology, "master")
+    assert cluster_record.read(topology, "hdfs") == cluster_record.NEW
+    assert cluster_record.read(topology, "hdfs-journal") == ""
+    cluster_record.write(topology, "hdfs-journal", "an id")
+    assert cluster_record.read(topology, "hdfs-journal") == "an id"
+    assert account.authority.refused == []
+
+
+def test_a_host_of_the_app_sees_that_there_is_no_release_yet(account: StrictAccount) -> None:  # noqa: F811
+    topology = account.up(WITH_APP)
+    account.as_instance(topology, "web")
+    assert app_release.recorded(topology) == {}
+    assert account.authority.refused == []
+
+
+@pytest.mark.parametrize("action", ["s3:GetObject", "s3:ListBucket"])
+def test_a_refusal_never_counts_as_a_missing_object(action: str, account: StrictAccount) -> None:  # noqa: F811
+    topology = account.up(WITH_APP)
+    for group in ("master", "web"):
+        revoke(account, topology, group, action)
+    account.as_instance(topology, "master")
+    with pytest.raises(PermissionMissing):
+        cluster_record.read(topology, "hdfs-journal")
+    account.as_instance(topology, "web")
+    with pytest.raises(PermissionMissing):
+        app_release.recorded(topology)
+
+
+@pytest.mark.parametrize("name", ["evening", "the-saturday-evening-quiz"])
+def test_a_guard_leaves_every_target_group_of_its_group(name: str, account: StrictAccount) -> None:  # noqa: F811
+    topology = account.up(TEXT.replace("evening", name) + HTTPS)
+    services, instance = account.as_instance(topology, "collector")
+    with metadata_server() as metadata:
+        metadata.paths["instance-id"] = instance
+        own = Metadata({"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.url})
+        member = Member(own, services.scaling, services.balancing)
+        assert member.found()
+    member.protect(True)
+    member.heartbeat()
+    assert member.is_balanced()
+    member.leave()
+    assert not member.is_balanced()
+    assert [action for action, _ in account.proxy.seen].count("DeregisterTargets") >= 2
+
+    balancing = account.as_user(ADMINISTRATOR).balancing
+    network = services.ec2.connection.ask("DescribeInstances", InstanceId=[instance])["reservationSet"][0]
+    for number, marks in enumerate(({OWNER: "other", NAME: "collector"}, {OWNER: name, NAME: "collector-b"})):
+        other = balancing.ex_create_target_group(f"other-{number}", network["instancesSet"][0]["vpcId"], 80, "/", marks)
+        with pytest.raises(PermissionMissing):
+            services.balancing.ex_deregister(other.id, [instance])
+
+
+def test_a_member_may_keep_only_its_own_spool(account: StrictAccount, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+    topology = account.up()
+    services, instance = account.as_instance(topology, "collector")
+    other = next(e.id for e in live.machines(services, topology) if e.group == "collector" and e.id != instance)
+    settings = {"region": REGION, "endpoints": {"ec2": account.proxy.url}, "spool_device": SPOOL_DEVICE}
+    monkeypatch.setattr(bootstrap, "SETTINGS", settings)
+    monkeypatch.setattr(bootstrap, "TRIES", 1)
+    monkeypatch.setattr(bootstrap, "role_key", lambda: {"AccessKeyId": instance, "SecretAccessKey": "s", "Token": "t"})
+    bootstrap.keep_spool(instance)
+    with pytest.raises(bootstrap.Failed, match="UnauthorizedOperation"):
+        bootstrap.keep_spool(other)
+
+
+def test_a_guard_takes_over_a_spool_and_deletes_it_only_when_shipped(account: StrictAccount) -> None:  # noqa: F811
+    topology = account.up()
+    services, instance = account.as_instance(topology, "collector")
+    [zone] = [each.zone for each in live.machines(services, topology) if each.id == instance]
+    ask = account.as_user(ADMINISTRATOR).ec2.connection.ask
+    spool, disk = (
+        ask("CreateVolume", AvailabilityZone=zone, Size=1, **tagged("volume", {OWNER: "evening", NAME: name}))[
+            "volumeId"
+        ]
+        for name in ("collector", "master-1")
+    )
+    with pytest.raises(PermissionMissing):
+        services.volumes.attach_volume(disk, instance, ADOPTED_DEVICES[0])
+    services.volumes.attach_volume(spool, instance, ADOPTED_DEVICES[0])
+    services.volumes.detach_volume(spool, instance)
+    with pytest.raises(PermissionMissing):
+        services.volumes.destroy_volume(spool)
+    services.volumes.ex_mark_volume(spool, {SHIPPED: "now"})
+    services.volumes.destroy_volume(spool)
+    assert [each.action for each in account.authority.refused] == ["ec2:AttachVolume", "ec2:DeleteVolume"]
