@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import re
 import tempfile
 from collections.abc import Callable, Iterator
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from primetime.archive.hadoop import Hadoop, Shell, local
-from primetime.core.errors import UsageError
+from primetime.core.errors import PrimetimeError, UsageError
 
 _HDFS = re.compile(r"(hdfs://[a-zA-Z0-9.-]*(?::[0-9]+)?)(/.*)")
 _S3 = re.compile(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:/(.*))?")
@@ -68,18 +69,21 @@ class Bucket:
     """Objects in S3, accessed with the same credentials as all AWS commands."""
 
     def __init__(self, bucket: str, prefix: str, region: str) -> None:
-        from primetime.drivers.aws.s3 import StorageDriver  # imported late: not needed for a folder
+        from libcloud.storage.base import Container  # imported late: not needed for a folder
 
-        self._driver: Any = StorageDriver(region=region) if region else StorageDriver()
-        self._container = self._driver.get_container(bucket)
         self._prefix = f"{prefix}/" if prefix else ""
+        self._driver = _driver_for(bucket, self._prefix, region)
+        self._container = Container(bucket, {}, self._driver)
 
     def names(self, prefix: str) -> Iterator[str]:
         for found in self._driver.iterate_container_objects(self._container, prefix=self._prefix + prefix):
             yield found.name.removeprefix(self._prefix)
 
     def read(self, name: str) -> bytes:
-        return b"".join(self._driver.download_object_as_stream(self._object(name)))
+        content: bytes | None = self._driver.ex_read_object(self._container.name, self._prefix + name)
+        if content is None:
+            raise FileNotFoundError(errno.ENOENT, "No such object", f"s3://{self._container.name}/{self._prefix}{name}")
+        return content
 
     def write(self, name: str, content: bytes) -> None:
         with tempfile.NamedTemporaryFile(prefix="primetime-") as file:
@@ -88,7 +92,28 @@ class Bucket:
             self._driver.upload_object(file.name, self._container, self._prefix + name, verify_hash=False)
 
     def remove(self, name: str) -> None:
-        self._driver.delete_object(self._object(name))
+        from libcloud.storage.base import Object
 
-    def _object(self, name: str) -> Any:
-        return self._driver.get_object(self._container.name, self._prefix + name)
+        self._driver.delete_object(Object(self._prefix + name, 0, "", {}, {}, self._container, self._driver))
+
+
+def _driver_for(bucket: str, prefix: str, region: str) -> Any:
+    """A driver in the bucket's own region, which S3 names if `region` is another. UsageError for a missing bucket."""
+    from primetime.drivers.aws.errors import NotThere, PermissionMissing, WrongRegion
+    from primetime.drivers.aws.s3 import StorageDriver
+
+    driver = StorageDriver(region=region or None)
+    try:
+        try:
+            driver.ex_check_container(bucket, prefix)
+        except WrongRegion as error:
+            driver = StorageDriver(region=error.region)
+            driver.ex_check_container(bucket, prefix)
+    except NotThere as error:
+        raise UsageError(f"there is no bucket {bucket}", hint="correct its name, or create it") from error
+    except PermissionMissing as error:
+        raise PrimetimeError(
+            f"these credentials may not list s3://{bucket}/{prefix}",
+            hint="check the name, which may belong to another account, or request s3:ListBucket for the bucket",
+        ) from error
+    return driver

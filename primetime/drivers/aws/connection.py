@@ -202,7 +202,7 @@ class AwsDriver:
         **kwargs: Any,
     ) -> None:
         """Without a key: the environment, a profile or a role. Without a host: the region's endpoint."""
-        self.region_name = region or regions.default_region() or "us-east-1"
+        self.region_name = region or regions.configured_region()
         self.credentials = fixed(Credentials(key, secret, token)) if key and secret else shared()
         self.calls: list[str] = []
         self._connections = threading.local()

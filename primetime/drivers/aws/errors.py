@@ -121,6 +121,14 @@ class NameBusy(AwsError):
     )
 
 
+class WrongRegion(AwsError):
+    """The bucket is in another region than the one that was asked."""
+
+    def __init__(self, refusal: Refusal, region: str) -> None:
+        self.region = region
+        super().__init__(refusal, f"{refusal.action}: the bucket is in {region}: use that region")
+
+
 class TokenSpent(AwsError):
     """This client token was used for another resource, or for one that was terminated."""
 

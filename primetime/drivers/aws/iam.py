@@ -19,6 +19,7 @@ from primetime.drivers.aws.connection import AwsConnection, AwsDriver
 from primetime.drivers.aws.errors import AlreadyThere, LimitReached, NotThere
 
 POLICY = "own"  # name of a role's only policy
+_OWN_PRINCIPAL = ("aws-cn", "aws-iso", "aws-iso-b")
 
 
 class IamConnection(AwsConnection):
@@ -32,8 +33,13 @@ class StsConnection(AwsConnection):
 
 
 def trust(region: str) -> dict[str, Any]:
-    """The trust policy of a machine's role: EC2 may assume it."""
-    principal = {"Service": f"ec2.{regions.suffix(region)}"}
+    """The trust policy of a machine's role: EC2 may assume it.
+
+    EC2's principal does not follow the partition's domain: the European Sovereign Cloud refuses ec2.amazonaws.eu.
+    China and the two oldest isolated partitions still accept the names that they had first.
+    """
+    domain = regions.suffix(region) if regions.partition(region) in _OWN_PRINCIPAL else "amazonaws.com"
+    principal = {"Service": f"ec2.{domain}"}
     statement = {"Effect": "Allow", "Principal": principal, "Action": "sts:AssumeRole"}
     return {"Version": "2012-10-17", "Statement": [statement]}
 
@@ -80,7 +86,7 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         """`region`: any region of the partition. IAM's own region replaces it, because signatures require that."""
-        region = kwargs.get("region") or regions.default_region() or "us-east-1"
+        region = kwargs.get("region") or regions.configured_region()
         super().__init__(*args, **{**kwargs, "region": regions.iam_region(region)})
 
     def list_machine_roles(self, path: str) -> list[MachineRole]:

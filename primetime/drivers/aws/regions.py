@@ -118,3 +118,12 @@ def given(environ: Mapping[str, str] = os.environ) -> dict[str, str]:
 def default_region(environ: Mapping[str, str] = os.environ) -> str | None:
     """The region from AWS_REGION or else AWS_DEFAULT_REGION."""
     return environ.get("AWS_REGION") or environ.get("AWS_DEFAULT_REGION") or None
+
+
+def configured_region(environ: Mapping[str, str] = os.environ) -> str:
+    """The region that AWS's command line would use: from the environment, or else the profile; or us-east-1."""
+    if region := default_region(environ):
+        return region
+    from primetime.drivers.aws.profiles import Profiles  # imported late: avoids a circular import
+
+    return Profiles(environ).section(environ.get("AWS_PROFILE") or "default").get("region") or "us-east-1"

@@ -5,7 +5,10 @@ All of libcloud's methods for containers and objects work.
 
 from __future__ import annotations
 
+import base64
+import hashlib
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any, ClassVar, cast
 
 from libcloud.http import LibcloudConnection
@@ -14,7 +17,7 @@ from libcloud.storage.drivers.s3 import BaseS3Connection, BaseS3StorageDriver, S
 from libcloud.storage.types import ContainerAlreadyExistsError, ContainerIsNotEmptyError, InvalidContainerNameError
 
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver, AwsResponse
-from primetime.drivers.aws.errors import AlreadyThere, InUse
+from primetime.drivers.aws.errors import AlreadyThere, InUse, NotAws, NotThere, Refusal, WrongRegion, refused
 
 _S3Response: Any = S3Response  # not typed
 _S3RawResponse: Any = S3RawResponse
@@ -25,10 +28,20 @@ class StorageResponse(_S3Response):  # type: ignore[misc]
     """An answer of S3 with our typed errors: libcloud takes 400 and 409 for success and loses their messages."""
 
     valid_response_codes: ClassVar[list[int]] = [206, 404]
-    parse_error = AwsResponse.parse_error
     _code_and_message = AwsResponse._code_and_message
     _skew_s = AwsResponse._skew_s
     _action = AwsResponse._action
+
+    def parse_error(self) -> str:
+        refusal = self.refusal()
+        region = self.headers.get("x-amz-bucket-region")
+        if region and region != self.connection.driver.region_name:
+            raise WrongRegion(refusal, region)
+        raise refused(refusal, self._skew_s())
+
+    def refusal(self) -> Refusal:
+        code, message = self._code_and_message()
+        return Refusal(code, message, self._action, int(self.status))
 
 
 class StorageRawResponse(StorageResponse, _S3RawResponse):  # type: ignore[misc]
@@ -72,6 +85,33 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
         super().__init__(*args, **kwargs)
         self.ex_location_name = "" if self.region_name == "us-east-1" else self.region_name
 
+    def ex_read_object(self, bucket: str, key: str) -> bytes | None:
+        """An object's content, with one GET. None only if S3 says that the object or its bucket does not exist.
+
+        PermissionMissing also for a missing object, if the caller lacks s3:ListBucket.
+        """
+        answer = self.connection.request(self._get_object_path(Container(bucket, {}, self), key), raw=True)
+        if answer.status != 404:
+            return b"".join(answer.iter_content(1 << 20))
+        _require_from_s3(answer.refusal())
+        return None
+
+    def ex_check_container(self, bucket: str, prefix: str) -> None:
+        """Check that the caller may list a prefix. NotThere if there is no such bucket, WrongRegion if it is elsewhere.
+
+        Unlike a HEAD request, this is allowed by a policy for the prefix alone, and its errors have codes.
+        """
+        answer = self.connection.request(f"/{bucket}", params={"prefix": prefix, "max-keys": "1"})
+        if answer.status == 404:
+            raise NotThere(_require_from_s3(answer.refusal()))
+
+    def upload_object(self, file_path: str, container: Container, object_name: str, *more: Any, **named: Any) -> Any:
+        """Upload a file with its MD5 digest. S3 verifies it, and requires it in buckets with Object Lock."""
+        with Path(file_path).open("rb") as file:
+            digest = hashlib.file_digest(file, lambda: hashlib.md5(usedforsecurity=False)).digest()
+        named["headers"] = {**(named.get("headers") or {}), "Content-MD5": base64.b64encode(digest).decode()}
+        return super().upload_object(file_path, container, object_name, *more, **named)
+
     def create_container(self, container_name: str) -> Container:
         """Create a bucket. Raises libcloud's error if the name is taken, and AWS's own error otherwise."""
         try:
@@ -87,3 +127,10 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
             return bool(super().delete_container(container))
         except InUse as error:
             raise ContainerIsNotEmptyError(str(error), cast(Any, self), container.name) from error
+
+
+def _require_from_s3(refusal: Refusal) -> Refusal:
+    """NotAws for a 404 without one of S3's codes: a proxy's error page says nothing about an object."""
+    if refusal.code not in ("NoSuchKey", "NoSuchBucket"):
+        raise NotAws(refusal)
+    return refusal

@@ -13,7 +13,7 @@ _LibcloudSigner: Any = AWSRequestSignerAlgorithmV4  # not typed
 
 
 class Signer(_LibcloudSigner):  # type: ignore[misc]
-    """libcloud's signer, restricted to `host`, `content-type` and `x-amz-*`, with a replaceable clock."""
+    """libcloud's signer, for only `host`, `content-type`, `content-md5` and `x-amz-*`, with a replaceable clock."""
 
     clock: Callable[[], float] = time.time
 
@@ -39,5 +39,5 @@ def _signed(headers: dict[str, str]) -> dict[str, str]:
     return {
         name: value
         for name, value in headers.items()
-        if name.lower() in ("host", "content-type") or name.lower().startswith("x-amz-")
+        if name.lower() in ("host", "content-type", "content-md5") or name.lower().startswith("x-amz-")
     }

@@ -25,7 +25,7 @@ from primetime.drivers.aws.errors import (
     TokenSpent,
     refused,
 )
-from primetime.drivers.aws.iam import Account, IamDriver
+from primetime.drivers.aws.iam import Account, IamDriver, trust
 from primetime.inventory.ec2.resources import _rules
 from primetime.machines.ec2 import bootstrap, iam_policy, operator_policy
 from primetime.topology import ec2_names, load
@@ -112,6 +112,18 @@ def test_manually_added_rules_of_a_security_group_are_found_and_can_be_removed()
     assert list(rules) == [("tcp", 22, "::/0 (up to port 80)"), ("tcp", 22, "pl-1 (up to port 80)")]
     ports = {"IpProtocol": "tcp", "FromPort": 22, "ToPort": 80}
     assert next(iter(rules.values())) == {**ports, "Ipv6Ranges": [{"CidrIpv6": "::/0"}]}
+
+
+@pytest.mark.parametrize(
+    ("region", "principal"),
+    [
+        ("eu-central-1", "ec2.amazonaws.com"),
+        ("eusc-de-east-1", "ec2.amazonaws.com"),  # https://github.com/pulumi/pulumi-eks/issues/2341
+        ("cn-north-1", "ec2.amazonaws.com.cn"),
+    ],
+)
+def test_roles_trust_the_principal_that_the_partition_knows(region: str, principal: str) -> None:
+    assert trust(region)["Statement"][0]["Principal"] == {"Service": principal}
 
 
 def statements() -> list[dict[str, Any]]:

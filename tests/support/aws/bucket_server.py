@@ -1,0 +1,81 @@
+"""One S3 bucket with Object Lock in one region, which answers calls that are signed for another region as S3 does.
+
+Sources: botocore's descriptions of HeadBucket (BucketRegion) and PutObject (ContentMD5). Lists are always empty.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+NAME, HOME = "evenings", "eu-west-3"
+OF_OTHERS, BEHIND_A_PROXY = "of-others", "behind-a-proxy"
+_EMPTY = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+
+
+@dataclass
+class BucketServer:
+    """`seen`: (verb, region of the signature) of each call. `elsewhere`: status and code for a wrong region."""
+
+    url: str = ""
+    elsewhere: tuple[int, str] = (301, "PermanentRedirect")
+    objects: dict[str, bytes] = field(default_factory=dict)
+    seen: list[tuple[str, str]] = field(default_factory=list)
+
+    def answer(self, request: BaseHTTPRequestHandler) -> tuple[int, bytes]:
+        body = request.rfile.read(int(request.headers["Content-Length"] or 0))
+        bucket, _, key = request.path.partition("?")[0].strip("/").partition("/")
+        region = request.headers["Authorization"].split("/")[2]
+        self.seen.append((request.command, region))
+        if bucket == BEHIND_A_PROXY:
+            return 404, b"<html><p>No such page</p></html>"
+        if bucket != NAME:
+            return _error(403, "AccessDenied") if bucket == OF_OTHERS else _error(404, "NoSuchBucket")
+        if region != HOME:
+            return _error(*self.elsewhere)
+        if request.command == "PUT":
+            if request.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
+                return _error(400, "InvalidRequest")
+            self.objects[key] = body
+            return 200, b""
+        if not key:
+            return 200, _EMPTY
+        return (200, self.objects[key]) if key in self.objects else _error(404, "NoSuchKey")
+
+
+def _error(status: int, code: str) -> tuple[int, bytes]:
+    return status, f"<Error><Code>{code}</Code><Message>{code}</Message></Error>".encode()
+
+
+@contextmanager
+def bucket_server() -> Iterator[BucketServer]:
+    bucket = BucketServer()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            status, body = bucket.answer(self)
+            self.send_response(status)
+            self.send_header("Content-Length", str(len(body)))
+            if self.path.startswith(f"/{NAME}"):
+                self.send_header("x-amz-bucket-region", HOME)
+            self.end_headers()
+            self.wfile.write(b"" if self.command == "HEAD" else body)
+
+        do_HEAD = do_PUT = do_GET
+
+        def log_message(self, *words: object) -> None:
+            pass
+
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+    bucket.url = f"http://127.0.0.1:{server.server_address[1]}"
+    try:
+        yield bucket
+    finally:
+        server.shutdown()
+        server.server_close()
