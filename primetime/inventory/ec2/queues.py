@@ -6,11 +6,11 @@ resources and removed after them.
 
 from __future__ import annotations
 
+import contextlib
 import json
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from libcloud.common.types import LibcloudError
 from libcloud.storage.types import ContainerDoesNotExistError
 
 from primetime.drivers.aws.errors import NotThere
@@ -39,9 +39,9 @@ def find(services: Aws, topology: str, things: Iterable[Thing]) -> Iterator[tupl
     prefix = ec2_names.group(topology, "")
     for url in services.queues.list_queues(prefix):
         called = url.rpartition("/")[2]
-        with_tags = services.queues.tags(url)
-        if with_tags.get(OWNER) == topology and not ec2_names.is_dead_letters(called):
-            yield "queue", called.removeprefix(prefix), url, _queue_values(services, url)
+        with contextlib.suppress(NotThere):  # lists include deleted queues for a minute
+            if not ec2_names.is_dead_letters(called) and services.queues.tags(url).get(OWNER) == topology:
+                yield "queue", called.removeprefix(prefix), url, _queue_values(services, url)
     for name in dict.fromkeys(word for mark in marks for word in mark.split() if word != NONE):
         called = ec2_names.app_bucket(topology, name, services.ec2.region_name, services.account)
         if _exists(services, called):
@@ -70,10 +70,7 @@ def _counted(services: Aws, called: str) -> tuple[int, int]:
 
 
 def _queue_values(services: Aws, url: str) -> dict[str, object]:
-    try:
-        found = services.queues.attributes(url)
-    except NotThere:  # lists include deleted queues for a minute
-        return {}
+    found = services.queues.attributes(url)
     tries = json.loads(found.get("RedrivePolicy") or "{}").get("maxReceiveCount", 0)
     return {"visible_after_s": int(found["VisibilityTimeout"]), "tries": int(tries)}
 
@@ -84,10 +81,6 @@ def _exists(services: Aws, bucket: str) -> bool:
         return True
     except ContainerDoesNotExistError:
         return False
-    except LibcloudError as error:
-        if "404" in str(error):
-            return False
-        raise
 
 
 def following(services: Aws, group: AutoScaleGroup, name: str) -> Iterator[tuple[str, str, str, dict[str, object]]]:

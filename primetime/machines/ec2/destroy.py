@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import time
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from libcloud.storage.types import ContainerDoesNotExistError
@@ -13,6 +14,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.drivers.aws.errors import InUse, NotThere
 from primetime.inventory.ec2.resources import SPARE, Aws, Key, Thing
+from primetime.machines.ec2.deletion import delete_unless_gone
 from primetime.topology import ec2_names
 
 ORDER = (
@@ -73,8 +75,7 @@ class Remover:
         remove = self.by_kind[thing.kind.removeprefix(SPARE)]
         while True:
             try:
-                with contextlib.suppress(NotThere):
-                    remove(thing)
+                delete_unless_gone(self.aws.ec2, thing.id, partial(remove, thing))
                 return
             except InUse as error:
                 self._wait(f"{thing.kind} {thing.name} is still in use ({error.refusal.message})")
@@ -149,8 +150,8 @@ class Remover:
 
     def _routes(self, thing: Thing) -> None:
         for association in thing.extra.values():
-            with contextlib.suppress(NotThere):
-                self._ask("DisassociateRouteTable", AssociationId=association)
+            detach = partial(self._ask, "DisassociateRouteTable", AssociationId=association)
+            delete_unless_gone(self.aws.ec2, association, detach)
         self._ask("DeleteRouteTable", RouteTableId=thing.id)
 
     def _gateway(self, thing: Thing) -> None:

@@ -15,8 +15,9 @@ from collections.abc import Callable, Iterator, Mapping
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import Ec2Driver, LaunchTemplate
-from primetime.drivers.aws.errors import AlreadyThere, NotThere
+from primetime.drivers.aws.errors import AlreadyThere
 from primetime.drivers.aws.query_protocol import tags
+from primetime.machines.ec2.deletion import delete_unless_gone
 
 TAG, UNTIL = "primetime:lock", "primetime:until"
 LASTS_S = 1800.0  # how long a crashed command blocks others; a running one renews the lock
@@ -48,8 +49,11 @@ def held(
     finally:
         done.set()
         keeper.join()
-        with contextlib.suppress(NotThere):
-            ec2.ex_delete_launch_template(taken)
+        _release(ec2, taken)
+
+
+def _release(ec2: Ec2Driver, lock: LaunchTemplate) -> None:
+    delete_unless_gone(ec2, lock.id, lambda: ec2.ex_delete_launch_template(lock))
 
 
 def _take(ec2: Ec2Driver, topology: str, command: str, clock: Callable[[], float]) -> LaunchTemplate:
@@ -67,8 +71,7 @@ def _take(ec2: Ec2Driver, topology: str, command: str, clock: Callable[[], float
         for found in ec2.ex_list_launch_templates({f"tag:{TAG}": topology}):
             if _is_live(found.tags, clock()):
                 raise PrimetimeError(_taken(found.tags, topology, command))
-            with contextlib.suppress(NotThere):
-                ec2.ex_delete_launch_template(found)
+            _release(ec2, found)
     raise PrimetimeError(
         f"{command} cannot start: another command has just locked {topology}: run it again in a minute"
     )

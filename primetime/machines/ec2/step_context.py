@@ -13,10 +13,11 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.errors import AwsError, ImageNotThere, NotThere, RoleUnknown, TokenSpent
+from primetime.drivers.aws.errors import AwsError, ImageNotThere, NotThere, PermissionMissing, RoleUnknown, TokenSpent
 from primetime.inventory.ec2.resources import ALIVE, Aws, Key, Thing
 from primetime.inventory.ec2.ssh import private_key
 from primetime.machines.ec2.desired_state import owned
+from primetime.machines.ec2.operator_policy import needs_tag
 from primetime.topology import Topology, cloud_of, ec2_names
 
 KNOWN_S = 120.0  # a change in IAM reaches other services within two minutes, a change in EC2 within seconds
@@ -114,6 +115,8 @@ class StepContext:
 
 def is_delay(error: Exception) -> bool:
     """Whether the error may be AWS's delay: all resources of the step were found or have just been created."""
+    if isinstance(error, PermissionMissing):  # EC2 may not know the tags of a new resource yet
+        return needs_tag(error.refusal.action)
     return isinstance(error, (NotThere, RoleUnknown)) and not isinstance(error, ImageNotThere)
 
 

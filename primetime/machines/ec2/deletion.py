@@ -1,0 +1,58 @@
+"""Deletes EC2 resources that may be gone already, with a policy that allows this only by their tags.
+
+A resource that is gone, or seconds old, has no tags for EC2's check, so the answer may be UnauthorizedOperation instead
+of NotFound. The refusal alone proves nothing: only EC2's list of the resource decides.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Any
+
+from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
+from primetime.drivers.aws.errors import NotThere, PermissionMissing
+
+AGREED_S = 30.0  # until EC2's lists and its check of permissions agree
+AGAIN_S = 2.0
+_LISTS = {  # prefix of an id → the call that lists it, and its parameter
+    "vpc": ("DescribeVpcs", "VpcId"),
+    "subnet": ("DescribeSubnets", "SubnetId"),
+    "igw": ("DescribeInternetGateways", "InternetGatewayId"),
+    "rtb": ("DescribeRouteTables", "RouteTableId"),
+    "rtbassoc": ("DescribeRouteTables", "Filter"),
+    "sg": ("DescribeSecurityGroups", "GroupId"),
+    "lt": ("DescribeLaunchTemplates", "LaunchTemplateId"),
+    "i": ("DescribeInstances", "InstanceId"),
+    "vol": ("DescribeVolumes", "VolumeId"),
+    "ami": ("DescribeImages", "ImageId"),
+}
+
+
+def delete_unless_gone(ec2: Ec2Driver, resource: str, delete: Callable[[], object]) -> None:
+    """Call `delete` for the resource with this id. PermissionMissing if it is refused and the resource stays listed."""
+    until = time.monotonic() + AGREED_S
+    while True:
+        try:
+            delete()
+            return
+        except NotThere:
+            return
+        except PermissionMissing as error:
+            if error.code != "UnauthorizedOperation" or resource.partition("-")[0] not in _LISTS:
+                raise
+            if not _is_listed(ec2, resource):
+                return
+            if time.monotonic() > until:
+                raise
+        time.sleep(AGAIN_S)
+
+
+def _is_listed(ec2: Ec2Driver, resource: str) -> bool:
+    action, name = _LISTS[resource.partition("-")[0]]
+    value: Any = ec2_filters({"association.route-table-association-id": resource}) if name == "Filter" else [resource]
+    try:
+        answer = ec2.connection.ask(action, **{name: value})
+    except NotThere:
+        return False
+    return any(isinstance(each, list) and each for each in answer.values())
