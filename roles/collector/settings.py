@@ -61,6 +61,7 @@ class Collector(RoleSettings):
     # mobile apps and pages served over HTTPS require
     certificate: Literal["", "own", "given"] = ""
     https_port: int = 8443
+    tls_1_2: bool = True  # also offer TLS 1.2, the newest version of Android 9 and older; off: only TLS 1.3
     # host names for phones; an own certificate also includes addresses
     names: tuple[str, ...] = field(default=(), metadata=NAME)
     certificate_days: int = 398  # of an own certificate; browsers accept no longer period

@@ -1,4 +1,4 @@
-"""HTTPS of a collector: TLS 1.3, sessions that resume at any collector, and new certificates under load."""
+"""HTTPS of a collector: TLS 1.3 and 1.2, sessions that resume at any collector, and new certificates under load."""
 
 from __future__ import annotations
 
@@ -52,11 +52,42 @@ def test_an_event_sent_over_https_is_stored(server: Server) -> None:
     assert compact(sent) in server.stored()
 
 
-def test_tls_below_1_3_is_refused(server: Server) -> None:
+def old_phone(server: Server, ciphers: str = "DEFAULT") -> ssl.SSLContext:
+    """A client whose newest version is TLS 1.2."""
     context = trusting(server)
     context.maximum_version = ssl.TLSVersion.TLSv1_2
-    with pytest.raises(ssl.SSLError, match="PROTOCOL_VERSION"):
+    context.set_ciphers(ciphers)
+    return context
+
+
+@pytest.mark.parametrize("cipher", ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"])
+def test_an_event_sent_over_tls_1_2_is_stored(server: Server, cipher: str) -> None:
+    sent = event()
+    with connect(server, old_phone(server, f"ECDHE-ECDSA-{cipher}")) as connection:
+        assert connection.version() == "TLSv1.2"
+        assert post(connection, sent).startswith(b"HTTP/1.1 204")
+    assert compact(sent) in server.stored()
+
+
+def test_tls_1_2_refuses_all_other_ciphers(server: Server) -> None:
+    with pytest.raises(ssl.SSLError, match="HANDSHAKE_FAILURE"):
+        connect(server, old_phone(server, "ALL:!ECDHE+AESGCM:!ECDHE+CHACHA20"))
+
+
+@pytest.mark.filterwarnings("ignore:ssl.TLSVersion.TLSv1:DeprecationWarning")
+def test_tls_below_1_2_is_refused(server: Server) -> None:
+    context = old_phone(server, "ALL:@SECLEVEL=0")
+    context.minimum_version, context.maximum_version = ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1
+    with pytest.raises(ssl.SSLError, match="ALERT_PROTOCOL_VERSION"):
         connect(server, context)
+
+
+def test_a_setting_turns_tls_1_2_off() -> None:
+    with collector(certificate="own", https_port=free_port(), tls_1_2=False) as server:
+        with pytest.raises(ssl.SSLError, match="ALERT_PROTOCOL_VERSION"):
+            connect(server, old_phone(server))
+        with connect(server, trusting(server)) as connection:
+            assert connection.version() == "TLSv1.3"
 
 
 def renew(server: Server, pem: str) -> None:
