@@ -15,14 +15,13 @@ from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotThere
 from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.inventory.ec2.resources import Aws
-from primetime.machines.ec2 import operator_policy
+from primetime.machines.ec2 import core_quotas, operator_policy
 from primetime.machines.ec2.desired_state import Resource
 from primetime.rolespec.settings import keeps
 from primetime.topology import Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 
 MADE_OF_MACHINES = {"template", "node", "group"}
-ON_DEMAND_CORES = ("ec2", "L-1216C47A")  # running on-demand standard instances (A, C, D, H, I, M, R, T, Z), in vCPUs
 SOON_S = 10.0  # these checks are not worth a longer wait
 NETWORKS = ("vpc", "L-F678F1CE")  # VPCs per region
 
@@ -49,13 +48,14 @@ def foresee(services: Aws, topology: Topology, made: Sequence[Resource], images:
         return Foreseen()
     checks: list[Callable[[], Found]] = [partial(_permissions, services, topology)]
     if kinds & MADE_OF_MACHINES:
-        checks += [partial(_sizes, services, topology, images), partial(_cores, services, topology)]
+        checks += [partial(_sizes, services, topology, images)]
+        checks += [partial(_cores, services, topology, market) for market in core_quotas.CODES]
         checks.append(partial(_offers, services, topology, made))
     if "network" in kinds:
         checks.append(partial(_networks, services))
     with ThreadPoolExecutor(len(checks)) as pool:
         found = [each for every in pool.map(partial(_run, services), checks) for each in every]
-    every = [*found, *((WARNED, each) for each in _warnings(topology))]
+    every = [*dict.fromkeys(found), *((WARNED, each) for each in _warnings(topology))]
     return Foreseen(tuple(text for sure, text in every if sure), tuple(text for sure, text in every if not sure))
 
 
@@ -141,19 +141,20 @@ def _offers(services: Aws, topology: Topology, made: Sequence[Resource]) -> Foun
                 )
 
 
-def _cores(services: Aws, topology: Topology) -> Found:
-    """Whether the account's quota covers the minimum and maximum number of vCPUs."""
-    groups = cloud_of(topology).groups
-    least, most = (
-        sum(group.cores * (group.count or number or 0) for group, number in numbers)
-        for numbers in ([(each, each.least) for each in groups], [(each, each.most) for each in groups])
-    )
-    allowed = _quota(services, *ON_DEMAND_CORES)
-    if most > allowed:
+def _cores(services: Aws, topology: Topology, market: str) -> Found:
+    """Whether the quota that other instances leave covers the minimum and maximum number of vCPUs."""
+    least, most = core_quotas.needed(cloud_of(topology).groups, market)
+    if not most:
+        return
+    code = core_quotas.CODES[market]
+    allowed, used = _quota(services, "ec2", code), core_quotas.used(services.ec2, topology.name, market)
+    free = allowed - used.others
+    if most > free:
+        others = f" and other instances use {used.others}" if used.others else ""
         yield (
-            least > allowed,
-            f"the account's quota is {allowed:.0f} on-demand vCPUs in {services.ec2.region_name}, but {topology.name} "
-            f"needs {least} to {most}: request an increase in Service Quotas ({ON_DEMAND_CORES[1]})",
+            least > max(free, used.own),  # instances that already run need no more
+            f"the account's quota is {allowed:.0f} {market} vCPUs in {services.ec2.region_name}{others}, but "
+            f"{topology.name} needs {least} to {most}: request an increase in Service Quotas ({code})",
         )
 
 

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.machines.ec2 import preview, prices, up_down
 from primetime.machines.ec2.prices import ADDRESS, BALANCER, DISK, Bill
 from primetime.topology import Topology, parse
@@ -78,6 +79,40 @@ def test_risky_settings_are_reported(aws: Proxy) -> None:
     assert "controllers is empty, so no machine accepts SSH" in warned
     assert "group cache stores data on root disks, which are deleted with their machines: set disk_gb" in warned
     assert "quota is 64 on-demand vCPUs in eu-central-1, but evening needs 8 to 124" in warned
+
+
+def test_spot_members_count_against_their_own_quota(aws: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
+    quotas = {"L-1216C47A": 18, "L-34B43A08": 8, "L-F678F1CE": 5}
+    monkeypatch.setattr(QuotasDriver, "quota", lambda self, service, code: quotas[code])
+    assert foreseen(topology(("max: 12", "max: 10, spot_share: 0.5"))) == ("", "")
+    refused, warned = foreseen(topology(("max: 12", "max: 12, spot_share: 0.5")))
+    assert refused == "" and "on-demand" not in warned
+    assert "quota is 8 spot vCPUs in eu-central-1, but evening needs 0 to 10" in warned and "L-34B43A08" in warned
+
+
+def launch(size: str, count: int, **more: object) -> None:
+    """Instances that belong to no topology."""
+    ask = preview.services(topology()).ec2.connection.ask
+    ask("RunInstances", ImageId=IMAGE, InstanceType=size, MinCount=count, MaxCount=count, **more)
+
+
+def test_other_instances_of_the_account_use_up_the_quota(aws: Proxy) -> None:
+    launch("g5.16xlarge", 1)  # this family has another quota
+    launch("m6i.16xlarge", 1, InstanceMarketOptions={"MarketType": "spot"})
+    assert foreseen(topology()) == ("", "")
+    launch("m6i.xlarge", 10)
+    assert "64 on-demand vCPUs in eu-central-1 and other instances use 40, but" in foreseen(topology())[1]
+    launch("m6i.xlarge", 5)
+    refused, warned = foreseen(topology(("max: 12", "max: 12, spot_share: 0.5")))
+    assert "other instances use 60, but evening needs 8 to 18" in refused
+    assert "64 spot vCPUs in eu-central-1 and other instances use 64, but evening needs 0 to 10" in warned
+
+
+def test_instances_that_already_run_are_not_refused_for_the_quota(aws: Proxy) -> None:
+    up_down.up(preview.services(topology()), topology(), quiet, wait=False)
+    launch("m6i.xlarge", 15)
+    refused, warned = foreseen(topology(("max: 12", "max: 11")))
+    assert refused == "" and "other instances use 60, but" in warned
 
 
 def test_missing_permissions_are_named_before_anything_is_created(aws: Proxy) -> None:

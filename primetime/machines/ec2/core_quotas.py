@@ -1,0 +1,63 @@
+"""Counts the vCPUs that an account's quotas for standard instances limit. On-demand and spot have separate quotas."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
+from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.tags import OWNER
+from primetime.topology.ec2_cluster import CloudGroup
+
+ON_DEMAND, SPOT = "on-demand", "spot"
+CODES = {ON_DEMAND: "L-1216C47A", SPOT: "L-34B43A08"}
+_STANDARD = re.compile(r"(?!dl|hpc|inf|mac|trn)[acdhimrtz]")  # other families have quotas of their own
+_FILTER_VALUES = 200  # EC2's limit for one call
+
+
+@dataclass(frozen=True)
+class Used:
+    """vCPUs of running instances: those of a topology, and all others of the account in this region."""
+
+    own: int
+    others: int
+
+
+def needed(groups: Iterable[CloudGroup], market: str) -> tuple[int, int]:
+    """vCPUs with all groups at their minimum, and at their maximum."""
+    least = most = 0
+    for group in (each for each in groups if _STANDARD.match(each.sizes[0])):
+        base = group.count or group.least or 0
+        above = (group.count or group.most or 0) - base
+        on_demand = math.ceil(above * round(100 * (1 - group.spot_share)) / 100)  # Auto Scaling rounds these up
+        least += group.cores * (base if market == ON_DEMAND else 0)
+        most += group.cores * (base + on_demand if market == ON_DEMAND else above - on_demand)
+    return least, most
+
+
+def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
+    """The vCPUs that count against a market's quota now."""
+    answer = ec2.connection.ask(
+        "DescribeInstances", Filter=ec2_filters({"instance-state-name": ["pending", "running"]})
+    )
+    running = [
+        (each["instanceType"], untagged(each.get("tagSet"), "key", "value").get(OWNER) == topology)
+        for reservation in answer.get("reservationSet") or []
+        for each in reservation["instancesSet"]
+        if _STANDARD.match(each["instanceType"]) and (each.get("instanceLifecycle") == SPOT) == (market == SPOT)
+    ]
+    cores = _cores(ec2, sorted({size for size, _ in running}))
+    own = sum(cores.get(size, 0) for size, is_own in running if is_own)
+    return Used(own, sum(cores.get(size, 0) for size, is_own in running if not is_own))
+
+
+def _cores(ec2: Ec2Driver, sizes: list[str]) -> dict[str, int]:
+    found = {}
+    for first in range(0, len(sizes), _FILTER_VALUES):
+        filters = ec2_filters({"instance-type": sizes[first : first + _FILTER_VALUES]})
+        for each in ec2.connection.ask("DescribeInstanceTypes", Filter=filters).get("instanceTypeSet") or []:
+            found[each["instanceType"]] = int(each["vCpuInfo"]["defaultVCpus"])
+    return found
