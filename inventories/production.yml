@@ -6,6 +6,7 @@ zones: [eu-central-1a, eu-central-1b, eu-central-1c]
 network: 10.40.0.0/20
 image: bookworm  # Debian's newest image when a group is created; or the id of an image, ami-...
 controllers: []  # your own networks, from which SSH is allowed, for example 203.0.113.7/32
+# dns: vote.example.org  # up keeps this name of the load balancer in Route 53
 shows:
   - name: quiz
     start: "2026-11-28 20:35"
@@ -14,6 +15,7 @@ shows:
     overrun: 30m
     updates: 1e6
     within: 5s
+    phones: 80000  # connected at once: 20,000 for each collector, and one zone may fail. A million need max: 75
     repeat: weekly
 groups:
   # the first available size is used; above min, up to half of the members are spot instances

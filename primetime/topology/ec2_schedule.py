@@ -27,9 +27,9 @@ def calendar(cloud: Cloud, group: CloudGroup, since: datetime, until: datetime) 
     """The broadcasts between two instants, and the group's size over time."""
     every = broadcasts(cloud.shows, since, until)
     # computed once for shows with the same crowd
-    crowds = {(show.updates, show.within_s, show.batch): show for show in cloud.shows}
+    crowds = {(show.updates, show.within_s, show.batch, show.phones): show for show in cloud.shows}
     needed = {crowd: collectors(show, len(cloud.zones), group.cores, FIGURES) for crowd, show in crowds.items()}
-    needs = {show.name: needed[show.updates, show.within_s, show.batch] for show in cloud.shows}
+    needs = {show.name: needed[show.updates, show.within_s, show.batch, show.phones] for show in cloud.shows}
     assert group.least is not None and group.most is not None
     return Calendar(tuple(every), tuple(changes(every, needs, group.least, group.most)))
 

@@ -16,6 +16,8 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.machines.ec2.prices import cost, price
 from primetime.topology import load, parse
+from primetime.topology.capacity import Crowd, capacity
+from primetime.topology.capacity_data import FIGURES
 from primetime.topology.ec2_schedule import actions, due
 
 PRODUCTION = (REPO / "inventories" / "production.yml").read_text()
@@ -40,6 +42,24 @@ def test_each_show_has_an_action_to_scale_out_and_one_to_scale_in() -> None:
         ("show-20261128T2135Z", 2, 2),
     ]
     assert len(found) == 8
+
+
+def test_the_collectors_of_production_hold_the_connections_of_its_show() -> None:
+    cloud = parse(PRODUCTION, "t.yml").cloud
+    assert cloud
+    [quiz], zones = cloud.shows, len(cloud.zones)
+    needs = capacity(Crowd(quiz.updates, quiz.within_s, quiz.batch, zones=zones, phones=quiz.phones), FIGURES).needs
+    surviving = (actions(cloud, cloud.groups[0], NOW)[0].desired or 0) // zones * (zones - 1)
+    assert surviving * FIGURES["connections_each"].value >= needs["connections"]
+
+
+def test_shows_that_differ_only_in_their_phones_get_different_numbers_of_collectors() -> None:
+    larger = (
+        '{name: final, start: "2026-11-29 20:35", time_zone: UTC, lasts: 1h, updates: 1e6, within: 5s, phones: 160000}'
+    )
+    cloud = parse(PRODUCTION.replace("groups:", f"  - {larger}\ngroups:"), "t.yml").cloud
+    assert cloud
+    assert [each.desired for each in actions(cloud, cloud.groups[0], NOW)[:4]] == [6, 2, 12, 2]
 
 
 def test_another_day_s_actions_are_not_due_yet() -> None:
