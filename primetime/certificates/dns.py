@@ -14,7 +14,7 @@ from libcloud.dns.providers import DRIVERS, get_driver
 from libcloud.dns.types import RecordType
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.drivers.aws import credentials
+from primetime.drivers.aws.route53 import Route53Driver, text_record
 
 TTL_S = 60
 PROGRAM_S = 300
@@ -78,6 +78,26 @@ class AtProvider:
             raise PrimetimeError(f"{self._driver.name}: {error}") from error
 
 
+class AtRoute53:
+    """Uses the public zones of Route 53. A record that an interrupted run has left behind is replaced."""
+
+    def __init__(self, driver: Route53Driver) -> None:
+        self._driver = driver
+
+    @contextlib.contextmanager
+    def having(self, name: str, value: str) -> Iterator[None]:
+        zones, record = self._driver.zones_of(name), text_record(name, value)
+        if not zones:
+            raise PrimetimeError(
+                f"Route 53 has no public zone for {name}", "check collector_names, and the account of your credentials"
+            )
+        with contextlib.ExitStack() as written:
+            for zone in zones:  # of several zones with one name, any may be the one that the issuer asks
+                self._driver.change(zone, upsert=[record])
+                written.callback(self._driver.change, zone, delete=[record])
+            yield
+
+
 def records(where: str, environ: Mapping[str, str] = os.environ) -> Records:
     """Records at a provider (`route53`, `cloudflare`), or by the path of a program.
 
@@ -88,10 +108,9 @@ def records(where: str, environ: Mapping[str, str] = os.environ) -> Records:
     if where not in DRIVERS:
         known = ", ".join(sorted(map(str, DRIVERS)))
         raise UsageError(f"collector_acme_dns: {where!r} is neither a path nor a provider: choose from {known}")
-    driver: Any = get_driver(where)
     if where == "route53":
-        found = credentials.find().current()
-        return AtProvider(driver(found.access_key, found.secret, token=found.token))
+        return AtRoute53(Route53Driver())
+    driver: Any = get_driver(where)
     if KEY not in environ:
         raise UsageError(f"{KEY} is not set: set it to the API key of {where}, and {SECRET} if there is a second part")
     return AtProvider(driver(*(environ[each] for each in (KEY, SECRET) if each in environ)))
