@@ -189,6 +189,8 @@ def _target_group(values: Json) -> Json:
         "protocol": values["Protocol"],
         "port": values["Port"],
         "target_type": values["TargetType"],
+        "preserve_client_ip": {"Key": "preserve_client_ip.enabled", "Value": "false"}
+        not in values.get("TargetGroupAttributes", []),
         "health_check": {
             "protocol": values["HealthCheckProtocol"],
             "port": values["HealthCheckPort"],

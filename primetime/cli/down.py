@@ -85,7 +85,7 @@ def _would_remove(topology: Topology, console: Console) -> int:
     if topology.cloud:
         from primetime.machines.ec2 import up_down as cloud
 
-        left, _ = cloud.remaining(cloud.services(topology), topology.name)
+        left, _ = cloud.remaining(cloud.services(topology), topology.name, topology.cloud.dns)
         there = [thing for thing in left if "not deleted" not in thing]  # `down` keeps spools that may hold events
     else:
         there = [f"{name} ({state})" for name, state in hosts.found(topology).items()]
@@ -111,8 +111,8 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
         _require_confirmation(topology, bool(lost.stored))
     with console.stage("down"):
         guarded = [each.name for each in topology.cloud.groups if each.scales and "guard" in each.roles]
-        cloud.down(services, topology.name, console.progress, arguments.leave_spools, guarded)
-        left, money = cloud.remaining(services, topology.name)
+        cloud.down(services, topology.name, console.progress, arguments.leave_spools, guarded, topology.cloud.dns)
+        left, money = cloud.remaining(services, topology.name, topology.cloud.dns)
     for thing in left:
         console.say(f"left behind: {thing}")
     console.say(

@@ -60,7 +60,7 @@ def _print_weak_spots(topology: Topology, console: Console) -> None:
 
 
 def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.machines.ec2 import preview
+    from primetime.machines.ec2 import entrances, preview
 
     services = preview.services(topology)
     planned = preview.look(services, topology, {} if arguments.newest_image else None)
@@ -69,8 +69,8 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
         steps, foreseen = preview.explained(services, topology, planned), preview.foreseen(services, topology, planned)
     if arguments.refresh_prices:
         preview.refresh_prices(planned)
-    for group, address in planned.addresses.items():
-        console.say(f"{group}: phones connect to {address}")
+    for sentence in entrances.sentences(entrances.entrances(topology, planned.found.values())):
+        console.say(sentence)
     _print_weak_spots(topology, console)
     for sentence in planned.sentences(steps, foreseen):
         console.say(sentence)

@@ -78,21 +78,22 @@ def _runs(topology: str, console: Console) -> int:
 def _on_ec2(topology: Topology, console: Console) -> int:
     """Also prints spools of terminated instances, and hosts that are starting or failed to start."""
     from primetime.inventory.ec2 import queues as ec2_queues
-    from primetime.machines.ec2 import launch_failures, orphaned_spools
+    from primetime.inventory.ec2.resources import find_balancers
+    from primetime.machines.ec2 import entrances, launch_failures, orphaned_spools
     from primetime.machines.ec2 import up_down as cloud
 
     inventory, services = live(topology), cloud.services(topology)
     waiting = orphaned_spools.sentences(orphaned_spools.orphans(services, topology.name))
     lacking = launch_failures.lacking(services, topology)
     print_endpoints(console, inventory)
-    balancers = cloud.addresses(services, topology.name)
+    balancers = entrances.entrances(topology, find_balancers(services, topology.name))
     queues = ec2_queues.status(services, topology)
     for name, numbers in queues.items():
         counts = ", ".join(f"{number} {what.replace('_', ' ')}" for what, number in numbers.items())
         console.say(f"queue {name}: {counts}")
-    for sentence in (*waiting, *lacking, *(f"{name}: phones connect to {at}" for name, at in balancers.items())):
+    for sentence in (*waiting, *lacking, *entrances.sentences(balancers)):
         console.say(sentence)
-    result = {**summary(inventory), "spools": waiting, "lacking": lacking, "balancers": balancers}
+    result = {**summary(inventory), "spools": waiting, "lacking": lacking, **entrances.as_json(balancers)}
     console.result({**result, "queues": queues} if topology.app else result)
     return 3 if lacking else 0
 

@@ -83,6 +83,8 @@ def _boxes(topology: Topology, console: Console) -> list[str]:
 
 
 def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
+    from primetime.inventory.ec2.resources import find_balancers
+    from primetime.machines.ec2 import entrances
     from primetime.machines.ec2 import up_down as cloud
 
     if not arguments.yes:
@@ -109,14 +111,14 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
         console.say(f"built images {', '.join(images)}: new hosts will use them; `roll` replaces existing ones")
     if taken and not arguments.no_wait:
         warn_of_short_leads(services, topology, console)
-    balancers = cloud.addresses(services, topology.name)
-    for group, address in balancers.items():
-        console.say(f"{group}: phones connect to {address}")
+    balancers = entrances.entrances(topology, find_balancers(services, topology.name))
+    for sentence in (*entrances.sentences(balancers), *entrances.records(balancers)):
+        console.say(sentence)
     if taken and arguments.no_wait:
         console.say(f"hosts are still converging: {topology.command('status')} shows their progress")
     console.say(f"{topology.name}: {taken} changes, {len(services.calls)} AWS calls")
     result = {"topology": topology.name, "changed": taken, "images": images, "calls": len(services.calls)}
-    console.result({**result, "balancers": balancers})
+    console.result({**result, **entrances.as_json(balancers)})
     return 0
 
 

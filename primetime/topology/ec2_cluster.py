@@ -21,7 +21,7 @@ from primetime.topology.validate_values import PRIVATE, Declared, Rules
 from primetime.topology.yaml_source import Source
 
 KEYS = (
-    *("name", "provider", "region", "zones", "network", "image", "controllers"),
+    *("name", "provider", "region", "zones", "network", "image", "controllers", "dns"),
     *("shows", "keep_shows", "polls", "flows", "partial", "app", *validate_values.ANALYSED, "groups", "settings"),
 )
 GROUP_KEYS = (
@@ -30,6 +30,8 @@ GROUP_KEYS = (
 )
 _IMAGE = re.compile(r"ami-[0-9a-f]{8,17}|bookworm")
 _SIZE = re.compile(r"[a-z][a-z0-9-]*\.[a-z0-9-]+")
+# at most 242 characters, so that the name of the owner's record (_primetime.NAME) has at most 253
+_HOST_NAME = re.compile(r"(?=.{,242}$)([a-z0-9]([a-z0-9-]{,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{,61}[a-z0-9]")
 _PREFIXES = range(16, 25)
 _CONFIGURED_S = 60, 6900  # a launch hook lasts at most two hours; five minutes of it are for the log
 
@@ -67,6 +69,7 @@ class Cloud:
     controllers: tuple[str, ...]  # CIDRs of the controlling machines
     groups: tuple[CloudGroup, ...]
     shows: tuple[Show, ...]
+    dns: str = ""  # the name that Route 53 gives to the collectors' load balancer
 
     def subnets(self) -> dict[str, str]:
         """Zone → its subnet: the network is divided into eight equal parts, used in order."""
@@ -83,6 +86,7 @@ def read(data: dict[str, Any], groups: list[Declared]) -> Cloud:
         controllers=tuple(data.get("controllers") or ()),
         groups=tuple(_group(group) for group in groups),
         shows=shows.timed(data["shows"]),
+        dns=data.get("dns", ""),
     )
 
 
@@ -142,6 +146,19 @@ def _controllers(source: Source, value: Any) -> Iterator[str]:
         if _cidr(cidr) is None:
             at = source.at("controllers", number)
             yield f"{at}: a controller is {kind(cidr)}: write a network, for example 203.0.113.7/32"
+
+
+def _dns(source: Source, value: Any) -> Iterator[str]:
+    if not (isinstance(value, str) and _HOST_NAME.fullmatch(value)):
+        yield f"{source.at('dns')}: dns is {kind(value)}: write a host name in lower case, for example vote.example.org"
+    groups = source.data.get("groups")
+    scaling = (
+        [each for each in groups.values() if isinstance(each, dict) and "min" in each]
+        if isinstance(groups, dict)
+        else []
+    )
+    if not any(isinstance(each.get("roles"), list) and "collector" in each["roles"] for each in scaling):
+        yield f"{source.at('dns')}: dns needs a load balancer: give the collectors' group min and max, or remove dns"
 
 
 def _cidr(value: Any) -> IPv4Network | None:
@@ -272,6 +289,7 @@ RULES = Rules(
         "region": _region,
         "zones": _zones,
         "controllers": _controllers,
+        "dns": _dns,
     },
     (validate_values.group_roles, _numbers, _sizes, _spool, _disk, _configured, scale_by.look),
     EXAMPLES,

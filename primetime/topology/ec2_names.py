@@ -13,6 +13,7 @@ BUNDLES, FILES, HOSTS, RECORDS = "bundles", "files", "hosts", "records"  # folde
 APPS = "apps"  # releases of the topology's app, and the current one
 APP_RECORD = f"{APPS}/current.json"
 BALANCER_CHARACTERS = 32
+DNS_TAG = "primetime:dns"  # on a load balancer: the name whose record `up` keeps for it
 MANIFEST, SIGNATURE = "manifest.json", "manifest.sig"  # of a bundle; the signature is uploaded last
 
 
@@ -87,6 +88,11 @@ def app_bucket(topology: str, name: str, region: str, account: Account) -> str:
     """Name of one of the app's buckets: globally unique, at most 63 characters."""
     digest = hashlib.sha256(f"{region}/{topology}/{name}".encode()).hexdigest()[:8]
     return f"primetime-{name[:20].rstrip('-')}-{digest}-{account.number}"
+
+
+def listener(target_group: str, target_port: int, port: int) -> str:
+    """Name of a listener in plans. The one on the targets' own port has the name of its target group."""
+    return target_group if port == target_port else f"{target_group}:{port}"
 
 
 def balancer(topology: str, name: str) -> str:

@@ -15,6 +15,8 @@ from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver
 from primetime.drivers.aws.errors import NotThere
 
+PRESERVE_CLIENT_IP = "preserve_client_ip.enabled"
+
 
 class BalancingConnection(AwsConnection):
     service_name = "elasticloadbalancing"
@@ -30,6 +32,7 @@ class NetworkBalancer:
     address: str
     state: str  # provisioning, active, failed
     network: str
+    hosted_zone: str = ""  # Route 53's zone of `address`, which an alias record must name
 
 
 @dataclass(frozen=True)
@@ -136,6 +139,17 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         attribute = {"Key": "deregistration_delay.timeout_seconds", "Value": str(seconds)}
         self._ask("ModifyTargetGroupAttributes", TargetGroupArn=target_group, Attributes=[attribute])
 
+    def ex_preserve_client_ip(self, target_group: str, preserve: bool) -> None:
+        """Set whether targets see the client's address or the load balancer's. Open connections are not affected."""
+        attribute = {"Key": PRESERVE_CLIENT_IP, "Value": "true" if preserve else "false"}
+        self._ask("ModifyTargetGroupAttributes", TargetGroupArn=target_group, Attributes=[attribute])
+
+    def ex_preserves_client_ip(self, target_group: str) -> bool:
+        """Whether targets see the client's address, which is the default for instances."""
+        found = self._ask("DescribeTargetGroupAttributes", TargetGroupArn=target_group)
+        attributes = {each["Key"]: each["Value"] for each in found.get("Attributes") or []}
+        return attributes.get(PRESERVE_CLIENT_IP) != "false"
+
     def ex_list_listeners(self, balancer: str) -> list[Listener]:
         found = self._ask("DescribeListeners", LoadBalancerArn=balancer)
         return [_listener(each) for each in found.get("Listeners") or []]
@@ -168,6 +182,10 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         """Deregister instances: they get no new connections; open ones may last for the drain time."""
         self._ask("DeregisterTargets", TargetGroupArn=target_group, Targets=[{"Id": target} for target in targets])
 
+    def ex_add_tags(self, resource: str, tags: Mapping[str, str]) -> None:
+        """Set tags of a load balancer or a target group. Its other tags stay."""
+        self._ask("AddTags", ResourceArns=[resource], Tags=query_protocol.tags(tags))
+
     def ex_tags(self, resources: Sequence[str]) -> dict[str, dict[str, str]]:
         """ARN → tags of the existing resources. AWS accepts 20 at a time, and refuses all if one is missing."""
         found: dict[str, dict[str, str]] = {}
@@ -194,6 +212,7 @@ def _balancer(plain: Mapping[str, Any]) -> NetworkBalancer:
         address=plain.get("DNSName") or "",
         state=(plain.get("State") or {}).get("Code") or "",
         network=plain.get("VpcId") or "",
+        hosted_zone=plain.get("CanonicalHostedZoneId") or "",
     )
 
 

@@ -6,14 +6,15 @@ from collections.abc import Iterable
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
-from primetime.machines.ec2.cloudformation_kinds import MAKERS, SCHEDULED, Json
+from primetime.machines.ec2.cloudformation_kinds import MAKERS, SCHEDULED, Json, dns_alias
 from primetime.machines.ec2.desired_state import Resource
-from primetime.topology import Topology
+from primetime.topology import Topology, cloud_of
 
-# properties of a subnet, a balancer, a group or a node
+# properties of a subnet, a balancer, a target group, a group or a node
 INSIDE_OTHERS = (
     "addresses",
     "spread",
+    "client-ip",
     "hook",
     "protection",
     "metrics",
@@ -31,11 +32,15 @@ def template(topology: Topology, resources: Iterable[Resource]) -> Json:
             if twice := every.keys() & made.keys():
                 raise PrimetimeError(f"two resources would have the name {', '.join(twice)}: rename a group")
             every |= made
+    parameters = _parameters()
+    if cloud_of(topology).dns:
+        parameters["HostedZone"] = {"Type": "AWS::Route53::HostedZone::Id", "Description": "the public zone of dns"}
+        every |= dns_alias(topology)
     return {
         "AWSTemplateFormatVersion": "2010-09-09",
         "Description": f"primetime: {topology.name}",
         "Metadata": {"primetime": notes(topology)},
-        "Parameters": _parameters(),
+        "Parameters": parameters,
         "Conditions": {SCHEDULED: {"Fn::Equals": [{"Ref": "Schedule"}, "yes"]}},
         "Resources": every,
     }

@@ -9,13 +9,14 @@ from typing import Any
 from primetime.drivers.aws.autoscaling import made_of
 from primetime.drivers.aws.cloudwatch import AT_ONCE
 from primetime.drivers.aws.iam import POLICY, Account, trust
+from primetime.drivers.aws.load_balancer import PRESERVE_CLIENT_IP
 from primetime.drivers.aws.sqs import KEPT_S
 from primetime.drivers.aws.tags import DATA_DEVICE, LEAST, QUEUE
 from primetime.inventory.ec2 import queue_policies as policies
 from primetime.inventory.ec2.queues import NONE, of_app
 from primetime.inventory.ec2.resources import NODE
 from primetime.machines.ec2 import iam_policy
-from primetime.machines.ec2.base_images import RELEASES, architecture
+from primetime.machines.ec2.cloudformation_values import image_id, substituted
 from primetime.machines.ec2.desired_state import ANY, Resource, hooks, owned
 from primetime.machines.ec2.user_data import packed_user_data
 from primetime.topology import Topology, cloud_of, ec2_names
@@ -147,7 +148,7 @@ def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
     volumes = [{"ResourceType": each["ResourceType"], "Tags": each["Tag"]} for each in details["TagSpecification"]]
     settings = {**PARAMETERS_OF_MACHINES, **details["boot"], "region": cloud_of(topology).region}
     data = {
-        "ImageId": _image(details["ImageId"], details["InstanceType"]),
+        "ImageId": image_id(details["ImageId"], details["InstanceType"]),
         "InstanceType": details["InstanceType"],
         "MetadataOptions": details["MetadataOptions"],
         "BlockDeviceMappings": details["BlockDeviceMapping"],
@@ -165,13 +166,6 @@ def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
     return _one(resource, "EC2::LaunchTemplate", properties)
 
 
-def _image(image: str, size: str) -> str:
-    """For a Debian release, the newest image when the stack is created: Debian publishes it as an SSM parameter."""
-    if image not in RELEASES:
-        return image
-    return f"{{{{resolve:ssm:/aws/service/debian/release/{RELEASES[image]}/latest/{architecture(size)}}}}}"
-
-
 def _target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     properties = {
         "Name": ec2_names.balancer(topology.name, resource.name.replace("/", "-")),
@@ -187,6 +181,8 @@ def _target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
         "UnhealthyThresholdCount": 2,
         "Tags": _tags(topology, resource.name),
     }
+    if not resource.details["preserves_client_ip"]:
+        properties["TargetGroupAttributes"] = [{"Key": PRESERVE_CLIENT_IP, "Value": "false"}]
     return _one(resource, "ElasticLoadBalancingV2::TargetGroup", properties)
 
 
@@ -203,13 +199,23 @@ def _balancer(topology: Topology, resource: Resource) -> dict[str, Json]:
 
 
 def _listener(topology: Topology, resource: Resource) -> dict[str, Json]:
+    target = resource.details["target"]
     properties = {
-        "LoadBalancerArn": _ref("balancer", resource.name.partition("/")[0]),
+        "LoadBalancerArn": _ref("balancer", target.partition("/")[0]),
         "Protocol": "TCP",
         "Port": resource.values["port"],
-        "DefaultActions": [{"Type": "forward", "TargetGroupArn": _ref("target-group", resource.name)}],
+        "DefaultActions": [{"Type": "forward", "TargetGroupArn": _ref("target-group", target)}],
     }
     return _one(resource, "ElasticLoadBalancingV2::Listener", properties)
+
+
+def dns_alias(topology: Topology) -> dict[str, Json]:
+    """The record of `dns`, in the zone that the parameter HostedZone names."""
+    cloud = cloud_of(topology)
+    group = next(each.name for each in cloud.groups if each.scales and "collector" in each.roles)
+    name, zone = (_attribute("balancer", group, each) for each in ("DNSName", "CanonicalHostedZoneID"))
+    record = {"Name": cloud.dns, "Type": "A", "AliasTarget": {"DNSName": name, "HostedZoneId": zone}}
+    return _one(Resource("dns", group), "Route53::RecordSet", {"HostedZoneId": {"Ref": "HostedZone"}, **record})
 
 
 def _group(topology: Topology, resource: Resource) -> dict[str, Json]:
@@ -352,7 +358,7 @@ def _role(topology: Topology, resource: Resource) -> dict[str, Json]:
     bucket = ec2_names.bucket(topology.name, region, account)
     policy = json.dumps(iam_policy.policy(topology, group, account)).replace("${ec2:", "${!ec2:")
     path = ec2_names.roles(region, topology.name)
-    document = _substituted(json.loads(policy.replace(bucket, "${Bucket}")))
+    document = substituted(json.loads(policy.replace(bucket, "${Bucket}")))
     properties = {
         "RoleName": ec2_names.role(region, topology.name, resource.name),
         "Path": path,
@@ -365,15 +371,6 @@ def _role(topology: Topology, resource: Resource) -> dict[str, Json]:
         **_one(resource, "IAM::Role", properties),
         _logical("profile", resource.name): {"Type": "AWS::IAM::InstanceProfile", "Properties": profile},
     }
-
-
-def _substituted(value: Any) -> Any:
-    """The same structure, with Fn::Sub around every text that has a placeholder."""
-    if isinstance(value, dict):
-        return {key: _substituted(each) for key, each in value.items()}
-    if isinstance(value, list):
-        return [_substituted(each) for each in value]
-    return {"Fn::Sub": value} if isinstance(value, str) and "${" in value else value
 
 
 MAKERS = {

@@ -33,7 +33,8 @@ KINDS = (
     *("bucket", "parameter", "bundle", "role"),
     *("network", "gateway", "subnet", "addresses", "routes", "security-group", "rules", "template"),
     *("queue", "app-bucket"),
-    *("target-group", "balancer", "spread", "listener", "group", "hook", "metrics", "policy", "alarm"),
+    *("target-group", "client-ip", "balancer", "spread", "listener"),
+    *("group", "hook", "metrics", "policy", "alarm"),
     *("node", "disk", "attachment", "protection", "action"),
     # never declared: `up --bake` creates the first two, and terminated members leave spools
     *("baking", "image", "spool"),
@@ -42,6 +43,7 @@ CONFIGURE = "configure"  # the hook that holds a new machine until its roles are
 TELLS_S = 300  # time left to upload the log when configuration has timed out
 HEALTH = "/ready"
 HEALTHY_AT = "http"  # the endpoint of the health check, also for the member's other endpoints (https)
+STANDARD_PORTS = {"http": 80, "https": 443}  # by endpoint; many networks let phones use no others
 ROOT_GB = 20  # system, jars, logs; Debian's images have 8
 Opened = list[tuple[str, Endpoint]]  # (inventory group, endpoint) open to other machines
 ANYBODY = Account("0", "aws")  # a placeholder: only AWS knows the real account
@@ -152,10 +154,21 @@ def _groups(
 def _scaling(cloud: Cloud, group: CloudGroup, opened: Opened, now: datetime) -> Iterator[Resource]:
     public = balanced(group, opened)
     ports = {endpoint.name: endpoint.port for _, endpoint in opened}
+    taken = {endpoint.port for endpoint in public.values()}
     for name, endpoint in public.items():
-        health = {"health_port": None if endpoint.name == HEALTHY_AT else ports.get(HEALTHY_AT)}
-        yield Resource("target-group", name, {"port": endpoint.port, "health": HEALTH}, health)
-        yield Resource("listener", name, {"port": endpoint.port})
+        collects = ("collector", endpoint) in opened
+        health_port = None if endpoint.name == HEALTHY_AT else ports.get(HEALTHY_AT)
+        details = {"health_port": health_port, "preserves_client_ip": not collects}
+        yield Resource("target-group", name, {"port": endpoint.port, "health": HEALTH}, details)
+        yield Resource("listener", name, {"port": endpoint.port}, {"target": name})
+        if collects:
+            # A carrier's NAT may use one address and port towards two zones of the balancer. With preserved client
+            # addresses, these two connections collide at the target. Collectors never read the client's address.
+            yield Resource("client-ip", name, {"preserved": "no"})
+            if (port := STANDARD_PORTS[endpoint.name]) not in taken:
+                yield Resource(
+                    "listener", ec2_names.listener(name, endpoint.port, port), {"port": port}, {"target": name}
+                )
     if public:
         yield Resource("balancer", group.name)
         yield Resource("spread", group.name, {"zones": "all"})

@@ -30,10 +30,11 @@ def losses(topology: Topology, found: Mapping[Key, Thing]) -> Losses:
     kinds = Counter(
         each.kind
         for each in things
-        if each.kind not in ("disk", "spool", "spread", "hook", "action", "policy", "metrics", "alarm")
+        if each.kind not in ("disk", "spool", "spread", "client-ip", "hook", "action", "policy", "metrics", "alarm")
     )
     members = sum(len(each.sizes) for each in things if each.kind == "group")
     others = [f"{number} {kind}" for kind, number in kinds.items()] + ([f"{members} members"] if members else [])
+    others += [f"dns {name}" for each in things if each.kind == "balancer" and (name := each.values.get("dns"))]
     return Losses(tuple(_stored(topology, found)), tuple(others))
 
 

@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 from primetime.drivers.aws.autoscaling import LifecycleHook, ScheduledAction, made_of
 from primetime.drivers.aws.errors import StartPassed
 from primetime.drivers.aws.tags import LEAST, QUEUE
+from primetime.machines.ec2 import dns_record
 from primetime.machines.ec2.desired_state import hooks
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.step_context import StepContext
@@ -27,6 +28,10 @@ def target_group(context: StepContext, step: Step) -> str:
     ).id
 
 
+def client_ip(context: StepContext, step: Step) -> None:
+    context.aws.balancing.ex_preserve_client_ip(context.id_of("target-group", step.resource.name), False)
+
+
 def balancer(context: StepContext, step: Step) -> str:
     name = step.resource.name
     called = ec2_names.balancer(context.topology.name, name)
@@ -38,12 +43,12 @@ def spread(context: StepContext, step: Step) -> None:
 
 
 def listener(context: StepContext, step: Step) -> str:
-    name = step.resource.name
+    target = step.resource.details["target"]
     return context.aws.balancing.ex_create_listener(
-        context.id_of("balancer", name.partition("/")[0]),
+        context.id_of("balancer", target.partition("/")[0]),
         step.resource.values["port"],
-        context.id_of("target-group", name),
-        context.tags(name),
+        context.id_of("target-group", target),
+        context.tags(step.resource.name),
     ).id
 
 
@@ -121,9 +126,11 @@ def action(context: StepContext, step: Step) -> None:
 
 MAKERS = {
     "target-group": target_group,
+    "client-ip": client_ip,
     "balancer": balancer,
     "spread": spread,
     "listener": listener,
+    dns_record.KIND: dns_record.take,
     "group": group,
     "hook": hook,
     "action": action,

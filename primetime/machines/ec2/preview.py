@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -14,7 +14,7 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.inventory.ec2.resources import Aws, Key, Thing, aws, find
-from primetime.machines.ec2 import base_images
+from primetime.machines.ec2 import base_images, dns_record
 from primetime.machines.ec2.desired_state import ROOT_GB, Resource, wanted
 from primetime.machines.ec2.plan import Plan, fingerprint, plan
 from primetime.machines.ec2.prices import Bill, refresh
@@ -41,6 +41,7 @@ class Planned:
         default_factory=dict
     )  # group → the image that new machines start from: baked, or the base image
     queued: bool = False  # whether a group scales by a queue
+    dns_conflict: NotAsDeclared | None = None  # why the declared record cannot be kept
 
     def sentences(self, steps: Sequence[str] | None = None, foreseen: Foreseen | None = None) -> list[str]:
         """Steps in order, problems, and the cost. `steps`: their detailed text from `plan_text`."""
@@ -94,9 +95,14 @@ def look(services: Aws, topology: Topology, pinned: Mapping[str, str] | None = N
     orphans = tuple(thing.extra for thing in found.values() if thing.kind == "spool")
     before, after, peak = _bills(topology, declared, found)
     made = plan(declared, found, now)
+    conflict = None
+    try:
+        made = replace(made, steps=(*made.steps, *dns_record.steps(services, topology, found)))
+    except NotAsDeclared as error:
+        made, conflict = replace(made, conflicts=(*made.conflicts, str(error))), error
     region = cloud_of(topology).region
     queued = any(group.scale_by for group in cloud_of(topology).groups)
-    return Planned(made, found, region, before, after, peak, orphans, begun, {**begun, **baked}, queued)
+    return Planned(made, found, region, before, after, peak, orphans, begun, {**begun, **baked}, queued, conflict)
 
 
 def _bills(topology: Topology, declared: Sequence[Resource], found: Mapping[Key, Thing]) -> tuple[Bill, Bill, Bill]:

@@ -12,7 +12,7 @@ from primetime.drivers.aws.autoscaling import AutoScaleMember
 from primetime.drivers.aws.errors import Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.inventory.ec2.resources import Aws, Key, Thing, find, find_balancers
-from primetime.machines.ec2 import change_freeze, golden_images, lock, orphaned_spools
+from primetime.machines.ec2 import change_freeze, dns_record, golden_images, lock, orphaned_spools
 from primetime.machines.ec2.apply import Builder
 from primetime.machines.ec2.destroy import Remover
 from primetime.machines.ec2.health import wait_until_healthy
@@ -53,6 +53,8 @@ def up(
             change_freeze.require_thawed(groups, topology, during_show, "up")
             if saved and not attempt:
                 require_as_saved(planned, topology, kept, saved)
+            if planned.dns_conflict:
+                raise planned.dns_conflict
             planned.plan.require_clear(topology.given)
             if not attempt:
                 _require_possible(services, topology, planned, progress)
@@ -95,16 +97,22 @@ def _require_possible(services: Aws, topology: Topology, planned: Planned, progr
 
 
 def down(
-    services: Aws, topology: str, progress: Progress, leave_spools: bool = False, guarded: Collection[str] = ()
+    services: Aws,
+    topology: str,
+    progress: Progress,
+    leave_spools: bool = False,
+    guarded: Collection[str] = (),
+    dns: str = "",
 ) -> None:
     """Remove everything with the topology's tag, except spools that may hold events that are not stored yet.
 
     Members of `guarded` groups are drained first. PrimetimeError if a member is protected (its guard does this while
     its spool has events) or a terminated instance's spool still has events, unless `leave_spools` is set.
+    `dns`: the declared name, whose record is removed even if the load balancer is gone.
     """
     with lock.held(services.ec2, topology, "down"):
         found = find(services, topology)
-        waiting = _protected(found)
+        waiting, names = _protected(found), dns_record.names(services, topology, found, dns)
         if not leave_spools:
             _require_shipped(services, topology, found, _with_spools(waiting, found))
             _drain(
@@ -114,6 +122,9 @@ def down(
             )
         for group, members in waiting.items():
             services.scaling.ex_protect_members(group, members, False)
+        for name in names:  # before the load balancer, whose tag names it
+            progress(f"remove dns {name}")
+            dns_record.remove(services, topology, name, found)
         Remover(services, progress).all(found)
         golden_images.remove_snapshots(services, topology)
         orphaned_spools.delete_shipped(services, topology, progress)
@@ -173,10 +184,11 @@ def addresses(services: Aws, topology: str) -> dict[str, str]:
     return {each.name: each.extra.address for each in things if each.kind == "balancer"}
 
 
-def remaining(services: Aws, topology: str) -> tuple[list[str], Cost]:
+def remaining(services: Aws, topology: str, dns: str = "") -> tuple[list[str], Cost]:
     """What still exists, found by its tags, and its hourly cost."""
     found = find(services, topology)
     remaining = [f"{thing.kind} {thing.name} ({thing.id})" for thing in found.values() if thing.kind != "spool"]
+    remaining += [f"dns {name}" for name in dns_record.names(services, topology, found, dns)]
     remaining += [f"snapshot {each}" for each in golden_images.snapshots(services, topology)]
     spools = [thing.extra for thing in found.values() if thing.kind == "spool"]
     remaining += [f"spool {each.id} ({each.gb} GB): not deleted, because it may hold events" for each in spools]

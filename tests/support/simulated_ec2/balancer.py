@@ -1,8 +1,10 @@
 """The network load balancer of the simulated EC2: Debian's HAProxy on a host, configured with the balancer's template.
 
-It sends new connections to the registered members of the target group, checks them as the target group declares, and
-reports healthy ones to AWS. A deregistered member gets no new connections, but keeps its open ones, which stay with the
-old process of HAProxy.
+It has only the listeners that AWS has. Each sends new connections to the registered members of its target group, checks
+them as the target group declares, and reports healthy ones to AWS. A deregistered member gets no new connections, but
+keeps its open ones, which stay with the old process of HAProxy.
+
+Unlike AWS, it has one address for all load balancers and zones, and never preserves the client's address.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import re
 import threading
 import traceback
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
@@ -31,26 +33,91 @@ MEMORY_MB = 256
 INSTALLED_S = 300.0
 _INSTALL = "apt-get install -qqy haproxy >&2"
 _LOAD = "cat > /etc/haproxy/haproxy.cfg && systemctl reload-or-restart haproxy"
-_UP = re.compile(r'haproxy_server_status\{proxy="collectors",server="([^"]+)",state="UP"\} 1')
+_UP = re.compile(r'haproxy_server_status\{proxy="targets_(\d+)",server="([^"]+)",state="UP"\} 1')
+
+
+@dataclass(frozen=True)
+class Listener:
+    """A port of the load balancer, and its target group."""
+
+    port: int
+    target_group: str
+    to_port: int
+    health_port: int
+    check_every_s: int
+
+
+def listeners(elbv2: Any) -> list[Listener]:
+    """The listeners that AWS has. A target group without a listener gets neither connections nor health checks."""
+    groups = {each["TargetGroupArn"]: each for each in elbv2.describe_target_groups()["TargetGroups"]}
+    found = []
+    for each in elbv2.describe_load_balancers()["LoadBalancers"]:
+        for listener in elbv2.describe_listeners(LoadBalancerArn=each["LoadBalancerArn"])["Listeners"]:
+            group = groups[listener["DefaultActions"][0]["TargetGroupArn"]]
+            health = group["Port"] if group["HealthCheckPort"] == "traffic-port" else int(group["HealthCheckPort"])
+            every_s = group["HealthCheckIntervalSeconds"]
+            found.append(Listener(listener["Port"], group["TargetGroupArn"], group["Port"], health, every_s))
+    return found
+
+
+def configuration(address: str, targets: Mapping[Listener, Mapping[str, str]]) -> str:
+    """HAProxy's configuration for these listeners, each with its targets (instance → address)."""
+    ways = [
+        {
+            "front": f"listener_{listener.port}",
+            "back": f"targets_{listener.port}",
+            "none_ready": f"unhealthy_{listener.port}",
+            "called": "target",
+            "port": listener.port,
+            "to_port": listener.to_port,
+            "ready_port": listener.health_port,
+            "hosts": [{"name": name, "address": at} for name, at in hosts.items()],
+        }
+        for listener, hosts in targets.items()
+    ]
+    settings = Settings(check_every_ms=1000 * min((each.check_every_s for each in targets), default=1))
+    templates = Environment(loader=FileSystemLoader(REPO), undefined=StrictUndefined, keep_trailing_newline=True)
+    template = templates.get_template("templates/balancer/haproxy.cfg.j2")
+    return template.render(balancer=settings, address=address, run_path="/run/haproxy", ways=ways)
 
 
 @dataclass
 class Balancer:
-    """One that runs. `sent_to`: instance → address, as HAProxy was told last; `ready`: those that it finds so."""
+    """A running balancer. `loaded`: HAProxy's listeners with their targets; `healthy`: (port, instance) that are up."""
 
     aws: Pocket
     node: Node
-    port: int = 8080
-    sent_to: dict[str, str] = field(default_factory=dict)
-    ready: frozenset[str] = frozenset()
+    port: int = 80  # the listener that `way_in` names
+    loaded: dict[Listener, dict[str, str]] = field(default_factory=dict)
+    healthy: frozenset[tuple[int, str]] = frozenset()
     ended: threading.Event = field(default_factory=threading.Event)
 
     @property
     def way_in(self) -> tuple[str, int]:
         return str(self.node.private_ips[0]), self.port
 
+    @property
+    def sent_to(self) -> dict[str, str]:
+        """Instance → address of the targets of any listener."""
+        return {name: address for hosts in self.loaded.values() for name, address in hosts.items()}
+
+    @property
+    def ready(self) -> frozenset[str]:
+        """Instances that are healthy behind each of their listeners."""
+        every = {(listener.port, name) for listener, hosts in self.loaded.items() for name in hosts}
+        return frozenset(name for _, name in every) - {name for _, name in every - self.healthy}
+
+    def health(self, target_group: str, instance: str) -> str:
+        """The state of a registered target, as AWS names it."""
+        mine = {each.port: hosts for each, hosts in self.loaded.items() if each.target_group == target_group}
+        if not mine:
+            return "unused"
+        if not all(instance in hosts for hosts in mine.values()):
+            return "initial"
+        return "healthy" if all((port, instance) in self.healthy for port in mine) else "unhealthy"
+
     def follow(self) -> None:
-        """What the target group says, until it is told to end."""
+        """Follow the listeners and their target groups, until `ended` is set."""
         while not self.ended.wait(LOOKS_S):
             try:
                 self._look()
@@ -58,12 +125,14 @@ class Balancer:
                 traceback.print_exc()
 
     def _look(self) -> None:
-        for group in self.aws.client("elbv2").describe_target_groups()["TargetGroups"]:
-            targets = self._targets(group["TargetGroupArn"])
-            if targets != self.sent_to:
-                self._load(targets, group)
+        declared = listeners(self.aws.client("elbv2"))
+        groups = {group: self._targets(group) for group in {each.target_group for each in declared}}
+        targets = {each: groups[each.target_group] for each in declared}
+        if targets != self.loaded:
+            self.aws.on(self.node, _LOAD, configuration(self.way_in[0], targets))
+            self.loaded = targets
         if self.sent_to:
-            self.ready = frozenset(_UP.findall(self._metrics()))
+            self.healthy = frozenset((int(port), name) for port, name in _UP.findall(self._metrics()))
 
     def _targets(self, group: str) -> dict[str, str]:
         """Instance → address of those that are registered: a group does that when their launch is over, moto before."""
@@ -72,19 +141,6 @@ class Balancer:
         come = {each["InstanceId"] for each in every if each["LifecycleState"].startswith((SERVING, "Terminating"))}
         hosts = {each["Target"]["Id"] for each in told} & come & self.aws.hosts.keys()
         return {each: str(self.aws.hosts[each].private_ips[0]) for each in sorted(hosts)}
-
-    def _load(self, targets: dict[str, str], group: dict[str, Any]) -> None:
-        templates = Environment(loader=FileSystemLoader(REPO), undefined=StrictUndefined, keep_trailing_newline=True)
-        text = templates.get_template("templates/balancer/haproxy.cfg.j2").render(
-            balancer=Settings(port=self.port, check_every_ms=1000 * group["HealthCheckIntervalSeconds"]),
-            address=self.way_in[0],
-            run_path="/run/haproxy",
-            collectors=[{"name": name, "address": address} for name, address in targets.items()],
-            plain_port=group["Port"],
-            ways=[{"suffix": "", "port": self.port, "collector_port": group["Port"]}],
-        )
-        self.aws.on(self.node, _LOAD, text)
-        self.sent_to = targets
 
     def _metrics(self) -> str:
         with urllib.request.urlopen(f"http://{self.way_in[0]}:{Settings.metrics_port}/metrics", timeout=10) as answer:
@@ -118,8 +174,8 @@ def _telling(made: Balancer) -> Iterator[None]:
 
     def asked(group: Any, target: dict[str, Any], *more: Any) -> FakeHealthStatus:
         told = health_for(group, target, *more)
-        if told.status == "healthy" and target["Id"] not in made.ready:
-            told.status = "unhealthy" if target["Id"] in made.sent_to else "initial"
+        if told.status == "healthy":
+            told.status = made.health(group.arn, target["Id"])
         return told
 
     with pytest.MonkeyPatch.context() as patch:

@@ -281,6 +281,25 @@ VERBS = [
         {"Protocol": "TCP", "DefaultActions.member.1.TargetGroupArn": "arn:tg-1"},
         is_(LISTENER),
     ),
+    balancing(
+        "ex_preserve_client_ip",
+        ("arn:tg-1", False),
+        "ModifyTargetGroupAttributes",
+        {"Attributes.member.1.Key": "preserve_client_ip.enabled", "Attributes.member.1.Value": "false"},
+    ),
+    balancing(
+        "ex_preserves_client_ip",
+        ("arn:tg-1",),
+        "DescribeTargetGroupAttributes",
+        {"TargetGroupArn": "arn:tg-1"},
+        is_(False),
+    ),
+    balancing(
+        "ex_add_tags",
+        ("arn:lb-1", {"a": "b"}),
+        "AddTags",
+        {"ResourceArns.member.1": "arn:lb-1", "Tags.member.1.Key": "a"},
+    ),
     balancing("ex_delete_listener", ("arn:l-1",), "DeleteListener", {"ListenerArn": "arn:l-1"}),
     balancing(
         "ex_target_health",

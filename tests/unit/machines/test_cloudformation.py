@@ -133,5 +133,29 @@ def test_cfn_lint_finds_no_fault_in_the_template() -> None:
     assert faults(template(WORKING, wanted(WORKING, NOW))) == []
 
 
+def test_phones_use_the_standard_ports_and_the_declared_name() -> None:
+    topology = parse(f"{TEXT}dns: vote.example.org\nsettings: {{collector_certificate: given}}\n", "t.yml")
+    made = template(topology, wanted(topology, NOW))
+    kinds = ("Listener", "TargetGroup", "RecordSet")
+    listeners, groups, [record] = (
+        [each["Properties"] for each in made["Resources"].values() if each["Type"].endswith(kind)] for kind in kinds
+    )
+    behind = {each["Port"]: made["Resources"][each["DefaultActions"][0]["TargetGroupArn"]["Ref"]] for each in listeners}
+    assert {port: each["Properties"]["Port"] for port, each in behind.items()} == {
+        80: 8080,
+        8080: 8080,
+        443: 8443,
+        8443: 8443,
+    }
+    assert [each["TargetGroupAttributes"] for each in groups] == [
+        [{"Key": "preserve_client_ip.enabled", "Value": "false"}]
+    ] * 2
+    assert (record["Name"], record["AliasTarget"]["DNSName"]) == (
+        "vote.example.org",
+        {"Fn::GetAtt": ["BalancerCollector", "DNSName"]},
+    )
+    assert faults(made) == []
+
+
 def test_cfn_lint_finds_a_planted_fault() -> None:
     assert faults({"Resources": {"Net": {"Type": "AWS::EC2::VPC", "Properties": {"CidrBlok": "10.40.0.0/20"}}}})

@@ -169,7 +169,7 @@ def test_https_has_a_separate_listener() -> None:
     declared = topology("partial: true", f"settings: {plain_off}\npartial: true")
     assert declared.cloud
     alone = [name for kind, name in (each.key for each in wanted(declared, NOW)) if kind == "listener"]
-    assert alone == ["collector/https"]
+    assert alone == ["collector/https", "collector/https:443"]
     assert ("tcp", 8080, "10.40.0.0/20") in ingress(declared, declared.cloud)["collector"]
 
 

@@ -109,7 +109,7 @@ def test_a_plan_without_changes_needs_one_call_per_kind_of_resource(services: Aw
     up(services)
     fresh = up_down.services(EVENING)
     assert up_down.look(fresh, EVENING).sentences() == ["no changes"]
-    assert len(fresh.calls) == len(set(fresh.calls)) == 21
+    assert len(fresh.calls) == len(set(fresh.calls)) == 22
 
 
 def _walk(services: Aws, monkeypatch: pytest.MonkeyPatch, call: int, sent: bool, verb: Any) -> None:

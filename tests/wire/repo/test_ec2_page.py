@@ -46,7 +46,7 @@ def test_the_page_leads_to_a_first_show(moto: Moto, tmp_path: Path, monkeypatch:
     assert json.loads((tmp_path / "policy.json").read_text())["Statement"]
     assert list(said) == ["export", "plan", "up", "status", "show", "scale", "down"]
     assert "AWS will refuse" not in said["plan"] and "(AWS price list, " in said["plan"]
-    assert re.search(r"collector: phones connect to \S+amazonaws\.com", said["up"])
+    assert re.search(r"collector: phones connect to http://\S+amazonaws\.com", said["up"])
     assert "destroys disk vol-" in said["down"] and "0 resources left, 0.00/h" in said["down"]
 
 
