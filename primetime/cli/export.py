@@ -44,7 +44,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.action in LOAD:
         return _load_plan(arguments, topology, console)
-    made = _policy(topology, arguments.account) if arguments.action == "iam-policy" else _template(topology, console)
+    is_policy = arguments.action == "iam-policy"
+    made = _policy(topology, arguments.account, console) if is_policy else _template(topology, console)
     console.say(json.dumps(made, indent=2))
     console.result(made)
     return 0
@@ -60,16 +61,19 @@ def _template(topology: Topology, console: Console) -> dict[str, object]:
     return made
 
 
-def _policy(topology: Topology, account: str | None) -> dict[str, object]:
+def _policy(topology: Topology, account: str | None, console: Console) -> dict[str, object]:
     """The policy. Without `account`, the account comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
     from primetime.drivers.aws.iam import Account, StsDriver
-    from primetime.machines.ec2.operator_policy import policy
+    from primetime.machines.ec2.operator_policy import notes, policy
     from primetime.topology import cloud_of
 
     region = cloud_of(topology).region
     whose = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
-    return policy(topology, whose)
+    made = policy(topology, whose)
+    for each in notes(made):
+        console.complain(f"primetime: {each}")
+    return made
 
 
 def _load_plan(arguments: argparse.Namespace, topology: Topology, console: Console) -> int:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any
 
 from libcloud.common.types import LibcloudError
 from libcloud.storage.base import Container
-from libcloud.storage.types import ContainerDoesNotExistError, ObjectDoesNotExistError
 
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, LifecycleHook
 from primetime.drivers.aws.connection import AwsDriver
@@ -29,6 +28,7 @@ from primetime.topology import ec2_names
 
 if TYPE_CHECKING:
     from primetime.drivers.aws.cloudwatch import AlarmsDriver
+    from primetime.drivers.aws.route53 import Route53Driver
     from primetime.drivers.aws.sqs import QueuesDriver
 
 DIGEST, NODE = "primetime:digest", "primetime:node"
@@ -73,6 +73,13 @@ class Aws:
 
         return AlarmsDriver(region=self.ec2.region_name)
 
+    @cached_property
+    def dns(self) -> Route53Driver:
+        """Route 53, for topologies with `dns`."""
+        from primetime.drivers.aws.route53 import Route53Driver
+
+        return Route53Driver(region=self.ec2.region_name)
+
     @property
     def volumes(self) -> Volumes:
         return Volumes(self.ec2.connection)
@@ -83,12 +90,8 @@ class Aws:
         return self.sts.account()
 
     def read(self, topology: str, key: str) -> bytes | None:
-        """An object in the topology's bucket; None if it does not exist."""
-        try:
-            found = self.storage.get_object(ec2_names.bucket(topology, self.ec2.region_name, self.account), key)
-            return b"".join(found.as_stream())
-        except (ContainerDoesNotExistError, ObjectDoesNotExistError):
-            return None
+        """An object in the topology's bucket; None if it does not exist. PermissionMissing if S3 refuses."""
+        return self.storage.ex_read_object(ec2_names.bucket(topology, self.ec2.region_name, self.account), key)
 
     def keep(self, topology: str, key: str, path: Path) -> None:
         """Upload a file to the topology's bucket."""
@@ -157,7 +160,7 @@ def find(services: Aws, topology: str) -> dict[Key, Thing]:
 
 def find_balancers(services: Aws, topology: str) -> list[Thing]:
     """Only load balancers, with their target groups and listeners."""
-    return list(_balancing(services.balancing, topology))
+    return list(_balancers(services.balancing, topology))
 
 
 def _with_names(thing: Thing, names: Mapping[str, str]) -> Thing:
@@ -247,6 +250,13 @@ def _templates(ec2: Ec2Driver, topology: str) -> Iterator[Thing]:
 
 
 def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[Thing]:
+    for thing in _balancers(balancing, topology):
+        yield thing
+        if thing.kind == "target-group" and not balancing.ex_preserves_client_ip(thing.id):
+            yield Thing("client-ip", thing.name, thing.id, {"preserved": "no"})
+
+
+def _balancers(balancing: BalancingDriver, topology: str) -> Iterator[Thing]:
     balancers, targets = balancing.list_balancers(), balancing.ex_list_target_groups()
     tags = balancing.ex_tags([*(each.id for each in balancers), *(each.id for each in targets)])
 
@@ -258,12 +268,16 @@ def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[Thing]:
         yield Thing("target-group", tags[target.id][NAME], target.id, values, extra=target)
     for balancer in [each for each in balancers if mine(each)]:
         name = tags[balancer.id][NAME]
-        yield Thing("balancer", name, balancer.id, extra=balancer)
+        yield Thing(
+            "balancer", name, balancer.id, {"dns": tags[balancer.id].get(ec2_names.DNS_TAG, "")}, extra=balancer
+        )
         if balancing.ex_is_spread_over_zones(balancer.id):
             yield Thing("spread", name, balancer.id, {"zones": "all"})
-        targets_of = {each.id: tags[each.id][NAME] for each in targets if mine(each)}
+        targets_of = {each.id: (tags[each.id][NAME], each.port) for each in targets if mine(each)}
         for listener in balancing.ex_list_listeners(balancer.id):
-            yield Thing("listener", targets_of.get(listener.target_group, name), listener.id, {"port": listener.port})
+            behind, port = targets_of.get(listener.target_group, (f"{name}/other", 0))
+            called = ec2_names.listener(behind, port, listener.port)
+            yield Thing("listener", called, listener.id, {"port": listener.port}, extra=behind)
 
 
 def _scaling(services: Aws, topology: str) -> Iterator[Thing]:

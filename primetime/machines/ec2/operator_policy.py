@@ -13,6 +13,7 @@ from typing import Any
 
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.tags import OWNER
+from primetime.inventory import phones
 from primetime.machines.ec2.desired_state import balanced, exposed
 from primetime.machines.ec2.lock import TAG as LOCK
 from primetime.topology import Topology, cloud_of, ec2_names
@@ -39,7 +40,7 @@ _LOOK = {
     ),
     "elasticloadbalancing": (
         *("DescribeLoadBalancers", "DescribeTargetGroups", "DescribeTags", "DescribeListeners"),
-        *("DescribeLoadBalancerAttributes", "DescribeTargetHealth"),
+        *("DescribeLoadBalancerAttributes", "DescribeTargetGroupAttributes", "DescribeTargetHealth"),
     ),
     "ssm": ("DescribeParameters",),
     "servicequotas": ("GetServiceQuota",),
@@ -79,7 +80,7 @@ _FOLLOW = ("PutScalingPolicy", "DeletePolicy", "EnableMetricsCollection")
 _ALARMS = ("PutMetricAlarm", "DeleteAlarms", "TagResource")
 _BALANCE = (
     *("CreateLoadBalancer", "CreateTargetGroup", "CreateListener", "AddTags", "ModifyLoadBalancerAttributes"),
-    *("DeleteLoadBalancer", "DeleteTargetGroup", "DeleteListener"),
+    *("DeleteLoadBalancer", "DeleteTargetGroup", "DeleteListener", "ModifyTargetGroupAttributes"),
 )
 _ROLES = (
     *("CreateRole", "UpdateRole", "DeleteRole", "TagRole", "PutRolePolicy", "GetRolePolicy", "DeleteRolePolicy"),
@@ -124,6 +125,7 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
             _allow("Bucket", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), [bucket]),
             _allow("Objects", _actions("s3", ("GetObject", "PutObject", "DeleteObject")), [f"{bucket}/*"]),
             *_app_statements(topology, account),
+            *_dns_statements(topology, account),
         ],
     }
 
@@ -161,6 +163,20 @@ def _app_statements(topology: Topology, account: Account) -> Iterator[Statement]
         groups = f"{begin}:autoscaling:{whose}:autoScalingGroup:*:autoScalingGroupName/{topology.name}-*"
         yield _allow("Follow", _actions("autoscaling", _FOLLOW), [groups])
         yield _allow("Alarms", _actions("cloudwatch", _ALARMS), [f"{begin}:cloudwatch:{whose}:alarm:{topology.name}-*"])
+
+
+def _dns_statements(topology: Topology, account: Account) -> Iterator[Statement]:
+    """The record of `dns`, and those with which `certificate renew` proves its names. Only these may be changed."""
+    dns, collector = cloud_of(topology).dns, phones.settings(topology)
+    names = [dns, f"_primetime.{dns}"] if dns else []
+    if collector.acme_dns == "route53":
+        names += sorted({f"_acme-challenge.{name.removeprefix('*.')}" for name in collector.names})
+    if names:
+        zones = [f"arn:{account.partition}:route53:::hostedzone/*"]
+        only = {"ForAllValues:StringEquals": {"route53:ChangeResourceRecordSetsNormalizedRecordNames": names}}
+        yield _allow("FindZones", ["route53:ListHostedZones"], ["*"])
+        yield _allow("ReadRecords", ["route53:ListResourceRecordSets"], zones)
+        yield _allow("KeepRecords", ["route53:ChangeResourceRecordSets"], zones, only)
 
 
 def _balancing(topology: Topology, begin: str) -> list[str]:

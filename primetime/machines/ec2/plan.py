@@ -25,6 +25,7 @@ _KEPT = {
     "queue",
     "app-bucket",
     "metrics",
+    "client-ip",
 }  # never removed by a plan: they hold data or do no harm
 _CHANGES = {
     "role",

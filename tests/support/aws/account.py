@@ -62,6 +62,7 @@ class StrictAccount:
         words = ["export", "iam-policy", "-t", str(file), "--account", DEFAULT_ACCOUNT_ID]
         done = subprocess.run([sys.executable, "-m", "primetime", *words], cwd=REPO, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
+        assert "amounts to administrator access" in done.stderr
         self.authority.users[OPERATOR] = json.loads(done.stdout)
         topology, parameters = parse(text, str(file)), self.as_user(OPERATOR).parameters
         for name, (_, secret) in secrets.declared(topology).items():

@@ -35,7 +35,9 @@ def revoke(account: StrictAccount, topology: Topology, group: str, action: str) 
 def test_a_namenode_reads_and_writes_the_records_of_its_cluster(account: StrictAccount) -> None:  # noqa: F811
     topology = account.up()
     account.as_instance(topology, "master")
+    account.proxy.seen.clear()
     assert cluster_record.read(topology, "hdfs") == cluster_record.NEW
+    assert [action for action, _ in account.proxy.seen] == ["GetCallerIdentity", "GET"]
     assert cluster_record.read(topology, "hdfs-journal") == ""
     cluster_record.write(topology, "hdfs-journal", "an id")
     assert cluster_record.read(topology, "hdfs-journal") == "an id"
