@@ -22,6 +22,18 @@ from primetime.core import version
 from primetime.core.errors import PrimetimeError
 from primetime.topology.secrets.value import Value
 
+# $0 is the time to wait in seconds, followed by the packages. DPkg::Lock::Timeout does not apply to the lists' lock.
+REFRESH_LISTS = r"""
+until output=$(LC_ALL=C apt-get -q update --error-on=any 2>&1); do
+    if [[ $output != *"Could not get lock"* ]] || ((SECONDS >= $0)); then
+        echo "$output" >&2
+        apt-get -qq --simulate satisfy "$@" >/dev/null 2>&1
+        exit
+    fi
+    sleep 1
+done
+"""
+
 
 @operation()
 def system_group(group: str) -> Generator[StringCommand]:
@@ -63,6 +75,22 @@ def finish_packages() -> Generator[StringCommand]:
         yield StringCommand("apt-get check >/dev/null 2>&1; dpkg --configure -a")
     else:
         host.noop("no interrupted installation")
+
+
+@operation()
+def refresh_package_lists(packages: Sequence[str], wait_s: int) -> Generator[StringCommand]:
+    """Fetch apt's package lists if any of `packages` is not installed. Waits up to `wait_s` for another apt.
+
+    Cloud images have no lists, and those of an older image name versions that mirrors no longer have. The mirror
+    decides which lists are old: apt does not download the others again. A source that fails is an error only if the
+    packages cannot be found without it.
+    """
+    installed = host.get_fact(DebPackages)
+    lacking = [package for package in packages if package not in installed]
+    if lacking:
+        yield StringCommand("bash", "-c", QuoteString(REFRESH_LISTS), str(wait_s), *map(QuoteString, lacking))
+    else:
+        host.noop("all packages are installed")
 
 
 @operation()

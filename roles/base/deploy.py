@@ -1,4 +1,4 @@
-"""Base: firewall, name resolution, log limits."""
+"""Base: package lists, firewall, name resolution, log limits."""
 
 from pyinfra import host
 from pyinfra.api import deploy
@@ -6,16 +6,24 @@ from pyinfra.facts.server import Command, Hostname
 from pyinfra.operations import apt, files, systemd
 
 from primetime.converge import systemd_unit, this_host
-from primetime.converge.operations import finish_packages, install_debs, kernel_settings, note_version, system_user
-from primetime.converge.restart import reload_due, restart_due
+from primetime.converge.operations import (
+    finish_packages,
+    install_debs,
+    kernel_settings,
+    note_version,
+    refresh_package_lists,
+    system_user,
+)
+from primetime.converge.restart import reload_due, restart_due, state_of
 from primetime.inventory.firewall import ANY
 from primetime.rolespec.settings import packages, sysctls
-from roles.base.disk import keep_on_disk
+from roles.base.disk import DISK_PACKAGES, keep_on_disk
 from roles.base.settings import Base, BaseExporter, Clock
 
 RULES = "/etc/primetime/base/firewall.nft"
 SYSCTLS = "/etc/sysctl.d/60-primetime.conf"
 JOURNAL = "/etc/systemd/journald.conf.d/primetime.conf"
+RESOLVER = "/etc/systemd/resolved.conf.d/primetime.conf"
 TOLD = "/etc/primetime/base/exporter"  # metrics about this host that a converge writes
 VERSION = "/etc/primetime/version"
 CHRONY = "/etc/chrony/chrony.conf"
@@ -43,6 +51,12 @@ def base() -> None:
             packages=packages(host.groups, this_host.release()),
             image_root=image_root,
         )
+    else:
+        refresh_package_lists(
+            name="Refresh the package lists for missing packages",
+            packages=_all_packages(),
+            wait_s=settings.apt_wait_s,
+        )
     files.template(
         name="Write /etc/hosts with the nodes that this host uses",
         src="templates/base/hosts.j2",
@@ -50,6 +64,7 @@ def base() -> None:
         mode="644",
         nodes=_called(),
     )
+    _resolver()
     journal = files.template(
         name="Limit the journal",
         src="templates/base/journald.conf.j2",
@@ -77,6 +92,47 @@ def base() -> None:
     _firewall(settings)
     _clock(settings)
     systemd.service(name="Keep sshd running", service="ssh", running=True, enabled=True)
+
+
+def _all_packages() -> list[str]:
+    """Return every package that a converge installs on this host."""
+    wanted = list(packages(host.groups, this_host.release()))
+    if this_host.disk_volume():
+        wanted += DISK_PACKAGES
+    if _has_own_clock():
+        wanted += this_host.packages(Clock)
+    if {"app_web", "app_worker"} & set(host.groups):
+        wanted += this_host.app().packages
+    return wanted
+
+
+def _kind_of_machine() -> str:
+    return str(host.get_fact(Command, command=KIND_OF_MACHINE) or "")
+
+
+def _has_own_clock() -> bool:
+    """Containers have the clock of their machine and cannot set it."""
+    return _kind_of_machine().startswith("none")
+
+
+def _resolver() -> None:
+    """Turn off the multicast protocols of systemd-resolved, on hosts that have it."""
+    found = state_of("systemd-resolved.service")
+    if found.get("LoadState") != "loaded":
+        return
+    config = files.template(
+        name="Turn off LLMNR and mDNS",
+        src="templates/base/resolved.conf.j2",
+        dest=RESOLVER,
+        mode="644",
+    )
+    if found.get("ActiveState") == "active":  # a restart would start one that the host does not use
+        systemd.service(
+            name="Restart the resolver on its new configuration",
+            service="systemd-resolved",
+            restarted=True,
+            _if=restart_due("systemd-resolved", config, reads=RESOLVER),
+        )
 
 
 def _called() -> list[tuple[str, str]]:
@@ -125,10 +181,10 @@ def _firewall(settings: Base) -> None:
 
 
 def _clock(settings: Base) -> None:
-    """Install chrony. Containers need nothing: they have the clock of their machine and cannot set it."""
-    kind = host.get_fact(Command, command=KIND_OF_MACHINE) or ""
-    if not kind.startswith("none"):
+    """Install chrony, on hosts with their own clock."""
+    if not _has_own_clock():
         return
+    kind = _kind_of_machine()
     apt.packages(name="Install chrony", packages=this_host.packages(Clock))
     config = files.template(
         name="Write chrony.conf",

@@ -8,11 +8,12 @@ from primetime.rolespec.settings import keeps
 
 SERVICE = "primetime-disk"
 PROGRAM = "/opt/primetime/bin/data-disk"
+DISK_PACKAGES = ("e2fsprogs",)
 
 
 def keep_on_disk(volume: str, gb: int) -> None:
     """Mount the disk before any role writes to its folder, and before any daemon starts, also at each boot."""
-    apt.packages(name="Install the tools that create and grow file systems", packages=["e2fsprogs"])
+    apt.packages(name="Install the tools that create and grow file systems", packages=list(DISK_PACKAGES))
     program = files.put(
         name="Install the program that keeps data on the disk",
         src="templates/base/data-disk.py",

@@ -18,6 +18,8 @@ class Base(RoleSettings):
     # ports of mirrors outside the cluster's network; hosts may connect to nothing else there
     package_ports: tuple[int, ...] = (80, 443)
     apt_wait_s: int = 120  # the apt of a killed converge continues until its current package is installed
+    # True leaves automatic upgrades as the image has them. They restart services on all hosts within the same hour.
+    unattended_upgrades: bool = False
     # room for two upgrades of a large package; with less, apt may fail halfway and segments are refused
     free_disk_mb: int = 200
     journal_max_mb: int = 64  # enough for the warnings of a day; test hosts use the disk of this machine
@@ -52,6 +54,7 @@ class BaseExporter(RoleSettings):
     collectors: tuple[str, ...] = (
         "cpu",
         "diskstats",
+        "ethtool",  # only the counters of packets that EC2 dropped or delayed above an instance's allowances
         "filesystem",
         "loadavg",
         "meminfo",

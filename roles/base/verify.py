@@ -11,6 +11,7 @@ from roles.base.settings import Base, BaseExporter
 
 GROUP = "base"
 CLOCK_S = 1.0  # HBase refuses a RegionServer that is 30 s off
+DHCP_CLIENTS = {("udp", 68), ("udp", 546)}  # for IPv4 and IPv6
 
 
 def test_all_host_names_resolve(host: Any, node: Any) -> None:
@@ -52,6 +53,13 @@ def test_the_journal_is_within_its_size_limit(host: Any, node: Any) -> None:
     assert used <= node.mine(Base).journal_max_mb
 
 
+def test_automatic_upgrades_are_off(host: Any, node: Any) -> None:
+    """Unless base_unattended_upgrades keeps them. A later file of apt's configuration can turn them on again."""
+    if not node.mine(Base).unattended_upgrades:
+        interval = host.check_output("apt-config dump --format %s APT::Periodic::Unattended-Upgrade", "%v%n")
+        assert interval == "0", f"APT::Periodic::Unattended-Upgrade is {interval or 'not set'} in /etc/apt/apt.conf.d"
+
+
 def test_the_clock_is_synchronised(host: Any) -> None:
     """A container uses the clock of this machine, so it is compared with that."""
     if host.run("systemd-detect-virt --container --quiet").rc == 0:
@@ -78,7 +86,7 @@ def test_ports_open_to_the_control_machine_match_the_declaration(node: Any, netw
 
 
 def test_nothing_listens_on_undeclared_ports(node: Any, network: Any) -> None:
-    declared = {(flow["transport"], flow["port"]) for flow in node.data["flows_in"]}
+    declared = {(flow["transport"], flow["port"]) for flow in node.data["flows_in"]} | DHCP_CLIENTS
     listening = {
         (transport, port)
         for transport, address, port in network.listening[node.name]

@@ -21,6 +21,7 @@ FIRST = "tcp flags syn / syn,ack"  # packets of a connection: what a host has be
 MEND = "nft delete table inet stranger"
 LISTENER = "import socket, time; s = socket.create_server((str(), 5)); time.sleep(900)"
 DISK = "/etc/systemd/system/primetime-disk.service"  # as on EC2
+UPGRADES = "/etc/apt/apt.conf.d/99stranger"
 
 DATE = "/usr/local/bin/date"
 HOUR_LATE = r'#!/bin/sh\ntest "$1" = -u && set -- -d "-1 hour" "$@"\nexec /usr/bin/date "$@"\n'
@@ -47,6 +48,9 @@ BREAKS = {
     ),
     "the journal is within its size limit": Break(
         f"fallocate -l {Base().journal_max_mb + 8}M /var/log/journal/broken", "rm /var/log/journal/broken"
+    ),
+    "automatic upgrades are off": Break(
+        f"echo 'APT::Periodic::Unattended-Upgrade \"1\";' > {UPGRADES}", f"rm {UPGRADES}"
     ),
     "the clock is synchronised": Break(f"printf '{HOUR_LATE}' > {DATE}; chmod 755 {DATE}", f"rm {DATE}"),
     "ports open to other hosts match the declaration": Break(
