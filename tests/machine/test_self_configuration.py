@@ -28,6 +28,7 @@ from tests.conftest import Bench
 from tests.support.aws.moto_server import REGION
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts.nspawn_hosts import ssh
+from tests.support.hosts.predictions import mispredicted
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.hooks import ENDING, SERVING
 from tests.support.simulated_ec2.instances import PIN, pocket
@@ -129,6 +130,31 @@ def test_this_machine_can_find_reach_and_verify_them(cluster: Cluster) -> None:
         assert cluster.bench.ssh(name, "cat", "/etc/hostname").strip() == instance
     assert [cluster.bench.json("converge")[told] for told in ("failed", "changes")] == [[], []]
     assert cluster.bench.json("verify")["failed"] == []
+
+
+def test_a_host_renews_its_dhcp_lease_through_its_firewall(cluster: Cluster) -> None:
+    cache, renewals = cluster.machine("cache-1"), cluster.aws.dhcp.renewals
+    before = renewals[cache]
+    # a client asks a second time only if the first answer has reached it
+    cluster.wait_until(lambda: renewals[cache] >= before + 2, "the lease is not renewed")
+
+
+def test_the_daily_upgrade_does_not_run(cluster: Cluster) -> None:
+    daily = "/usr/lib/apt/apt.systemd.daily install; ls /var/lib/apt/periodic /var/log/unattended-upgrades"
+    written = cluster.aws.shell(cluster.machine("cache-1"), daily).split()
+    assert not {"upgrade-stamp", "unattended-upgrades.log"} & set(written)
+
+
+def test_old_package_lists_are_refreshed_for_a_missing_package_only(cluster: Cluster) -> None:
+    cache = cluster.machine("cache-1")
+    # as in an old image: the lists name files that the mirror no longer has, and are older than the mirror's
+    lists = "/var/lib/apt/lists"
+    outdate = f"sed -i 's/^Filename: .*/&.gone/' {lists}/*_Packages && rm {lists}/*Release /var/cache/apt/*.bin"
+    cluster.aws.shell(cache, outdate)
+    assert cluster.bench.json("converge", "--limit", "cache-1")["changes"] == []
+    cluster.aws.shell(cache, "dpkg --purge nftables")
+    assert mispredicted(cluster.bench) == []
+    assert cluster.aws.shell(cache, "dpkg-query -W -f '${db:Status-Status}' nftables") == "installed"
 
 
 def test_a_further_member_configures_itself_and_serves(cluster: Cluster) -> None:

@@ -1,9 +1,18 @@
 """A simulated EC2: moto holds the state, and each running instance is an nspawn host with its address.
 
-The hooks of its groups work (hooks.py). A host finds a metadata service, and runs its
-user-data once as root, like cloud-init. A spool's volume is a file of this machine on a loop device, which appears in
-the host that it is attached to, with udev's name for it. An image of an instance is a snapshot of its host's disk;
-other images are Debian, with additions of the test.
+The hooks of its groups work (hooks.py). A host follows Debian's cloud image (cloud_image.py): it has no package lists,
+gets its address by DHCP, runs systemd-resolved and unattended-upgrades, and cloud-init runs its user-data. It finds a
+metadata service. A spool's volume is a file of this machine on a loop device, which appears in the host that it is
+attached to, with udev's name for it. An image of an instance is a snapshot of its host's disk; other images are Debian,
+with additions of the test.
+
+Where hosts still differ from instances:
+
+- They are containers: no kernel, clock, NVMe or ENA of their own, and no IPv6.
+- cloud-init starts after the boot, reads the user-data from a folder, and runs only the modules for scripts, files and
+  packages. The driver sets the host keys, and the host name, which is the instance's id.
+- /etc/resolv.conf and apt's sources are those of this machine, and netplan is not installed.
+- Security groups filter nothing, and this machine reaches the private addresses.
 """
 
 from __future__ import annotations
@@ -39,12 +48,13 @@ from primetime.drivers.nspawn.snapshots import NodeSnapshot
 from primetime.inventory.ec2.resources import BAKE
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import REGION, running
+from tests.support.simulated_ec2 import cloud_image
+from tests.support.simulated_ec2.dhcp import DhcpServer, dhcp_server
 from tests.support.simulated_ec2.hooks import ENDING, Hooks, acting, giving, imaging
 
 AWS, METADATA = "198.51.100.1", "169.254.169.254"  # outside of every network, as AWS itself is
 LOOKS_S, BOOT_S, STOPS_S = 1.0, 900.0, 60.0
 VOLUME_BYTES = 256 << 20
-RUN = "cat > /root/user-data && chmod +x /root/user-data && env -i PATH=$PATH /root/user-data"
 
 # for an image in which nginx cannot be installed
 PIN = "printf 'Package: nginx*\\nPin: release *\\nPin-Priority: -1\\n' > /etc/apt/preferences.d/no-nginx"
@@ -67,6 +77,8 @@ class Pocket:
     url: str
     hooks: Hooks
     memory_mb: Callable[[str], int]
+    dhcp: DhcpServer
+    layers: list[str]  # above `image`, for the hosts of instances
     hosts: dict[str, Node] = field(default_factory=dict)
     reached: set[str] = field(default_factory=set)  # whose host answers ssh
     baking: set[str] = field(default_factory=set)  # which become images
@@ -86,7 +98,7 @@ class Pocket:
         return boto3.client(service, region_name=REGION, endpoint_url=self.url)
 
     def boot(self, instance: str) -> int:
-        """Run its user-data, with an environment of nothing; its exit code."""
+        """Let cloud-init run the user-data of an instance. Returns 0 if that succeeded."""
         said = self.client("ec2").describe_instance_attribute(InstanceId=instance, Attribute="userData")
         node = self.hosts[instance]
         self.driver.ex_wait_for_ssh([node])
@@ -94,7 +106,7 @@ class Pocket:
             self.on(node, put_in)
         self.reached.add(instance)
         done = subprocess.run(
-            ["ssh", "-F", node.extra["ssh_config"], node.name, RUN],
+            ["ssh", "-F", node.extra["ssh_config"], node.name, cloud_image.RUN_USER_DATA.format(instance=instance)],
             input=base64.b64decode(said["UserData"]["Value"]).decode(),
             text=True,
             timeout=BOOT_S,
@@ -227,7 +239,10 @@ class Pocket:
             self.baking.add(instance)
         size, image = self.driver.ex_size(self.memory_mb(called)), plain["ImageId"]
         self.image_of[instance], snapshot = image, self.images.get(image)
-        made = self.driver.create_node(instance, size, self.image, ex_address=address, ex_snapshot=snapshot)
+        self.dhcp.addresses[instance] = address
+        made = self.driver.create_node(
+            instance, size, self.image, ex_address=address, ex_snapshot=snapshot, ex_prepared=self.layers
+        )
         self.hosts[instance] = made
         self.booting.append(threading.Thread(target=self.boot, args=(instance,), daemon=True))
         self.booting[-1].start()
@@ -246,7 +261,9 @@ def pocket(name: str, cidr: str, memory_mb: Callable[[str], int]) -> Iterator[Po
         own = str(IPv4Network(cidr)[250])
         first = driver.create_node("first", driver.ex_size(64), image, ex_address=own)
         stack.callback(driver.destroy_node, first)
-        stack.enter_context(_addresses(_bridge_to(first.private_ips[0])))
+        bridge = _bridge_to(first.private_ips[0])
+        stack.enter_context(_addresses(bridge))
+        dhcp = stack.enter_context(dhcp_server(bridge, IPv4Network(cidr)))
         aws = stack.enter_context(running(AWS, 80))
         for variable, value in aws.environment().items():
             patch.setenv(variable, value)
@@ -254,7 +271,9 @@ def pocket(name: str, cidr: str, memory_mb: Callable[[str], int]) -> Iterator[Po
         stack.enter_context(giving())
         metadata = stack.enter_context(metadata_server((METADATA, 80)))
         disks = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="primetime-volumes-")))
-        made = Pocket(driver, image, metadata, aws.url, hooks, memory_mb, disks=disks)
+        made = Pocket(
+            driver, image, metadata, aws.url, hooks, memory_mb, dhcp, cloud_image.layers("bookworm"), disks=disks
+        )
         stack.callback(made.take_volumes)
         stack.enter_context(_imaged(made))
         reconciling = threading.Thread(target=made.reconcile, daemon=True)

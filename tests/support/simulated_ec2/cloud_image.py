@@ -1,0 +1,56 @@
+"""Layers that make a local host's image behave like Debian's cloud image (debian-cloud-images, config_space/12)."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+from primetime.drivers.nspawn import images, prepared
+
+PACKAGES = ("cloud-init", "systemd-resolved", "unattended-upgrades")
+_SEED = "/var/lib/cloud/seed/nocloud"
+# Reads the user-data from standard input, and fails if the user-data does.
+RUN_USER_DATA = (
+    f"mkdir -p {_SEED} && cat > {_SEED}/user-data && echo 'instance-id: {{instance}}' > {_SEED}/meta-data && "
+    "systemctl start cloud-init-local cloud-init cloud-config cloud-final; "
+    "code=$?; grep -v '^ci-info' /var/log/cloud-init-output.log; exit $code"
+)
+
+# cloud-init's only data source is a folder, so it looks for no metadata service. The driver has set the host's name and
+# keys, and its disk is none of the host's business. The network's file sorts before the driver's, so it wins.
+_ADAPT = r"""
+set -e
+dpkg --purge nftables
+rm -rf /var/lib/apt/lists/* /var/lib/apt/periodic/* /var/cache/apt/*.bin
+rm /etc/systemd/system/apt-daily.timer /etc/systemd/system/apt-daily-upgrade.timer
+SYSTEMD_OFFLINE=1 systemctl enable systemd-resolved unattended-upgrades apt-daily.timer apt-daily-upgrade.timer
+ln -s /dev/null /etc/systemd/system-generators/cloud-init-generator
+cat > /etc/cloud/cloud.cfg.d/99-simulated.cfg <<END
+datasource_list: [NoCloud]
+datasource: {NoCloud: {fs_label: null}}
+network: {config: disabled}
+cloud_init_modules: [bootcmd, write-files]
+cloud_config_modules: [runcmd]
+cloud_final_modules: [package-update-upgrade-install, scripts-user]
+END
+cat > /etc/systemd/network/05-dhcp.network <<END
+[Match]
+Name=host0
+[Network]
+DHCP=ipv4
+LinkLocalAddressing=no
+IPv6AcceptRA=no
+END
+touch /etc/.updated /var/.updated
+"""
+
+
+def layers(release: str) -> list[str]:
+    """The layers above the local image of a release, lowest first. They are built once."""
+    image = images.ensure(release).folder
+    [packages] = prepared.ensure(image, PACKAGES, (), (), print)
+
+    def build(scratch: Path) -> None:
+        prepared.inside(scratch, _ADAPT, [Path(packages), image / "root"], ["cloud-image"], subprocess.DEVNULL)
+
+    return [packages, str(prepared.layer(["cloud image", packages, _ADAPT], build))]
