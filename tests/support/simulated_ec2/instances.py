@@ -27,6 +27,7 @@ import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from copy import copy
 from dataclasses import dataclass, field
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -47,7 +48,7 @@ from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
 from primetime.drivers.nspawn.snapshots import NodeSnapshot
 from primetime.inventory.ec2.resources import BAKE
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
-from tests.support.aws.moto_server import REGION, running
+from tests.support.aws.moto_server import IMAGE, REGION, running
 from tests.support.simulated_ec2 import cloud_image
 from tests.support.simulated_ec2.dhcp import DhcpServer, dhcp_server
 from tests.support.simulated_ec2.hooks import ENDING, Hooks, acting, giving, imaging
@@ -56,6 +57,7 @@ AWS, METADATA = "198.51.100.1", "169.254.169.254"  # outside of every network, a
 LOOKS_S, BOOT_S, STOPS_S = 1.0, 900.0, 60.0
 VOLUME_BYTES = 256 << 20
 
+ALTERED_IMAGES = ("ami-00000000000000bad", "ami-0000000000000dead")  # copies of Debian's, for `Pocket.put_in`
 # for an image in which nginx cannot be installed
 PIN = "printf 'Package: nginx*\\nPin: release *\\nPin-Priority: -1\\n' > /etc/apt/preferences.d/no-nginx"
 _PLUG = "test -b {device} || mknod {device} b 7 {number}; mkdir -p /dev/disk/by-id; ln -sf {device} {link}"
@@ -267,6 +269,7 @@ def pocket(name: str, cidr: str, memory_mb: Callable[[str], int]) -> Iterator[Po
         aws = stack.enter_context(running(AWS, 80))
         for variable, value in aws.environment().items():
             patch.setenv(variable, value)
+        stack.enter_context(_altered_images())
         hooks = stack.enter_context(acting())
         stack.enter_context(giving())
         metadata = stack.enter_context(metadata_server((METADATA, 80)))
@@ -285,6 +288,18 @@ def pocket(name: str, cidr: str, memory_mb: Callable[[str], int]) -> Iterator[Po
             reconciling.join()
             for node in (*made.hosts.values(), *made.kept.values()):
                 driver.destroy_node(node)
+
+
+@contextmanager
+def _altered_images() -> Iterator[None]:
+    """Register ALTERED_IMAGES, since `up` refuses an image that does not exist."""
+    known = ec2_backends[DEFAULT_ACCOUNT_ID][REGION].amis
+    with pytest.MonkeyPatch.context() as patch:
+        for image in ALTERED_IMAGES:
+            altered = copy(known[IMAGE])
+            altered.id, altered.name = image, f"altered-{image}"
+            patch.setitem(known, image, altered)
+        yield
 
 
 @contextmanager
