@@ -5,6 +5,7 @@ from pyinfra.operations import apt, files, systemd
 
 from primetime.converge.restart import UNITS, reload_due, restart_due
 from primetime.rolespec.settings import keeps
+from roles.base.new_volume import format_if_new
 
 SERVICE = "primetime-disk"
 PROGRAM = "/opt/primetime/bin/data-disk"
@@ -19,6 +20,7 @@ def keep_on_disk(volume: str, gb: int) -> None:
         dest=PROGRAM,
         mode="755",
     )
+    format_if_new(volume, "primetime-data")
     unit = files.template(
         name="Write the unit that mounts the disk",
         src=f"templates/base/{SERVICE}.service.j2",

@@ -1,9 +1,10 @@
-"""Mounts a separate volume for the spool. It creates a file system only if the volume is empty."""
+"""Mounts a separate volume for the spool."""
 
 from pyinfra.operations import files, systemd
 
 from primetime.converge import this_host
 from primetime.converge.restart import reload_due
+from roles.base.new_volume import format_if_new
 from roles.collector.settings import Collector
 
 SERVICE = "primetime-spool"
@@ -12,6 +13,7 @@ PROGRAM = "/opt/primetime/bin/spool-volume"
 
 def mount_spool(settings: Collector) -> None:
     """Mount the volume now and at each boot, before the collector uses the spool."""
+    format_if_new(this_host.spool_volume(), "primetime-spool")
     files.put(
         name="Install what mounts a spool's volume",
         src="templates/collector/spool-volume.py",

@@ -2,9 +2,11 @@
 # Managed by primetime (roles/base); edits are lost
 """data-disk VOLUME FOLDER...: keeps what is in some folders on a volume of EC2's, which outlives this machine.
 
-The volume is mounted under PLACE, and each folder is one of its own there. Its file system is made when there is
-nothing at all on it, and grows with it. What a folder holds already is copied onto the volume before that takes its
-place, unless a process has it open: then it stays where it is until this machine starts anew, and this says so.
+The volume is mounted under PLACE, and each folder is one of its own there. Its file system grows with it. What a
+folder holds already is copied onto the volume before that takes its place, unless a process has it open: then it stays
+where it is until this machine starts anew, and this says so.
+
+format-volume has formatted a new volume before. This program formats only a volume whose every byte is zero.
 """
 
 import os
@@ -17,7 +19,6 @@ BY_ID = "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_"
 PLACE = Path("/srv/primetime-disk")
 BEFORE = ".before-disk"  # what a folder held on the machine's own disk, when it was copied
 WAIT_S = 60.0
-LOOKED_AT = 16 << 20  # bytes at the beginning that are all zero on a volume that nobody has written to
 NOTHING = 2  # what blkid says of a device that has no signature
 
 
@@ -38,6 +39,12 @@ def run(*command: object) -> str:
     return done.stdout
 
 
+def is_all_zeros(device: Path) -> bool:
+    """Whether every byte is zero. Zeros at the beginning alone may be a damaged file system."""
+    with device.open("rb") as file:
+        return all(part == bytes(len(part)) for part in iter(lambda: file.read(1 << 20), b""))
+
+
 def is_blank(device: Path) -> bool:
     """Whether it has nothing that anybody could miss; what blkid cannot name is no reason to write."""
     done = subprocess.run(["blkid", "-p", "-o", "value", "-s", "TYPE", str(device)], capture_output=True, text=True)
@@ -47,9 +54,11 @@ def is_blank(device: Path) -> bool:
         if done.stdout.strip() != "ext4":
             sys.exit(f"{device} holds {done.stdout.strip() or 'partitions'}, not our data: nothing was written to it")
         return False
-    with device.open("rb") as file:
-        if file.read(LOOKED_AT).strip(b"\0"):
-            sys.exit(f"{device} holds data in no file system: nothing was written to it: find out what it is")
+    if not is_all_zeros(device):
+        sys.exit(
+            f"{device} has no file system: nothing was written to it: run e2fsck if it held data; if it was never "
+            "used, give its volume the tag primetime:new and converge"
+        )
     return True
 
 

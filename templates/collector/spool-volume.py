@@ -2,8 +2,9 @@
 # Managed by primetime (roles/collector); edits are lost
 """spool-volume VOLUME FOLDER: mounts a volume of EC2's under a folder.
 
-Its file system is made when there is nothing at all on it: what has data is never formatted, whatever that is.
-`spool-volume --there VOLUME FOLDER` makes nothing: exit code 4 when the volume has never been used.
+format-volume has formatted a new volume before. This program formats only a volume whose every byte is zero.
+`spool-volume --there VOLUME FOLDER` formats nothing: exit code 4 for such a volume. A volume of random bytes is refused
+with NO_TRACE, because only AWS knows whether it was ever used.
 """
 
 import os
@@ -14,7 +15,10 @@ from pathlib import Path
 
 BY_ID = "/dev/disk/by-id/nvme-Amazon_Elastic_Block_Store_"
 WAIT_S = 60.0
-LOOKED_AT = 16 << 20  # bytes at the beginning that are all zero on a volume that nobody has written to
+SECTOR = 512
+SEARCHED = 136 << 20  # bytes at the beginning; ext4 has the first copy of its superblock at 128 MiB
+BYTE_VALUES = bytes(range(256))
+NO_TRACE = "has no file system and no trace of data"  # guards look for these words
 NOTHING = 2  # what blkid says of a device that has no signature
 NEVER_USED = 4
 UNREPAIRED = 4  # what e2fsck ends with, or more, when it leaves errors
@@ -34,8 +38,29 @@ def device_of(volume: str) -> Path:
     return path.resolve()
 
 
+def is_written(sector: bytes) -> bool:
+    """Whether a sector is neither zeros nor random. A random one lacks 35 of the 256 byte values, give or take 5."""
+    return len(BYTE_VALUES.translate(None, sector)) > 128 and any(sector.strip(b"\0"))
+
+
+def has_traces(device: Path) -> bool:
+    """Whether something was written near the beginning, where every format has its headers."""
+    with device.open("rb") as file:
+        return any(is_written(sector) for _ in range(SEARCHED // SECTOR) if (sector := file.read(SECTOR)))
+
+
+def is_all_zeros(device: Path) -> bool:
+    """Whether every byte is zero. Zeros at the beginning alone may be a damaged file system."""
+    with device.open("rb") as file:
+        return all(part == bytes(len(part)) for part in iter(lambda: file.read(1 << 20), b""))
+
+
 def is_blank(device: Path) -> bool:
     """Whether it has nothing that anybody could miss; a signature that blkid does not know is no reason to write."""
+    if not has_traces(device):  # before blkid, which takes some random bytes for a signature
+        if is_all_zeros(device):
+            return True
+        sys.exit(f"{device} {NO_TRACE}: nothing was written to it: if it was never used, tag its volume primetime:new")
     done = subprocess.run(["blkid", "-p", "-o", "value", "-s", "TYPE", str(device)], capture_output=True, text=True)
     if done.returncode not in (0, NOTHING):
         sys.exit(f"{device}: blkid cannot say what it holds ({done.stderr.strip()}): nothing was written to it")
@@ -43,10 +68,7 @@ def is_blank(device: Path) -> bool:
         if done.stdout.strip() != "ext4":
             sys.exit(f"{device} holds {done.stdout.strip() or 'partitions'}, not a spool: nothing was written to it")
         return False
-    with device.open("rb") as file:
-        if file.read(LOOKED_AT).strip(b"\0"):
-            sys.exit(f"{device} holds data in no file system: nothing was written to it: find out what it is")
-    return True
+    sys.exit(f"{device} holds data in no file system: nothing was written to it: find out what it is")
 
 
 def repair(device: Path, *options: str) -> None:

@@ -1,6 +1,6 @@
 """EBS volumes with tags: find, attach, tag, detach, delete.
 
-Separate from the driver in ec2.py, so that hosts need not install and import libcloud's EC2 driver for five calls.
+Separate from the driver in ec2.py, so that hosts need not install and import libcloud's EC2 driver for a few calls.
 """
 
 from __future__ import annotations
@@ -12,8 +12,10 @@ from typing import Any
 
 from libcloud.common.base import BaseDriver
 
+from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws.tags import NEW
 
 
 @dataclass(frozen=True)
@@ -29,6 +31,12 @@ class Volume:
     attached_at: int = 0
     attachment: str = ""  # attaching, attached, detaching
     gb: int = 0
+    snapshot: str = ""  # the snapshot that it was created from
+
+    @property
+    def is_new(self) -> bool:
+        """Whether it was created empty and never mounted. A restored volume can have the tags of its original."""
+        return NEW in self.tags and not self.snapshot
 
 
 class VolumesConnection(AwsConnection):
@@ -54,6 +62,13 @@ class Volumes:
             "DescribeVolumes", Filter=[{"Name": name, "Value": [value]} for name, value in filters.items()]
         )
         return [_volume(each) for each in found.get("volumeSet") or []]
+
+    def get_volume(self, volume: str) -> Volume:
+        """The volume with this id. PrimetimeError if AWS does not list it."""
+        found = self._connection.ask("DescribeVolumes", VolumeId=[volume]).get("volumeSet")
+        if not found:
+            raise PrimetimeError(f"AWS does not list the volume {volume}", hint="run the command again in a minute")
+        return _volume(found[0])
 
     def attach_volume(self, volume: str, instance: str, device: str) -> None:
         """Attach a volume. InUse if it is attached to another instance."""
@@ -98,6 +113,7 @@ def _volume(plain: Mapping[str, Any]) -> Volume:
         attached_at=_epoch(attached.get("attachTime")),
         attachment=attached.get("status") or "",
         gb=int(plain.get("size") or 0),
+        snapshot=plain.get("snapshotId") or "",
     )
 
 

@@ -12,7 +12,7 @@ from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import DATA_DEVICE, NAME, OWNER, SPOOL_DEVICE
 from primetime.inventory.ec2 import ssh as ec2_ssh
-from primetime.inventory.ec2.resources import BAKE, NODE, Aws, aws
+from primetime.inventory.ec2.resources import ALIVE, BAKE, NODE, STOPPED, Aws, aws
 from primetime.inventory.ec2.ssh import Machine, SshFiles
 from primetime.inventory.model import Inventory, Located
 from primetime.topology import NodeSpec, Topology, cloud_of, inventory_groups
@@ -20,12 +20,32 @@ from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.validate_values import PRIVATE
 
 
-def machines(services: Aws, topology: Topology) -> list[Machine]:
-    """All pending and running machines. Members of scaling groups are named after their instance."""
-    filters = ec2_filters({f"tag:{OWNER}": topology.name, "instance-state-name": ["pending", "running"]})
-    answer = services.ec2.connection.ask("DescribeInstances", Filter=filters)
-    every = [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
+def machines(services: Aws, topology: Topology, with_stopped: bool = False) -> list[Machine]:
+    """All pending and running machines. Members of scaling groups are named after their instance.
+
+    `with_stopped` adds stopped fixed nodes, which keep their private address and their volumes.
+    """
+    every = [
+        each
+        for each in _instances(services, topology, ALIVE)
+        if each["instanceState"]["name"] not in STOPPED or (with_stopped and _is_fixed(each))
+    ]
     return sorted(map(_machine, every), key=lambda each: each.name)
+
+
+def stopped_nodes(services: Aws, topology: Topology) -> list[str]:
+    """Names of the fixed nodes that are stopped or stopping."""
+    return sorted(_machine(each).name for each in _instances(services, topology, STOPPED) if _is_fixed(each))
+
+
+def _instances(services: Aws, topology: Topology, states: list[str]) -> list[Mapping[str, Any]]:
+    filters = ec2_filters({f"tag:{OWNER}": topology.name, "instance-state-name": states})
+    answer = services.ec2.connection.ask("DescribeInstances", Filter=filters)
+    return [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
+
+
+def _is_fixed(plain: Mapping[str, Any]) -> bool:
+    return NODE in untagged(plain["tagSet"], "key", "value")
 
 
 def _machine(plain: Mapping[str, Any]) -> Machine:
@@ -55,11 +75,17 @@ def attached(plain: Mapping[str, Any], device: str = SPOOL_DEVICE) -> str:
     return ""
 
 
-def inventory(topology: Topology, services: Aws | None = None, here: bool = False) -> Inventory:
-    """Return the live inventory. UsageError if declared nodes are not up. `here`: without SSH to other hosts."""
+def inventory(
+    topology: Topology, services: Aws | None = None, here: bool = False, with_stopped: bool = False
+) -> Inventory:
+    """Return the live inventory. UsageError if declared nodes are not up; `with_stopped` accepts stopped ones.
+
+    `here`: for a host that configures itself, without SSH to other hosts. Its configuration names stopped nodes like
+    running ones, so it is still right when they return.
+    """
     cloud = cloud_of(topology)
     services = services or aws(cloud.region)
-    found = [each for each in machines(services, topology) if here or not each.baking]
+    found = [each for each in machines(services, topology, here or with_stopped) if here or not each.baking]
     _require_nodes(topology, found)
     disks = {group.name: group.disk_gb or 0 for group in cloud.groups}
     _require_disks(topology, found, disks)

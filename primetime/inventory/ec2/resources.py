@@ -36,7 +36,8 @@ IMAGE = "primetime:image"  # on a launch template: the declared release, and the
 PROTECTED = "primetime:protected"  # on a node: EC2 refuses to terminate it
 # on images and machines that become one: the version, and the base image
 BAKE, BASE = "primetime:bake", "primetime:base"
-ALIVE = ["pending", "running", "stopping", "stopped"]
+STOPPED = ["stopping", "stopped"]
+ALIVE = ["pending", "running", *STOPPED]
 Key = tuple[str, str]  # kind, name
 Rule = tuple[str, int, str]  # transport, port, source
 SPARE = "spare-"  # prefix of a kind: a duplicate that should be removed
@@ -124,6 +125,10 @@ class Thing:
     @property
     def key(self) -> Key:
         return self.kind, self.name
+
+    @property
+    def is_stopped_node(self) -> bool:
+        return self.kind == "node" and self.extra in STOPPED
 
 
 def find(services: Aws, topology: str) -> dict[Key, Thing]:

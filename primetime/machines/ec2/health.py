@@ -12,7 +12,7 @@ from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
-from primetime.inventory.ec2.resources import NODE, Aws, Thing, find
+from primetime.inventory.ec2.resources import NODE, Aws, Key, Thing, find
 from primetime.machines.ec2 import launch_failures
 from primetime.topology import Topology, cloud_of
 
@@ -35,15 +35,17 @@ class Problem:
     given_up: tuple[launch_failures.Newcomer, ...] = ()
 
 
-def wait_until_healthy(services: Aws, topology: Topology, progress: Progress, within_s: float | None = None) -> None:
+def wait_until_healthy(
+    services: Aws, topology: Topology, progress: Progress, within_s: float | None = None, groups_only: bool = False
+) -> None:
     """Wait until every group has its desired number of healthy members in service, and every node runs.
 
     PrimetimeError at the deadline, with the group's last scaling activity or the node's state. Also as soon as two new
-    members of a group have failed meanwhile: then a further one would fail too.
+    members of a group have failed meanwhile: then a further one would fail too. `groups_only` ignores fixed nodes.
     """
     within_s = healthy_s(topology) if within_s is None else within_s
     until, before = time.monotonic() + within_s, None
-    while problems := list(_problems(services, topology)):
+    while problems := list(_problems(services, topology, groups_only)):
         failed = {each for one in problems for each in one.given_up}
         before = failed if before is None else before
         _require_progress(services, topology, [each for one in problems for each in one.given_up if each not in before])
@@ -67,7 +69,7 @@ def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch
             )
 
 
-def _problems(services: Aws, topology: Topology) -> Iterator[Problem]:
+def _problems(services: Aws, topology: Topology, groups_only: bool) -> Iterator[Problem]:
     found = find(services, topology.name)
     for thing in found.values():
         if thing.kind == "group":
@@ -79,7 +81,13 @@ def _problems(services: Aws, topology: Topology) -> Iterator[Problem]:
             ]
             if len(good) < thing.extra.desired:
                 yield _too_few(services, topology, thing, len(good))
-        elif thing.kind == "node" and thing.extra != "running":
+    if not groups_only:
+        yield from _node_problems(services, topology, found)
+
+
+def _node_problems(services: Aws, topology: Topology, found: Mapping[Key, Thing]) -> Iterator[Problem]:
+    for thing in found.values():
+        if thing.kind == "node" and thing.extra != "running":
             yield Problem(f"node {thing.name} ({thing.id}) is {thing.extra}: see its console log")
     if missing := [each.name for each in topology.nodes if ("node", each.name) not in found]:
         yield from _missing_nodes(services, topology, missing)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import InUse
 from primetime.drivers.aws.query_protocol import tagged, tags
-from primetime.drivers.aws.tags import DATA_DEVICE
+from primetime.drivers.aws.tags import DATA_DEVICE, NEW
 from primetime.inventory.ec2.queues import of_app
 from primetime.inventory.ec2.resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
 from primetime.machines.ec2.desired_state import template as template_of
@@ -18,6 +18,7 @@ from primetime.machines.ec2.step_context import StepContext, is_delay, wait_unti
 from primetime.topology.ec2_cluster import CloudGroup
 
 RUNS_S = 300.0  # from the launch until a disk can be attached
+STOPS_S = 900.0  # EC2 powers off an instance that does not shut down, but on failed hardware that takes minutes
 
 
 def template(context: StepContext, step: Step) -> str:
@@ -37,7 +38,10 @@ def template(context: StepContext, step: Step) -> str:
 
 
 def node(context: StepContext, step: Step) -> str:
+    """Launch the node, or start it if it is stopped."""
     name, group = step.resource.name, step.resource.details["group"]
+    if step.verb == "change":
+        return _start(context, name)
     return context.run_instance(
         NODE,
         name,
@@ -46,6 +50,19 @@ def node(context: StepContext, step: Step) -> str:
         SubnetId=context.id_of("subnet", step.resource.values["zone"]),
         **tagged("instance", {**context.tags(name), NODE: name}),
     )
+
+
+def _start(context: StepContext, name: str) -> str:
+    """Start a stopped node. EC2 refuses that while the node is still stopping."""
+    instance = context.id_of("node", name)
+    wait_until_known(
+        lambda: context.ask("StartInstances", InstanceId=[instance]),
+        context.progress,
+        f"node {name}",
+        lambda error: isinstance(error, InUse),
+        STOPS_S,
+    )
+    return instance
 
 
 def disk(context: StepContext, step: Step) -> str:
@@ -60,7 +77,7 @@ def disk(context: StepContext, step: Step) -> str:
             VolumeType="gp3",
             Encrypted=True,
             ClientToken=context.token("disk", name),
-            **tagged("volume", {**context.tags(name), NODE: name}),
+            **tagged("volume", {**context.tags(name), NODE: name, NEW: "yes"}),
         )
         return str(made["volumeId"])
     if size < existing.values["gb"]:

@@ -108,7 +108,7 @@ def adopt(
     volume = _orphan(services, topology, name)
     if KEPT in volume.tags:
         volumes(services).ex_unmark_volume(name, [KEPT])
-    inventory = live.inventory(topology, services)
+    inventory = live.inventory(topology, services, with_stopped=True)
     machine = next(
         (
             each

@@ -97,6 +97,8 @@ def plan(wanted: Iterable[Resource], found: Mapping[Key, Thing], now: datetime) 
                 steps.append(Step("change", resource, why))
             else:
                 conflicts.append(f"{resource.kind} {resource.name} has {why}")
+        elif thing.is_stopped_node:
+            steps.append(Step("change", resource, "is stopped and will be started"))
     if not _due(steps):  # the only changes are for shows that are not near yet
         steps = []
     gone, undeclared = _surplus(wanted, found, now)
@@ -144,4 +146,5 @@ def _surplus(wanted: Iterable[Resource], found: Mapping[Key, Thing], now: dateti
 def fingerprint(found: Mapping[Key, Thing]) -> str:
     """A digest of the existing resources, compared by `up --plan`. Members of scaling groups do not count."""
     world = sorted([*key, thing.id, _json(dict(thing.values))] for key, thing in found.items() if thing.kind != "spool")
+    world += sorted([*key, "stopped"] for key, thing in found.items() if thing.is_stopped_node)
     return hashlib.sha256(json.dumps(world).encode()).hexdigest()

@@ -352,6 +352,7 @@ VERBS = [
             ]
         ),
     ),
+    volumes("get_volume", ("vol-1",), "DescribeVolumes", {"VolumeId.1": "vol-1"}, lambda found: found.id == "vol-1"),
     volumes("attach_volume", ("vol-1", "i-0c1", "/dev/sdf"), "AttachVolume", {"Device": "/dev/sdf"}),
     volumes("detach_volume", ("vol-1", "i-0c1"), "DetachVolume", {"InstanceId": "i-0c1"}),
     volumes("ex_mark_volume", ("vol-1", {"a": "b"}), "CreateTags", {"ResourceId.1": "vol-1", "Tag.1.Key": "a"}),

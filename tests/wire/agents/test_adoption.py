@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import importlib.util
 import json
+import random
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -278,8 +279,7 @@ sys.exit(program.main())
 
 @pytest.fixture
 def disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Disk]:
-    with (tmp_path / "volume").open("wb") as file:
-        file.truncate(SIZE)
+    (tmp_path / "volume").write_bytes(random.Random(0).randbytes(SIZE))  # as a new encrypted volume reads
     command = ["losetup", "--find", "--show", tmp_path / "volume"]
     device = Path(subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip())
     (tmp_path / "shipper").mkdir()
@@ -340,7 +340,8 @@ def test_events_on_a_volume_are_shipped_and_it_is_unmounted(disk: Disk) -> None:
     assert subprocess.run(["findmnt", disk.device], capture_output=True).returncode
 
 
-def test_a_volume_that_nobody_has_used_has_nothing_to_ship(disk: Disk) -> None:
+def test_a_volume_of_zeros_has_nothing_to_ship(disk: Disk) -> None:
+    disk.device.write_bytes(bytes(SIZE))
     assert disk.take_over() == "shipped"
 
 

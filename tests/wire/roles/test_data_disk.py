@@ -2,28 +2,21 @@
 
 from __future__ import annotations
 
-import importlib.util
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from primetime.core.paths import REPO
-
-SIZE = 32 << 20
+from tests.support.volumes import SIZE, damage_superblock, format_volume, load_program, new_volume, write_at
 
 
 @pytest.fixture
 def device(tmp_path: Path) -> Iterator[Path]:
-    with (tmp_path / "volume").open("wb") as file:
-        file.truncate(SIZE)
-    command = ["losetup", "--find", "--show", tmp_path / "volume"]
-    path = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
-    yield Path(path)
-    subprocess.run(["losetup", "--detach", path], check=True)
+    with new_volume(tmp_path / "volume") as device:
+        format_volume(device, tmp_path)
+        yield device
 
 
 @pytest.fixture
@@ -41,11 +34,7 @@ def unmount(tmp_path: Path) -> None:
 @pytest.fixture
 def keeps(device: Path, folder: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[], int]:
     """The program, of which only the way to its device and its place differ."""
-    spec = importlib.util.spec_from_file_location("data_disk", REPO / "templates" / "base" / "data-disk.py")
-    assert spec and spec.loader
-    program: Any = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(program)
-    monkeypatch.setattr(program, "device_of", lambda volume: device)
+    program = load_program("base/data-disk.py", device)
     monkeypatch.setattr(program, "PLACE", tmp_path / "place")
     monkeypatch.setattr("sys.argv", ["data-disk", "vol-0123", str(folder)])
     return lambda: int(program.main())
@@ -117,3 +106,21 @@ def test_a_disk_with_other_data_is_not_changed(keeps: Callable[[], int], device:
     subprocess.run(["mkswap", device], check=True, capture_output=True)
     with pytest.raises(SystemExit, match="holds swap, not our data"):
         keeps()
+
+
+def test_a_disk_with_a_damaged_superblock_is_not_changed(keeps: Callable[[], int], device: Path) -> None:
+    damage_superblock(device)
+    before = device.read_bytes()
+    with pytest.raises(SystemExit, match="has no file system: nothing was written to it"):
+        keeps()
+    assert device.read_bytes() == before
+
+
+def test_an_untagged_disk_is_formatted_only_if_every_byte_is_zero(
+    keeps: Callable[[], int], device: Path, folder: Path
+) -> None:
+    write_at(device, 0, bytes(SIZE - 1) + b"x")
+    with pytest.raises(SystemExit, match="nothing was written to it"):
+        keeps()
+    write_at(device, SIZE - 1, bytes(1))
+    assert keeps() == 0 and folder.is_mount()

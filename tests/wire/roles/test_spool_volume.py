@@ -1,29 +1,23 @@
-"""A spool's volume: a new one is formatted, a used one is mounted, and anything else is refused."""
+"""A spool's volume: one with a file system is mounted, one of zeros is formatted, and anything else is refused."""
 
 from __future__ import annotations
 
-import importlib.util
+import os
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from primetime.core.paths import REPO
-
-SIZE = 32 << 20
+from tests.support.volumes import SIZE, damage_superblock, format_volume, load_program, new_volume, write_at
 
 
 @pytest.fixture
 def device(tmp_path: Path) -> Iterator[Path]:
-    """A volume that nobody has written to."""
-    with (tmp_path / "volume").open("wb") as file:
-        file.truncate(SIZE)
-    command = ["losetup", "--find", "--show", tmp_path / "volume"]
-    path = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
-    yield Path(path)
-    subprocess.run(["losetup", "--detach", path], check=True)
+    """A new volume that a converge has formatted."""
+    with new_volume(tmp_path / "volume") as device:
+        format_volume(device, tmp_path)
+        yield device
 
 
 @pytest.fixture
@@ -37,11 +31,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def mounts(device: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., int]:
     """The program, of which only the way to its device differs; its exit code."""
-    spec = importlib.util.spec_from_file_location("spool_volume", REPO / "templates" / "collector" / "spool-volume.py")
-    assert spec and spec.loader
-    program: Any = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(program)
-    monkeypatch.setattr(program, "device_of", lambda volume: device)
+    program = load_program("collector/spool-volume.py", device)
 
     def mounts(*options: str) -> int:
         monkeypatch.setattr("sys.argv", ["spool-volume", *options, "vol-0123", str(folder)])
@@ -50,7 +40,7 @@ def mounts(device: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Calla
     return mounts
 
 
-def test_a_new_volume_gets_its_file_system_and_is_mounted(mounts: Callable[..., int], folder: Path) -> None:
+def test_a_formatted_volume_is_mounted(mounts: Callable[..., int], folder: Path) -> None:
     assert mounts() == 0
     assert folder.is_mount()
     assert mounts() == 0  # at the next boot, or converge
@@ -100,10 +90,22 @@ def partitions(device: Path) -> None:
         file.write(bytes([0x80, 0, 2, 0, 0x83, 0, 0x10, 0, 0, 8, 0, 0, 0, 0x40, 0, 0]) + bytes(48) + b"\x55\xaa")
 
 
-@pytest.mark.parametrize("holding", [bytes_in_no_file_system, another_signature, partitions])
+def bytes_at_the_end(device: Path) -> None:
+    write_at(device, SIZE - 512, b"acknowledged")
+
+
+def damaged_spool(device: Path) -> None:
+    subprocess.run(["mkfs.ext4", "-q", device], check=True)
+    damage_superblock(device)
+
+
+@pytest.mark.parametrize(
+    "holding", [bytes_in_no_file_system, another_signature, partitions, bytes_at_the_end, damaged_spool]
+)
 def test_a_volume_with_any_data_is_never_formatted(
     holding: Callable[[Path], None], mounts: Callable[..., int], device: Path, folder: Path
 ) -> None:
+    write_at(device, 0, bytes(SIZE))
     holding(device)
     before = device.read_bytes()
     with pytest.raises(SystemExit, match="nothing was written to it"):
@@ -119,5 +121,21 @@ def test_a_mount_that_would_hide_files_is_refused(mounts: Callable[..., int], fo
 
 
 def test_checking_an_unused_volume_does_not_format_it(mounts: Callable[..., int], device: Path) -> None:
+    write_at(device, 0, bytes(SIZE))
     assert mounts("--there") == 4
     assert not device.read_bytes().strip(b"\0")
+
+
+def test_an_untagged_volume_of_zeros_is_formatted(mounts: Callable[..., int], device: Path, folder: Path) -> None:
+    write_at(device, 0, bytes(SIZE))
+    assert mounts() == 0 and folder.is_mount()
+
+
+@pytest.mark.parametrize("options", [(), ("--there",)])
+def test_random_bytes_alone_do_not_show_that_a_volume_is_new(
+    options: tuple[str, ...], mounts: Callable[..., int], device: Path
+) -> None:
+    write_at(device, 0, before := os.urandom(SIZE))
+    with pytest.raises(SystemExit, match="no trace of data: nothing was written to it"):
+        mounts(*options)
+    assert device.read_bytes() == before
