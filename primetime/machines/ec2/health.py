@@ -14,6 +14,7 @@ from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.inventory.ec2.resources import NODE, Aws, Key, Thing, find
 from primetime.machines.ec2 import launch_failures
+from primetime.machines.ec2.node_checks import NodeChecks
 from primetime.topology import Topology, cloud_of
 
 BEFORE_S = 600.0  # what a launch takes in addition to the machine's configuration
@@ -38,14 +39,15 @@ class Problem:
 def wait_until_healthy(
     services: Aws, topology: Topology, progress: Progress, within_s: float | None = None, groups_only: bool = False
 ) -> None:
-    """Wait until every group has its desired number of healthy members in service, and every node runs.
+    """Wait until every group has its desired number of healthy members in service, and every node is ready.
 
     PrimetimeError at the deadline, with the group's last scaling activity or the node's state. Also as soon as two new
     members of a group have failed meanwhile: then a further one would fail too. `groups_only` ignores fixed nodes.
     """
     within_s = healthy_s(topology) if within_s is None else within_s
     until, before = time.monotonic() + within_s, None
-    while problems := list(_problems(services, topology, groups_only)):
+    nodes = None if groups_only else NodeChecks(services, topology, healthy_s(topology))
+    while problems := list(_problems(services, topology, nodes)):
         failed = {each for one in problems for each in one.given_up}
         before = failed if before is None else before
         _require_progress(services, topology, [each for one in problems for each in one.given_up if each not in before])
@@ -54,6 +56,8 @@ def wait_until_healthy(
             raise PrimetimeError(f"{topology.name} is not healthy after {within_s:.0f} s: {'; '.join(sentences)}")
         progress(f"waiting: {sentences[0]}")
         time.sleep(_POLL_S)
+    for warning in nodes.warnings.values() if nodes else ():
+        progress(f"warning: {warning}")
 
 
 def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch_failures.Newcomer]) -> None:
@@ -69,7 +73,7 @@ def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch
             )
 
 
-def _problems(services: Aws, topology: Topology, groups_only: bool) -> Iterator[Problem]:
+def _problems(services: Aws, topology: Topology, nodes: NodeChecks | None) -> Iterator[Problem]:
     found = find(services, topology.name)
     for thing in found.values():
         if thing.kind == "group":
@@ -81,14 +85,18 @@ def _problems(services: Aws, topology: Topology, groups_only: bool) -> Iterator[
             ]
             if len(good) < thing.extra.desired:
                 yield _too_few(services, topology, thing, len(good))
-    if not groups_only:
-        yield from _node_problems(services, topology, found)
+    if nodes:
+        yield from _node_problems(services, topology, found, nodes)
 
 
-def _node_problems(services: Aws, topology: Topology, found: Mapping[Key, Thing]) -> Iterator[Problem]:
+def _node_problems(
+    services: Aws, topology: Topology, found: Mapping[Key, Thing], nodes: NodeChecks
+) -> Iterator[Problem]:
     for thing in found.values():
         if thing.kind == "node" and thing.extra != "running":
             yield Problem(f"node {thing.name} ({thing.id}) is {thing.extra}: see its console log")
+        elif thing.kind == "node" and (sentence := nodes.problem(thing)):
+            yield Problem(sentence)
     if missing := [each.name for each in topology.nodes if ("node", each.name) not in found]:
         yield from _missing_nodes(services, topology, missing)
 

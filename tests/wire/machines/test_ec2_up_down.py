@@ -36,7 +36,7 @@ from tests.support.simulated_ec2.hooks import acting
 from tests.unit.machines.test_ec2_plan import QUIET, TEXT
 
 EVENING = parse(QUIET, "evening.yml")
-CALLS_OF_UP = 130
+CALLS_OF_UP = 140
 SAMPLE = (50, 53, 88, 104)  # a bundle without its signature; half a role; groups half made; machines half made
 
 
