@@ -17,6 +17,7 @@ from primetime.topology import cloud_of, load
 if TYPE_CHECKING:
     from primetime.drivers.aws.ebs_volumes import Volumes
 
+SOURCE = "templates/base/format-volume.py"
 PROGRAM = "/opt/primetime/bin/format-volume"
 
 
@@ -27,7 +28,7 @@ def format_if_new(volume: str, label: str) -> None:
         return
     files.put(
         name="Install the program that formats a new volume",
-        src="templates/base/format-volume.py",
+        src=SOURCE,
         dest=PROGRAM,
         mode="755",
     )
