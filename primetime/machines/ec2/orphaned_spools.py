@@ -23,7 +23,7 @@ from primetime.topology import Topology
 WITHIN_S = 1800.0  # enough for a full spool while the store is busy
 AGAIN_S = 2.0
 _LIST_REQUESTS = "ls /run/primetime-guard/wanted 2>/dev/null; true"
-_LIST_RESULTS = "cd /run/primetime-adopt 2>/dev/null && grep -s '' vol-*.[0-9]*; true"
+_LIST_RESULTS = "cd /run/primetime-adopt 2>/dev/null && grep -Hs '' vol-*.[0-9]*; true"
 _REQUEST = "install -d -o collector /run/primetime-guard/wanted && touch /run/primetime-guard/wanted/{}"
 
 
