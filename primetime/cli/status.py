@@ -77,14 +77,18 @@ def _runs(topology: str, console: Console) -> int:
 
 def _on_ec2(topology: Topology, console: Console) -> int:
     """Also prints spools of terminated instances, and hosts that are starting or failed to start."""
+    from primetime.inventory.ec2 import live as ec2_live
     from primetime.inventory.ec2 import queues as ec2_queues
     from primetime.inventory.ec2.resources import find_balancers
     from primetime.machines.ec2 import entrances, launch_failures, orphaned_spools
     from primetime.machines.ec2 import up_down as cloud
 
-    inventory, services = live(topology), cloud.services(topology)
+    services = cloud.services(topology)
+    inventory = ec2_live.inventory(topology, services, with_stopped=True)
     waiting = orphaned_spools.sentences(orphaned_spools.orphans(services, topology.name))
     lacking = launch_failures.lacking(services, topology)
+    start = f"start it with {topology.command('up', '--yes')}"
+    lacking += [f"node {name} is stopped: {start}" for name in ec2_live.stopped_nodes(services, topology)]
     print_endpoints(console, inventory)
     balancers = entrances.entrances(topology, find_balancers(services, topology.name))
     queues = ec2_queues.status(services, topology)

@@ -22,6 +22,21 @@ from primetime.core import version
 from primetime.core.errors import PrimetimeError
 from primetime.topology.secrets.value import Value
 
+__all__ = [
+    "begin_service",
+    "finish_packages",
+    "install_debs",
+    "kernel_settings",
+    "note_version",
+    "refresh_package_lists",
+    "remove_other_versions",
+    "rendered",
+    "secret_file",
+    "system_group",
+    "system_user",
+    "unpack_tar",
+]
+
 # $0 is the time to wait in seconds, followed by the packages. DPkg::Lock::Timeout does not apply to the lists' lock.
 REFRESH_LISTS = r"""
 until output=$(LC_ALL=C apt-get -q update --error-on=any 2>&1); do

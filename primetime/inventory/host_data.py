@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any
 
 from primetime import artifacts
-from primetime.core import architectures, distributions
+from primetime.core import distributions
 from primetime.core.errors import UsageError
 from primetime.inventory import prometheus_targets
 from primetime.inventory.ec2 import discovery
@@ -56,20 +56,10 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "shows": list(inventory.topology.shows),
         "flows": [asdict(flow) for flow in inventory.topology.flows],
         "release": distributions.release(inventory.topology.image),
-        "artifacts": artifacts.ensure(
-            node.groups, inventory.topology.image, architecture=_architecture(inventory, node)
-        ),
+        "artifacts": artifacts.ensure(node.groups, inventory.topology.image, architecture=where.architecture),
         **_watched(inventory, node),
         **(_app_data(inventory) if app.ROLE in node.groups else {}),
     }
-
-
-def _architecture(inventory: Inventory, node: NodeSpec) -> str:
-    """A host's architecture: on EC2 that of its group's sizes."""
-    groups = inventory.topology.cloud.groups if inventory.topology.cloud else ()
-    sizes = {group.name: group.sizes[0] for group in groups}
-    group = node.name.rsplit("-", 2 if node.name in inventory.members else 1)[0]  # GROUP-i-0123 or GROUP-1
-    return architectures.of_size(sizes.get(group, ""))
 
 
 def _app_data(inventory: Inventory) -> dict[str, Any]:

@@ -34,6 +34,7 @@ class Located:
     disk_gb: int = 0
     baking: bool = False  # on EC2: it only exists to become an image
     image_root: str = ""  # folder of its image, if that is on this machine
+    architecture: str = "amd64"  # of the running machine, which may be older than its group's sizes
 
     @property
     def is_forwarded(self) -> bool:

@@ -18,7 +18,7 @@ from contextlib import contextmanager
 import pytest
 
 from primetime.drivers.aws.tags import NAME as MARK
-from primetime.drivers.aws.tags import OWNER
+from primetime.drivers.aws.tags import NEW, OWNER
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import find
 from primetime.machines.ec2 import config_bundle, up_down
@@ -115,6 +115,7 @@ def test_a_member_s_spool_is_on_a_volume_that_outlives_it(cluster: Cluster) -> N
     for each in live.machines(cluster.services, cluster.topology):
         found = ssh(cluster.aws.hosts[each.id], "findmnt -n -o SOURCE,FSTYPE /var/spool/primetime; true").stdout.split()
         assert found == ([cluster.aws.devices[each.spool], "ext4"] if each.group == "collector" else [])
+        assert not each.spool or NEW not in cluster.services.volumes.get_volume(each.spool).tags
 
 
 def test_a_machine_of_a_fixed_group_configures_itself_too(cluster: Cluster) -> None:
@@ -228,7 +229,7 @@ def test_another_member_ships_the_spool_of_one_that_died(cluster: Cluster) -> No
 @pytest.mark.long
 def test_a_spool_can_be_adopted_by_hand(cluster: Cluster) -> None:
     there = next(each for each in live.machines(cluster.services, cluster.topology) if each.group == "collector")
-    marks = [{"Key": OWNER, "Value": NAME}, {"Key": MARK, "Value": "collector"}]
+    marks = [{"Key": OWNER, "Value": NAME}, {"Key": MARK, "Value": "collector"}, {"Key": NEW, "Value": "yes"}]
     tagged = [{"ResourceType": "volume", "Tags": marks}]
     made = cluster.aws.client("ec2").create_volume(AvailabilityZone=there.zone, Size=1, TagSpecifications=tagged)
     cluster.aws.make_disk(made["VolumeId"])

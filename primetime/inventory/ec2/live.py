@@ -7,6 +7,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 from typing import Any
 
+from primetime.core import architectures
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
@@ -64,6 +65,7 @@ def _machine(plain: Mapping[str, Any]) -> Machine:
         attached(plain),
         BAKE in tags,
         attached(plain, DATA_DEVICE),
+        architecture=architectures.of_size(plain["instanceType"]),
     )
 
 
@@ -102,6 +104,7 @@ def inventory(
             each.disk,
             disks[each.group],
             each.baking,
+            architecture=each.architecture,
         )
         for each in found
     }

@@ -34,6 +34,7 @@ class Machine:
     spool: str = ""  # volume of its spool
     baking: bool = False  # it only exists to become an image
     disk: str = ""  # volume of its data disk
+    architecture: str = "amd64"
 
 
 @dataclass(frozen=True)

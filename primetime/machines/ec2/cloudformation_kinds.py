@@ -11,7 +11,7 @@ from primetime.drivers.aws.cloudwatch import AT_ONCE
 from primetime.drivers.aws.iam import POLICY, Account, trust
 from primetime.drivers.aws.load_balancer import PRESERVE_CLIENT_IP
 from primetime.drivers.aws.sqs import KEPT_S
-from primetime.drivers.aws.tags import DATA_DEVICE, LEAST, QUEUE
+from primetime.drivers.aws.tags import DATA_DEVICE, LEAST, NEW, QUEUE
 from primetime.inventory.ec2 import queue_policies as policies
 from primetime.inventory.ec2.queues import NONE, of_app
 from primetime.inventory.ec2.resources import NODE
@@ -337,7 +337,7 @@ def _disk(topology: Topology, resource: Resource) -> dict[str, Json]:
         "Size": resource.values["gb"],
         "VolumeType": "gp3",
         "Encrypted": True,
-        "Tags": _tags(topology, resource.name, **{NODE: resource.name}),
+        "Tags": _tags(topology, resource.name, **{NODE: resource.name, NEW: "yes"}),
     }
     return _one(resource, "EC2::Volume", properties, DeletionPolicy="Retain", UpdateReplacePolicy="Retain")
 

@@ -15,7 +15,7 @@ from typing import Any
 from primetime.drivers.aws.autoscaling import LifecycleHook
 from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.drivers.aws.iam import Account
-from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
+from primetime.drivers.aws.tags import NAME, NEW, OWNER, SPOOL_DEVICE
 from primetime.inventory.ec2.queue_policies import BEGIN, FOLLOW
 from primetime.inventory.ec2.queues import NONE
 from primetime.inventory.ec2.resources import Key, hook_values
@@ -263,6 +263,8 @@ def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) ->
         spool = {"VolumeType": "gp3", "VolumeSize": group.spool_gb, "Encrypted": True, "DeleteOnTermination": True}
         volumes.append({"DeviceName": SPOOL_DEVICE, "Ebs": spool})
     tags = [{"Key": key, "Value": value} for key, value in owned(topology, group.name).items()]
+    if group.spool_gb:  # a template tags all volumes alike; nothing reads this tag of a root disk
+        tags.append({"Key": NEW, "Value": "yes"})
     return {
         "ImageId": image,
         "InstanceType": group.sizes[0],
@@ -275,7 +277,7 @@ def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) ->
             "topology": topology.name,
             "region": cloud.region,
             "group": group.name,
-            "groups": list(inventory_groups(list(group.roles))),
+            "groups": config_bundle.selectors(topology, group),
             "version": config_bundle.version(topology),
             "scaling_group": f"{topology.name}-{group.name}" if group.scales else "",
             "hook": CONFIGURE if group.scales else "",

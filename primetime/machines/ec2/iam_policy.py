@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from primetime.drivers.aws.iam import Account
-from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, OWNER, SHIPPED
+from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, NEW, OWNER, SHIPPED
 from primetime.topology import Topology, app, ec2_names, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 from primetime.topology.flows import Flow, stream_of
@@ -15,6 +15,7 @@ from primetime.topology.secrets import topology as secrets
 # AWS cannot restrict these to certain instances
 _LOOK = ["ec2:DescribeInstances"]
 _LOOK_AT_VOLUMES = ["ec2:DescribeVolumes"]
+_WITH_KEYS = {"Null": {"aws:TagKeys": "false"}}  # DeleteTags without keys would delete every tag
 _LOOK_AT_GROUPS = [
     *("autoscaling:DescribeAutoScalingGroups", "autoscaling:DescribeAutoScalingInstances"),
     "elasticloadbalancing:DescribeTargetHealth",
@@ -70,6 +71,8 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         statements.append(_allow(["autoscaling:SuspendProcesses", "autoscaling:ResumeProcesses"], mine))
         marks = {"ForAllValues:StringEquals": {"aws:TagKeys": [FROZEN]}}
         statements.append(_allow(["autoscaling:CreateOrUpdateTags"], mine, marks))
+    if group.spool_gb or group.disk_gb:
+        statements += _formatting(topology, group, f"{begin}:ec2:{region}:{account.number}")
     if "guard" in group.roles and group.spool_gb:
         statements += _adopting(topology, group, f"{begin}:ec2:{region}:{account.number}")
     if "shipper/kinesis" in group.roles:
@@ -114,6 +117,17 @@ def _app_statements(topology: Topology, account: Account) -> Iterator[dict[str, 
         yield _allow(["s3:GetObject", "s3:PutObject", "s3:DeleteObject"], [f"{begin}:s3:::{name}/*" for name in names])
 
 
+def _formatting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str, Any]]:
+    """See whether a volume is new, and remove that tag from the group's volumes. No instance may add it."""
+    when = {
+        "StringEquals": {f"aws:ResourceTag/{OWNER}": topology.name},
+        "StringLike": {f"aws:ResourceTag/{NAME}": [group.name, f"{group.name}-*"]},  # a disk has its node's name
+        "ForAllValues:StringEquals": {"aws:TagKeys": [NEW]},
+        **_WITH_KEYS,
+    }
+    return [_allow(_LOOK_AT_VOLUMES, ["*"]), _allow(["ec2:DeleteTags"], [f"{ec2}:volume/*"], when)]
+
+
 def _adopting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str, Any]]:
     """Take over spool volumes of dead members of the group: attach them to itself only, delete them once shipped."""
     volumes, marks = [f"{ec2}:volume/*"], {"aws:TagKeys": [SHIPPED, KEPT]}
@@ -121,10 +135,9 @@ def _adopting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str,
     hold = ["ec2:AttachVolume", "ec2:DetachVolume"]
     mark = ["ec2:CreateTags", "ec2:DeleteTags"]
     return [
-        _allow(_LOOK_AT_VOLUMES, ["*"]),
         _allow(hold, [f"{ec2}:instance/*"], _only_itself(f"{ec2}:instance")),
         _allow(hold, volumes, {"StringEquals": own}),
-        _allow(mark, volumes, {"StringEquals": own, "ForAllValues:StringEquals": marks}),
+        _allow(mark, volumes, {"StringEquals": own, "ForAllValues:StringEquals": marks, **_WITH_KEYS}),
         _allow(["ec2:DeleteVolume"], volumes, {"StringEquals": own, "Null": {f"aws:ResourceTag/{SHIPPED}": "false"}}),
     ]
 

@@ -11,6 +11,7 @@ from primetime.drivers.aws.query_protocol import tagged, tags
 from primetime.drivers.aws.tags import DATA_DEVICE, NEW
 from primetime.inventory.ec2.queues import of_app
 from primetime.inventory.ec2.resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
+from primetime.machines.ec2.base_images import tag_value
 from primetime.machines.ec2.desired_state import template as template_of
 from primetime.machines.ec2.make_configuration import user_data_for
 from primetime.machines.ec2.plan import Step
@@ -24,7 +25,8 @@ STOPS_S = 900.0  # EC2 powers off an instance that does not shut down, but on fa
 def template(context: StepContext, step: Step) -> str:
     name, digest = step.resource.name, step.resource.values["digest"]
     details = dict(step.resource.details)
-    taken = {IMAGE: f"{context.topology.image} {details.pop('base')}", **of_app(context.topology)}
+    base = tag_value(context.topology.image, details.pop("base"), details["InstanceType"])
+    taken = {IMAGE: base, **of_app(context.topology)}
     boot = user_data_for(context, details.pop("boot"))
     data = {**details, "SecurityGroupId": [context.id_of("security-group", name)], "UserData": boot}
     if step.verb == "make":

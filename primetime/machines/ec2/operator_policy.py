@@ -61,7 +61,7 @@ _CHANGE = (
     *("CreateRoute", "AssociateRouteTable", "DisassociateRouteTable", "DeleteRouteTable"),
     *("AuthorizeSecurityGroupIngress", "RevokeSecurityGroupIngress", "DeleteSecurityGroup"),
     *("CreateLaunchTemplateVersion", "DeleteLaunchTemplate"),
-    *("ModifyInstanceAttribute", "TerminateInstances"),
+    *("ModifyInstanceAttribute", "StartInstances", "TerminateInstances"),
     *("ModifyVolume", "AttachVolume", "DetachVolume", "DeleteVolume", "DeleteTags"),
     *("DeregisterImage", "DeleteSnapshot"),
     "CreateTags",

@@ -25,6 +25,7 @@ from primetime.verify.run import verify
 
 AGAIN_S = 10.0
 _SHOWN = ("systemctl", "show", "--property=Id,ActiveState,NRestarts", "*.service")
+_CALLER = "cloud-final.service"  # runs the user-data, so it is activating for as long as this program runs
 _LAST = 3  # log lines of failing services in the summary line
 
 
@@ -70,7 +71,7 @@ def failing_units(shown: str) -> list[str]:
         unit = dict(line.partition("=")[::2] for line in block.splitlines())
         if unit.get("ActiveState") in ("failed", "activating") or int(unit.get("NRestarts") or 0):
             found.append(unit["Id"])
-    return found
+    return [name for name in found if name != _CALLER]
 
 
 def _last_logs(units: Sequence[str]) -> list[str]:

@@ -232,4 +232,4 @@ def scale(
         services.scaling.ex_set_desired(thing.id, members)
         progress(f"group {group}: {thing.extra.desired} → {members}")
         if wait:
-            wait_until_healthy(services, topology, progress)
+            wait_until_healthy(services, topology, progress, groups_only=True)

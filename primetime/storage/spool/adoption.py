@@ -31,6 +31,7 @@ LOOK_EVERY_S = 20.0
 ORPHAN_S = 60.0  # time unattached before adoption: a launching instance's volume is also briefly free
 MAX_ADOPTED = 2  # adopted volumes per host: its own spool has priority
 EMPTY = "shipped"  # the result for a volume with no events left
+NO_TRACE = "has no file system and no trace of data"  # in the result for a volume of random bytes
 REASON_BYTES = 200  # AWS limits a tag value to 256 characters
 
 
@@ -97,7 +98,7 @@ def _next_actions(state: VolumeState, volume: Volume) -> list[tuple[Act, Volume]
     result = state.results.get(request(volume))
     if result is None:
         return [] if request(volume) in state.requested else [(Act.ASK, volume)]
-    if result == EMPTY:
+    if result == EMPTY or (NO_TRACE in result and volume.is_new):
         return [*([] if SHIPPED in volume.tags else [(Act.MARK, volume)]), (Act.DETACH, volume)]
     return [*([] if KEPT in volume.tags else [(Act.KEEP, volume)]), (Act.DETACH, volume)]
 

@@ -20,6 +20,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import json
+import os
 import subprocess
 import tempfile
 import threading
@@ -67,6 +68,10 @@ def _named(volume: str, device: str) -> dict[str, str]:
     """Under which name udev shows a volume, and the number of its loop device."""
     name = f"nvme-Amazon_Elastic_Block_Store_{volume.replace('-', '')}"
     return {"link": f"/dev/disk/by-id/{name}", "number": device.removeprefix("/dev/loop")}
+
+
+def _tag(plain: dict[str, Any], key: str) -> str:
+    return str(next(each["Value"] for each in plain["Tags"] if each["Key"] == key))
 
 
 @dataclass
@@ -186,14 +191,17 @@ class Pocket:
             return
         volume = blocks[SPOOL_DEVICE].volume_id
         blocks[SPOOL_DEVICE].delete_on_termination = False
-        tags = [each for each in plain["Tags"] if each["Key"] in (OWNER, NAME, "Name")]
-        self.client("ec2").create_tags(Resources=[volume], Tags=tags)
+        ec2, name = self.client("ec2"), "{}-{}".format(*(_tag(plain, key) for key in (OWNER, NAME)))
+        versions = ec2.describe_launch_template_versions(LaunchTemplateName=name, Versions=["$Latest"])
+        specified = versions["LaunchTemplateVersions"][0]["LaunchTemplateData"]["TagSpecifications"]
+        [tags] = [each["Tags"] for each in specified if each["ResourceType"] == "volume"]
+        ec2.create_tags(Resources=[volume], Tags=tags)
         self.make_disk(volume)
 
     def make_disk(self, volume: str) -> None:
-        """What a volume's bytes are on."""
+        """Create the device of a volume. It reads as random bytes, like a new encrypted volume."""
         with (self.disks / volume).open("wb") as file:
-            file.truncate(VOLUME_BYTES)
+            file.writelines([os.urandom(1 << 20)] * (VOLUME_BYTES >> 20))
         command = ["losetup", "-f", "--show", self.disks / volume]
         self.devices[volume] = subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 

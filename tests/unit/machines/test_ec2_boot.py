@@ -70,6 +70,7 @@ def test_a_guard_may_attach_volumes_only_to_itself_and_delete_only_shipped_ones(
         for action in each["Action"]
         for resource in each["Resource"]
         if action.startswith("ec2:") and not action.startswith("ec2:Describe")
+        if each.get("Condition", {}).get("ForAllValues:StringEquals") != {"aws:TagKeys": ["primetime:new"]}
     }
     itself = {"ArnEquals": {"ec2:SourceInstanceARN": f"{ec2}:instance/${{ec2:InstanceID}}"}}
     marks = {"aws:TagKeys": ["primetime:shipped", "primetime:kept"]}
@@ -80,8 +81,16 @@ def test_a_guard_may_attach_volumes_only_to_itself_and_delete_only_shipped_ones(
         ("ec2:DetachVolume", f"{ec2}:instance/*"): itself,
         ("ec2:AttachVolume", f"{ec2}:volume/*"): {"StringEquals": whose},
         ("ec2:DetachVolume", f"{ec2}:volume/*"): {"StringEquals": whose},
-        ("ec2:CreateTags", f"{ec2}:volume/*"): {"StringEquals": whose, "ForAllValues:StringEquals": marks},
-        ("ec2:DeleteTags", f"{ec2}:volume/*"): {"StringEquals": whose, "ForAllValues:StringEquals": marks},
+        ("ec2:CreateTags", f"{ec2}:volume/*"): {
+            "StringEquals": whose,
+            "ForAllValues:StringEquals": marks,
+            "Null": {"aws:TagKeys": "false"},
+        },
+        ("ec2:DeleteTags", f"{ec2}:volume/*"): {
+            "StringEquals": whose,
+            "ForAllValues:StringEquals": marks,
+            "Null": {"aws:TagKeys": "false"},
+        },
         ("ec2:DeleteVolume", f"{ec2}:volume/*"): {
             "StringEquals": whose,
             "Null": {"aws:ResourceTag/primetime:shipped": "false"},

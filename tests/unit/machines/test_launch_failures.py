@@ -52,6 +52,7 @@ def test_a_unit_that_restarts_repeatedly_counts_as_failing() -> None:
     assert failing_units(shown.format(0, "active")) == []
     assert failing_units(shown.format(3, "failed")) == ["a.service", "b.service"]
     assert failing_units("") == []
+    assert failing_units("Id=cloud-final.service\nActiveState=activating\nNRestarts=0\n") == []
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from primetime.core.paths import REPO
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.query_protocol import tagged
-from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED, SPOOL_DEVICE
+from primetime.drivers.aws.tags import KEPT, NAME, NEW, OWNER, SHIPPED, SPOOL_DEVICE
 from primetime.storage.spool.adoption import LOOK_EVERY_S, ORPHAN_S, Act, Adoption, Folders, request
 from primetime.storage.spool.directory import adopted
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
@@ -343,6 +343,18 @@ def test_events_on_a_volume_are_shipped_and_it_is_unmounted(disk: Disk) -> None:
 def test_a_volume_of_zeros_has_nothing_to_ship(disk: Disk) -> None:
     disk.device.write_bytes(bytes(SIZE))
     assert disk.take_over() == "shipped"
+
+
+@pytest.mark.parametrize(("is_new", "has_data"), [(True, False), (False, False), (True, True)])
+def test_a_volume_without_a_spool_is_deleted_only_if_it_is_new_and_unwritten(
+    is_new: bool, has_data: bool, disk: Disk, zone: Zone
+) -> None:
+    if has_data:
+        subprocess.run(["mkswap", disk.device], check=True, capture_output=True)
+    zone.volume({**TAGS, NEW: "yes"} if is_new else TAGS)
+    zone.host().answer = disk.take_over()
+    zone.pass_by(ORPHAN_S + 10 * LOOK_EVERY_S)
+    assert [KEPT in each.tags for each in zone.volumes().values()] == ([] if is_new and not has_data else [True])
 
 
 def test_a_volume_that_is_no_spool_is_refused_with_the_reason(disk: Disk) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tarfile
 from collections.abc import Iterator
 from dataclasses import replace
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +24,8 @@ from primetime.inventory.ec2 import live
 from primetime.inventory.host_data import host_data
 from primetime.machines.app import deploy
 from primetime.machines.ec2 import config_bundle, preview, up_down
-from primetime.topology import Topology, cloud_of, parse
+from primetime.machines.ec2.desired_state import wanted
+from primetime.topology import Topology, parse
 from tests.support.aws.moto_server import ARM, IMAGE, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.proxy import Proxy, proxy_before
 
@@ -98,7 +100,8 @@ def built_for(tar: Path | str) -> set[str]:
 
 def fetched(declared: Topology, group: str, scratch: Path) -> list[config_bundle.File]:
     """The files that a group's machines select from the manifest, by the rule of bootstrap.py."""
-    [selectors] = [config_bundle.selectors(declared, each) for each in cloud_of(declared).groups if each.name == group]
+    [template] = [each for each in wanted(declared, datetime.now(UTC)) if each.key == ("template", group)]
+    selectors = template.details["boot"]["groups"]
     files = config_bundle.files(declared, scratch, lambda _: None)
     return [file for file in files if not file.groups or set(file.groups) & set(selectors)]
 
@@ -140,6 +143,13 @@ def test_a_converge_installs_the_bundles_that_a_host_fetched_at_boot(aws: Proxy,
     assert architectures == {"edge": {ARM64}, "inner": {AMD64}}
 
 
+def test_a_member_keeps_its_bundles_until_it_is_replaced(aws: Proxy) -> None:
+    up(topology(SCALING % "c6i.large"))
+    inventory = live.inventory(topology(SCALING % "c6g.large"), here=True)
+    [member] = inventory.topology.nodes
+    assert built_for(host_data(inventory, member)["artifacts"]["shipper"]) == {AMD64}
+
+
 def test_a_group_that_moves_to_graviton_gets_the_image_for_it(aws: Proxy) -> None:
     before, after = topology(SCALING % "c6i.large"), topology(SCALING % "c6g.large")
     up(before)
@@ -147,6 +157,7 @@ def test_a_group_that_moves_to_graviton_gets_the_image_for_it(aws: Proxy) -> Non
     up(after)
     planned = preview.look(preview.services(after), after)
     assert (planned.images, list(map(str, planned.plan.steps))) == ({"edge": ARM}, [])
+    assert preview.look(preview.services(before), before).images == {"edge": IMAGE}
 
 
 @pytest.mark.parametrize("image", ["bookworm", IMAGE])

@@ -43,3 +43,10 @@ def test_a_volume_without_the_tag_or_from_a_snapshot_is_not_new() -> None:
 def test_a_volume_that_aws_does_not_know_is_an_error() -> None:
     with pytest.raises(NotThere):
         aws(REGION).volumes.get_volume("vol-0123456789abcdef0")
+
+
+def test_only_templates_with_a_spool_tag_their_volumes_as_new(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    services, _ = evening.create(tmp_path, monkeypatch)
+    templates = services.ec2.ex_list_launch_templates()
+    tagging = [each.name for each in templates if NEW in str(services.ec2.ex_get_launch_template_data(each))]
+    assert tagging == ["evening-collector"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from primetime.inventory.ec2.resources import Aws, find
 from primetime.inventory.host_data import groups_of
 from primetime.machines.ec2 import health, up_down
 from primetime.topology import Topology
+from tests.conftest import Bench
 from tests.support import evening
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
 
@@ -98,3 +100,19 @@ def test_a_wait_for_groups_ignores_stopped_nodes(cluster: Running) -> None:
     health.wait_until_healthy(cluster.services, cluster.topology, print, within_s=0, groups_only=True)
     with pytest.raises(PrimetimeError, match=r"node cache-2 \(i-\w+\) is stopped"):
         health.wait_until_healthy(cluster.services, cluster.topology, print, within_s=0)
+
+
+def test_status_names_a_stopped_node_and_exits_3(cluster: Running, tmp_path: Path) -> None:
+    cluster.stop("cache-2")
+    done = Bench(tmp_path / "evening.yml").run("status", "--json", check=False)
+    assert done.returncode == 3, done.stderr
+    result = json.loads(done.stdout.splitlines()[-1])
+    assert [each.partition(":")[0] for each in result["lacking"]] == ["node cache-2 is stopped"]
+    assert {"cache-1", "cache-2"} < {node["name"] for node in result["nodes"]}
+
+
+def test_scale_does_not_wait_for_a_stopped_node(cluster: Running, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster.stop("cache-2")
+    monkeypatch.setattr(health, "healthy_s", lambda topology: 0)
+    up_down.scale(cluster.services, cluster.topology, "collector", 2, print)
+    assert len(cluster.services.scaling.list_auto_scale_group_members("evening-collector")) == 2

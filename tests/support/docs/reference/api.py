@@ -21,9 +21,6 @@ MODULES = (
 
 
 def public_names(module: ModuleType) -> list[str]:
-    if module.__name__ == "primetime.converge.operations" and not hasattr(module, "__all__"):
-        functions = [node for node in ast.parse(inspect.getsource(module)).body if isinstance(node, ast.FunctionDef)]
-        return sorted(node.name for node in functions if not node.name.startswith("_"))
     return sorted(module.__all__)
 
 
