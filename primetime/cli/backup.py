@@ -47,7 +47,7 @@ def add_place(parser: argparse.ArgumentParser, option: str, does: str) -> None:
 
 def vault_of(topology: Topology, arguments: argparse.Namespace) -> Vault:
     """The backups at the given place, decrypted with the topology's key."""
-    key = Key(home() / "backup-keys" / topology.name, VARIABLE)
+    key = Key(home() / "backup-keys" / topology.name, VARIABLE, "backups")
     return Vault(place(arguments.place, arguments.region), key.read()[0])
 
 
@@ -57,7 +57,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return _list(topology, arguments, console)
     place(arguments.place, arguments.region)
     inventory = live(topology)
-    key = Key(home() / "backup-keys" / topology.name, VARIABLE)
+    key = Key(home() / "backup-keys" / topology.name, VARIABLE, "backups")
     if key.make():
         console.say(
             f"created the encryption key {key.file}: copy it to a safe place, backups cannot be read without it"

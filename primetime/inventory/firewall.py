@@ -43,19 +43,22 @@ def flows(
     exposed: Mapping[str, Iterable[tuple[str, Endpoint]]],
     members: Mapping[str, Sequence[str]],
     controllers: Sequence[str],
+    ssh_only: Sequence[str] = (),
 ) -> list[Flow]:
     """Every allowed flow in a cluster.
 
     `exposed`: address → (group, endpoint) of each endpoint on that host. `members`: group → addresses, or the network
-    of members that will join. `controllers`: addresses or networks of the controlling machines.
+    of members that will join. `controllers`: addresses or networks of the controlling machines. Those that are also in
+    `ssh_only` get no other port.
     """
+    trusted = [each for each in controllers if each not in ssh_only]
     return [
         Flow(
             name=f"{group} {endpoint.name}",
             address=address,
             port=endpoint.port,
             transport=endpoint.transport,
-            sources=_sources(endpoint, members, controllers),
+            sources=_sources(endpoint, members, controllers if endpoint.protocol == "ssh" else trusted),
         )
         for address, endpoints in exposed.items()
         for group, endpoint in endpoints

@@ -87,7 +87,8 @@ class Inventory:
         for group, cls in known().items():
             if other := cls.reaches_as:
                 members[other] = [*members.get(other, ()), *members.get(group, ())]
-        return flows(exposed, members, self.controllers)
+        cloud = self.topology.cloud
+        return flows(exposed, members, self.controllers, cloud.ssh_only if cloud else ())
 
     @cached_property
     def app_release(self) -> dict[str, str]:

@@ -21,7 +21,7 @@ from primetime.topology.validate_values import PRIVATE, Declared, Rules
 from primetime.topology.yaml_source import Source
 
 KEYS = (
-    *("name", "provider", "region", "zones", "network", "image", "controllers", "dns"),
+    *("name", "provider", "region", "zones", "network", "image", "controllers", "public_controllers", "dns"),
     *("shows", "keep_shows", "polls", "flows", "partial", "app", *validate_values.ANALYSED, "groups", "settings"),
 )
 GROUP_KEYS = (
@@ -32,6 +32,7 @@ _IMAGE = re.compile(r"ami-[0-9a-f]{8,17}|bookworm")
 _SIZE = re.compile(r"[a-z][a-z0-9-]*\.[a-z0-9-]+")
 # at most 242 characters, so that the name of the owner's record (_primetime.NAME) has at most 253
 _HOST_NAME = re.compile(r"(?=.{,242}$)([a-z0-9]([a-z0-9-]{,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{,61}[a-z0-9]")
+_SHARED = IPv4Network("100.64.0.0/10")  # RFC 6598: not routed on the internet, and used by VPNs
 _PREFIXES = range(16, 25)
 _CONFIGURED_S = 60, 6900  # a launch hook lasts at most two hours; five minutes of it are for the log
 
@@ -70,6 +71,19 @@ class Cloud:
     groups: tuple[CloudGroup, ...]
     shows: tuple[Show, ...]
     dns: str = ""  # the name that Route 53 gives to the collectors' load balancer
+    public_controllers: str = "ssh"  # their ports: `ssh`, or `all` that are open to controllers
+
+    @property
+    def private_controllers(self) -> tuple[str, ...]:
+        """The controllers in networks that are not routed on the internet, for example a VPN."""
+        pools = (*PRIVATE, _SHARED)
+        return tuple(cidr for cidr in self.controllers if any(map(IPv4Network(cidr).subnet_of, pools)))
+
+    @property
+    def ssh_only(self) -> tuple[str, ...]:
+        """The controllers that get no port but ssh: several services have neither a login nor TLS."""
+        public = tuple(cidr for cidr in self.controllers if cidr not in self.private_controllers)
+        return public if self.public_controllers == "ssh" else ()
 
     def subnets(self) -> dict[str, str]:
         """Zone → its subnet: the network is divided into eight equal parts, used in order."""
@@ -87,6 +101,7 @@ def read(data: dict[str, Any], groups: list[Declared]) -> Cloud:
         groups=tuple(_group(group) for group in groups),
         shows=shows.timed(data["shows"]),
         dns=data.get("dns", ""),
+        public_controllers=data.get("public_controllers", "ssh"),
     )
 
 
@@ -146,6 +161,11 @@ def _controllers(source: Source, value: Any) -> Iterator[str]:
         if _cidr(cidr) is None:
             at = source.at("controllers", number)
             yield f"{at}: a controller is {kind(cidr)}: write a network, for example 203.0.113.7/32"
+
+
+def _public_controllers(source: Source, value: Any) -> Iterator[str]:
+    if value not in ("ssh", "all"):
+        yield f"{source.at('public_controllers')}: public_controllers is {kind(value)}: write ssh or all"
 
 
 def _dns(source: Source, value: Any) -> Iterator[str]:
@@ -289,6 +309,7 @@ RULES = Rules(
         "region": _region,
         "zones": _zones,
         "controllers": _controllers,
+        "public_controllers": _public_controllers,
         "dns": _dns,
     },
     (validate_values.group_roles, _numbers, _sizes, _spool, _disk, _configured, scale_by.look),

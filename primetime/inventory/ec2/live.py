@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from ipaddress import IPv4Network
 from typing import Any
 
 from primetime.core import architectures
@@ -16,9 +15,10 @@ from primetime.inventory.ec2 import ssh as ec2_ssh
 from primetime.inventory.ec2.resources import ALIVE, BAKE, NODE, STOPPED, Aws, aws
 from primetime.inventory.ec2.ssh import Machine, SshFiles
 from primetime.inventory.model import Inventory, Located
+from primetime.rolespec.group_data import overrides
+from primetime.rolespec.settings import value
 from primetime.topology import NodeSpec, Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
-from primetime.topology.validate_values import PRIVATE
 
 
 def machines(services: Aws, topology: Topology, with_stopped: bool = False) -> list[Machine]:
@@ -91,7 +91,8 @@ def inventory(
     _require_nodes(topology, found)
     disks = {group.name: group.disk_gb or 0 for group in cloud.groups}
     _require_disks(topology, found, disks)
-    reached = {each.name: _reached(cloud, each) for each in found}
+    is_inside = here or _is_inside(topology, cloud, found)
+    reached = {each.name: each.address if is_inside else each.public or each.address for each in found}
     ssh = SshFiles("", "", "") if here else ec2_ssh.write_ssh_files(services, topology, found, reached)
     located = {
         each.name: Located(
@@ -144,7 +145,10 @@ def _require_disks(topology: Topology, found: Iterable[Machine], disks: Mapping[
         )
 
 
-def _reached(cloud: Cloud, machine: Machine) -> str:
-    """Return the address for SSH: the private one if a controller's network is private, else the public one."""
-    inside = any(IPv4Network(cidr).subnet_of(pool) for cidr in cloud.controllers for pool in PRIVATE)
-    return machine.address if inside or not machine.public else machine.public
+def _is_inside(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> bool:
+    """Whether this machine uses private addresses. With both private and public controllers, it tries them."""
+    private = cloud.private_controllers
+    if len(private) in (0, len(cloud.controllers)):
+        return bool(private)
+    port = int(value("base", "ssh_port", overrides(["base"], topology.settings)))
+    return ec2_ssh.any_answers([machine.address for machine in found], port)

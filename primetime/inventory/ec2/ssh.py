@@ -7,6 +7,7 @@ its configuration, so no host key is accepted unchecked.
 from __future__ import annotations
 
 import base64
+import socket
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -19,6 +20,8 @@ from primetime.core.paths import home
 from primetime.core.ssh_config import Host, host_key, key_pair, write_config
 from primetime.inventory.ec2.resources import Aws
 from primetime.topology import Topology, ec2_names
+
+PROBE_S, MAX_PROBES = 2.0, 8
 
 
 @dataclass(frozen=True)
@@ -67,6 +70,20 @@ def write_ssh_files(
     hosts = [Host(each.name, reached[each.name], found) for each, found in zip(machines, host_keys, strict=True)]
     write_config(config, known, key, hosts)
     return SshFiles(str(key), str(known), str(config))
+
+
+def any_answers(addresses: Sequence[str], port: int) -> bool:
+    """Whether this machine can connect to one of the first addresses. Some hosts may be down."""
+
+    def answers(address: str) -> bool:
+        try:
+            socket.create_connection((address, port), PROBE_S).close()
+        except OSError:
+            return False
+        return True
+
+    with ThreadPoolExecutor(max_workers=MAX_PROBES) as pool:
+        return any(pool.map(answers, addresses[:MAX_PROBES]))
 
 
 def _host_key(services: Aws, topology: Topology, machine: Machine) -> str:

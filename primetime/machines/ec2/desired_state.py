@@ -47,7 +47,7 @@ STANDARD_PORTS = {"http": 80, "https": 443}  # by endpoint; many networks let ph
 ROOT_GB = 20  # system, jars, logs; Debian's images have 8
 Opened = list[tuple[str, Endpoint]]  # (inventory group, endpoint) open to other machines
 ANYBODY = Account("0", "aws")  # a placeholder: only AWS knows the real account
-CONTROLLER = "controller"
+CONTROLLER, SSH_ONLY = "controller", "controller (ssh only)"  # stand for their networks in flows
 
 
 @dataclass(frozen=True)
@@ -244,9 +244,11 @@ def ingress(
     if any(balanced(group, open_on[group.name]) for group in cloud.groups if group.scales):
         members.setdefault("balancer", [cloud.network])  # AWS's load balancer sends its health checks from there
     found: dict[str, set[tuple[str, int, str]]] = {group.name: set() for group in cloud.groups}
-    for flow in flows(open_on, members, [CONTROLLER]):
+    trusted = [cidr for cidr in cloud.controllers if cidr not in cloud.ssh_only]
+    controllers = {CONTROLLER: trusted, SSH_ONLY: list(cloud.ssh_only)}
+    for flow in flows(open_on, members, list(controllers), [SSH_ONLY]):
         for source in flow.sources:
-            for each in cloud.controllers if source == CONTROLLER else (source,):
+            for each in controllers.get(source, [source]):
                 found[flow.address].add((flow.transport, flow.port, each))
     return {name: tuple(sorted(rules)) for name, rules in found.items()}
 

@@ -155,8 +155,19 @@ def test_rules_follow_from_endpoints_with_groups_as_sources() -> None:
     assert declared.cloud
     rules = ingress(declared, declared.cloud)
     assert ("tcp", 8080, "0.0.0.0/0") in rules["collector"]
-    assert {source for _, port, source in rules["cache"] if port == 6379} == {"collector", "203.0.113.7/32"}
+    assert {source for _, port, source in rules["cache"] if port == 6379} == {"collector"}
     assert {source for _, port, source in rules["cache"] if port == 22} == {"203.0.113.7/32"}
+
+
+@pytest.mark.parametrize(
+    ("key", "clients"), [("", set()), ("public_controllers: all", {"203.0.113.7/32"})], ids=["by default", "all"]
+)
+def test_public_controllers_get_only_ssh_and_private_ones_every_port(key: str, clients: set[str]) -> None:
+    private = {"10.9.0.0/24", "100.100.1.1/32"}
+    declared = topology("[203.0.113.7/32]", f"[203.0.113.7/32, {', '.join(private)}]\n{key}")
+    rules = ingress(declared, declared.cloud)["cache"]
+    assert {source for _, port, source in rules if port == 22} == {"203.0.113.7/32", *private}
+    assert {source for _, port, source in rules if port == 6379} == {"collector", *private, *clients}
 
 
 def test_https_has_a_separate_listener() -> None:

@@ -57,6 +57,11 @@ def test_a_store_s_firewall_admits_future_collectors(services: Aws) -> None:
     assert redis.open_to("10.40.1.200") and not redis.open_to("10.41.0.1")
 
 
+def test_the_hosts_firewalls_give_a_public_controller_only_ssh(services: Aws) -> None:
+    up_down.up(services, EVENING, quiet)
+    assert {flow.name for flow in live(EVENING).flows if "203.0.113.7/32" in flow.sources} == {"base ssh"}
+
+
 def test_a_machine_that_configures_itself_knows_its_peers_without_reading_secrets(services: Aws) -> None:
     up_down.up(services, EVENING, quiet)
     here = ec2_live.inventory(EVENING, services, here=True)
