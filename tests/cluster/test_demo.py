@@ -6,8 +6,6 @@ import json
 import subprocess
 import sys
 import time
-import urllib.error
-import urllib.request
 from pathlib import Path
 
 from primetime.core.event import row_key, ulid
@@ -15,19 +13,10 @@ from primetime.core.paths import REPO
 from primetime.storage.hbase import Hbase
 from tests.checks.breaking import commanded, do
 from tests.conftest import Demo
-from tests.support.waiting import CLUSTER_S, PATIENCE_S, wait_for
+from tests.support.hosts.post_events import post
+from tests.support.waiting import CLUSTER_S, wait_for
 
 SHOW = "quiz-20261121"
-
-
-def post(demo: Demo, body: bytes) -> int:
-    host, port = demo.endpoint("collector")
-    request = urllib.request.Request(f"http://{host}:{port}/events", data=body, method="POST")
-    try:
-        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
-            return int(answer.status)
-    except urllib.error.HTTPError as error:
-        return error.code
 
 
 def test_every_event_of_a_rehearsal_is_in_hbase(demo: Demo) -> None:

@@ -15,8 +15,8 @@ from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.time_range import Window
 from primetime.stage.cluster_control import ClusterControl
 from primetime.topology import load
-from tests.cluster.test_demo import post
 from tests.conftest import Demo
+from tests.support.hosts.post_events import post
 from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long

@@ -10,12 +10,11 @@ import pytest
 
 from primetime.core.paths import REPO
 from primetime.rehearsal.seeding import seed_events
+from tests.support.docs.demo_pages import PAGES
 from tests.support.docs.documented import Block, Shell, texts, typed
 
 pytestmark = pytest.mark.long
 
-# In this order: the README makes the cluster, and what comes last removes it.
-PAGES = ("README", "docs/ledger", "docs/logs", "docs/report", "docs/load", "docs/archive", "docs/backup")
 PAGES += ("docs/warehouse", "docs/audiences", "docs/failures", "docs/stage", "docs/operations")
 TYPED = [
     pytest.param(block, id=f"{page}: {block.commands[0]}")

@@ -16,7 +16,7 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from roles.warehouse.settings import Warehouse
 from tests.conftest import Bench
-from tests.wire.agents.test_warehouse_sink import ODD
+from tests.support.shipper.warehouse_sink import ODD
 
 pytestmark = pytest.mark.long
 

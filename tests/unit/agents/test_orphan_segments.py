@@ -14,20 +14,10 @@ from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.core.errors import PrimetimeError
 from primetime.storage.spool.directory import Kind, SegmentId, Spool, exclusive_lock
 from primetime.storage.spool.segment_reader import Closed
+from tests.support.shipper.orphans import patrol
 from tests.support.shipping import SPOOL, Writer, event, record
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)
-
-
-def patrol(warden: OrphanCloser, wanted: int) -> list[SegmentId]:
-    """What a warden closes until there are `wanted`."""
-    closed: list[SegmentId] = []
-    until = time.monotonic() + 20
-    while len(closed) < wanted:
-        closed += warden.close_dead()
-        assert time.monotonic() < until
-        time.sleep(0.02)
-    return closed
 
 
 def test_a_dead_writer_s_segment_is_closed_where_its_valid_data_ends(tmp_path: Path) -> None:

@@ -2,46 +2,19 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pytest
 
-from primetime.agents.shipper.hbase_sink import HbaseSink
-from primetime.agents.shipper.segment_cleanup import Awaited
 from primetime.core.event import qualifier, row_key
 from primetime.storage.hbase import Cell, HbaseUnavailable
 from primetime.storage.spool.directory import SegmentId, Spool
+from tests.support.shipper.hbase_sink import FIRST, SECOND, THIRD, empty, ship, sink
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, Killed, MemoryHbase, Writer, event, record
 
 BAD = b'{"id":"nonsense","show":"%s","pos_ms":1}' % SHOW.encode()
-FIRST, SECOND, THIRD = (f"{SPOOL}-w00-{number:010d}" for number in (1, 2, 3))
-
-
-def sink(
-    spool: Path, hbase: MemoryHbase, *, passed: Callable[[SegmentId], bool] | None = None, **options: object
-) -> HbaseSink:
-    """`passed`, `grace_s` and `keep_s` are of a Redis."""
-    if passed:
-        times = {name: options.pop(name) for name in ("grace_s", "keep_s") if name in options}
-        options["others"] = {"redis": Awaited(passed, **{"grace_s": 0.0, **times})}  # type: ignore[arg-type]
-    usual = {"for_events": hbase.another(), "batch_events": 4, "settle_s": 0}
-    return HbaseSink(Spool(spool), hbase, **usual | options)  # type: ignore[arg-type]
-
-
-def ship(shipper: HbaseSink, until: Callable[[], bool]) -> None:
-    """Step until it is so; a call that failed is tried again."""
-    deadline = time.monotonic() + 20
-    while not until():
-        with contextlib.suppress(HbaseUnavailable):
-            shipper.step()
-        assert time.monotonic() < deadline, shipper.report()
-
-
-def empty(spool: Path) -> Callable[[], bool]:
-    return lambda: not Spool(spool).scan()
 
 
 def ended(hbase: MemoryHbase, name: str) -> Callable[[], bool]:

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from primetime.storage.spool.directory import Spool
+from tests.support.shipper.hbase_sink import FIRST, SECOND, empty, ship, sink
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
-from tests.unit.agents.test_shipper_hbase import FIRST, SECOND, empty, ship, sink
 
 
 def shipped(spool: Path, hbase: MemoryHbase, number: int, *events: bytes) -> None:

@@ -15,9 +15,9 @@ from primetime.agents.shipper.spool_survey import survey
 from primetime.storage.spool import segment_reader
 from primetime.storage.spool.directory import Spool
 from primetime.storage.spool.segment_stream import SourceReader
+from tests.support.shipper.hbase_sink import FIRST, SECOND, THIRD, ship, sink
+from tests.support.shipper.orphans import patrol
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
-from tests.unit.agents.test_orphan_segments import patrol
-from tests.unit.agents.test_shipper_hbase import FIRST, SECOND, THIRD, ship, sink
 
 Bad = Callable[[str, int], None]
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gzip
-import json
 from pathlib import Path
 
 import pytest
@@ -11,21 +10,9 @@ import pytest
 from primetime.archive import shows
 from primetime.archive.places import Folder, place
 from primetime.core.errors import UsageError
-from primetime.core.event import ulid
 from primetime.storage.tables.events import events, received_events
+from tests.support.archived_show import EVENTS, SHOW, event, quiet
 from tests.support.hbase.memory_hbase import RECEIVED_MS, ReadHbase
-
-SHOW, HOUR_MS = "quiz-20261121", 3_600_000
-
-
-def event(number: int, pos_ms: int) -> bytes:
-    return json.dumps({"id": ulid(RECEIVED_MS, number), "show": SHOW, "pos_ms": pos_ms, "user": "Zoë"}).encode()
-
-
-EVENTS = [(event(number, number * 7 % 5000), RECEIVED_MS + number % 2 * HOUR_MS) for number in range(500)]
-
-
-def quiet(text: str) -> None: ...
 
 
 def contents(folder: Path) -> dict[str, bytes]:

@@ -11,28 +11,14 @@ from primetime.drivers.aws.iam import Account
 from primetime.inventory.ec2 import discovery
 from primetime.inventory.firewall import out_of
 from primetime.inventory.host_data import host_data
-from primetime.inventory.model import Inventory, Located
+from primetime.inventory.model import Inventory
 from primetime.machines.ec2 import iam_policy
 from primetime.rolespec.settings import known
-from primetime.topology import NodeSpec, inventory_groups, parse
-from tests.unit.machines.test_ec2_plan import QUIET
+from primetime.topology import inventory_groups
+from tests.support.aws.monitored import GROUPS, WATCHED, inventory
 
-WATCH = "  watch: {roles: [monitoring], size: m6i.large, cores: 2, memory_mb: 8192, count: 1}\n"
-WATCHED = parse(QUIET.replace("groups:\n", f"groups:\n{WATCH}"), "evening.yml")
 MEMBER = "collector-i-0123456789abcdef0"
 assert WATCHED.cloud
-[COLLECTOR] = [group for group in WATCHED.cloud.groups if group.scales]
-GROUPS = inventory_groups(list(COLLECTOR.roles))
-
-
-def inventory(*members: str) -> Inventory:
-    """Of its fixed hosts and these members."""
-    assert WATCHED.cloud
-    nodes = (*WATCHED.nodes, *(NodeSpec(name, GROUPS, COLLECTOR.memory_mb) for name in members))
-    located = {node.name: Located(f"10.40.0.{number}", "", "", "") for number, node in enumerate(nodes, 4)}
-    coming = (NodeSpec(COLLECTOR.name, GROUPS, COLLECTOR.memory_mb),)
-    cidr = WATCHED.cloud.network
-    return Inventory(replace(WATCHED, nodes=nodes), located, cidr, ("203.0.113.7/32",), coming, frozenset(members))
 
 
 def data_of(node: str, found: Inventory) -> dict[str, Any]:

@@ -15,8 +15,8 @@ from primetime.drivers.aws.tags import OWNER
 from primetime.machines.ec2.cloudformation import LEFT_OUT, exported, template
 from primetime.machines.ec2.desired_state import KINDS, Resource, wanted
 from primetime.topology import parse
-from tests.unit.machines.test_ec2_plan import TEXT
-from tests.unit.machines.test_ec2_queues import WORKING
+from tests.support.aws.topologies import TEXT
+from tests.support.aws.worker_topologies import WORKING
 
 NOW = datetime(2026, 11, 25, tzinfo=UTC)
 EVENING = parse(TEXT.replace("size: c6i.large", "size: [c6i.large, c5.large], spot_share: 0.5"), "t.yml")

@@ -16,7 +16,7 @@ from primetime.machines.ec2 import config_bundle, iam_policy
 from primetime.machines.ec2.bootstrap import SETTINGS
 from primetime.machines.ec2.user_data import BOOT, endpoints, environment, user_data
 from primetime.topology import ec2_names, load, parse
-from tests.unit.machines.test_ec2_plan import TEXT, topology
+from tests.support.aws.topologies import TEXT, topology
 
 EVENING = topology()
 ACCOUNT = Account("123456789012", "aws")

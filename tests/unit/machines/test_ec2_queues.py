@@ -11,31 +11,11 @@ from primetime.core.errors import UsageError
 from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import iam_policy
 from primetime.machines.ec2.desired_state import wanted
-from primetime.topology import Topology, cloud_of, ec2_schedule, parse
+from primetime.topology import cloud_of, ec2_schedule, parse
 from primetime.topology.queues import Queue
 from primetime.topology.scale_by import ScaleBy
-from tests.unit.machines.test_ec2_plan import NOW, QUIET, TEXT, steps, world
-
-APP = "app: {name: film, source: film, buckets: [pictures], queues: {resize: {tries: 3}, render: {group: cache}}}\n"
-SCALE_BY = "scale_by: {queue: resize, each: 20, idle: 10m, shows: 2}"
-WORKERS = (
-    "  worker: {roles: [app/worker], size: [c6i.large, c5.large], cores: 2, memory_mb: 4096, min: 0, max: 8, "
-    f"spot_share: 1, {SCALE_BY}}}\n"
-)
-
-
-def with_workers(text: str = TEXT) -> str:
-    return text.replace("groups:\n", f"{APP}groups:\n{WORKERS}")
-
-
-def declared(old: str = "", new: str = "") -> Topology:
-    text = with_workers()
-    assert old in text
-    return parse(text.replace(old, new, 1), "t.yml")
-
-
-WORKING = declared()
-EVENING_FILM = parse(with_workers(QUIET), "t.yml")
+from tests.support.aws.topologies import NOW, TEXT, steps, world
+from tests.support.aws.worker_topologies import APP, SCALE_BY, WORKERS, WORKING, declared
 
 
 def test_a_group_that_follows_a_queue_may_have_no_member() -> None:

@@ -11,7 +11,7 @@ import pytest
 import primetime
 from primetime.cli import VERBS, _parser
 from primetime.core.paths import REPO
-from tests.cluster.test_pages import PAGES as PAGES_ON_A_DEMO
+from tests.support.docs.demo_pages import PAGES as PAGES_ON_A_DEMO
 from tests.support.docs.documented import PAGES, blocks, name, typed
 from tests.support.docs.operations_page import RUNBOOKS
 

@@ -78,3 +78,10 @@ def test_code_for_hosts_imports_only_storage_aws_drivers_and_core(package: str) 
     allowed = (f"{package}.", "storage.", "drivers.aws.", "core.")
     imported = [(name, where) for importer, name, where in imports_of_packages() if importer == package]
     assert imported and [where for name, where in imported if not name.startswith(allowed)] == []
+
+
+def test_no_test_imports_from_a_test_module() -> None:
+    """Shared helpers belong in tests/support/."""
+    files = sorted((REPO / "tests").rglob("*.py"))
+    names = [(path, line, name) for path in files for line, name in imports(path) if name.startswith("tests.")]
+    assert names and [f"{path}:{line}" for path, line, name in names if ".test_" in name] == []

@@ -5,34 +5,15 @@ from __future__ import annotations
 import json
 import os
 import socket
-import socketserver
 import subprocess
 import sys
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import pytest
 
 from primetime.core.paths import REPO
+from tests.support.servers.zookeeper_stub import ALONE, answering
 
 SERVING = b"Zookeeper version: 3.8.4\nMode: follower\nNode count: 5\n"
-ALONE = b"This ZooKeeper instance is not currently serving requests\n"
-
-
-@contextmanager
-def answering(answer: bytes, at: str = "127.0.0.1") -> Iterator[str]:
-    """A server on loopback that reads once and gives `answer`; yields host:port."""
-
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self) -> None:
-            self.request.recv(4096)
-            self.request.sendall(answer)
-
-    with socketserver.ThreadingTCPServer((at, 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"{at}:{server.server_address[1]}"
-        server.shutdown()
 
 
 def jmx(*beans: dict[str, object]) -> bytes:

@@ -16,8 +16,8 @@ from bench.ports import free_port
 from primetime.core.paths import REPO
 from primetime.verify.prometheus_text import samples
 from tests.support.hosts.hosted import hosted
+from tests.support.servers.zookeeper_stub import ALONE, answering
 from tests.support.waiting import PATIENCE_S
-from tests.unit.roles.test_java_wait_for import ALONE, answering
 
 # An address of this process: a port that is free on it is not taken by a test beside this one meanwhile.
 ADDRESS = f"127.{os.getpid() >> 8 & 255}.{os.getpid() & 255}.1"

@@ -26,7 +26,7 @@ from primetime.topology import load
 from primetime.topology.capacity import Crowd
 from primetime.topology.ec2_cluster import Show
 from primetime.topology.schedule import Broadcast
-from tests.unit.rehearsal.test_certificate_page import FAILED, PASSED
+from tests.support.rehearsal.certificates import FAILED, PASSED
 
 AT = datetime(2026, 11, 28, 19, 35, tzinfo=UTC)
 NOW = AT + timedelta(hours=20)

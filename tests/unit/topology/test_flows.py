@@ -14,9 +14,9 @@ from primetime.storage.kinesis.aggregation import aggregated, taken_apart
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
+from tests.support.aws.valid_topology import GOOD as EVENING
 from tests.support.shipping import event
-from tests.unit.topology.test_ec2_cluster import GOOD as EVENING
-from tests.unit.topology.test_topology import GOOD
+from tests.support.valid_topology import GOOD
 
 LOCAL = (
     GOOD.replace("[redis]", "[collector, shipper, stream]").replace("count: 2", "count: 1")

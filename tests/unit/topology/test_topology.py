@@ -13,21 +13,8 @@ from primetime import topology
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.topology import optional_groups
+from tests.support.valid_topology import GOOD
 
-GOOD = """\
-name: small
-provider: nspawn
-image: bookworm
-shows: [quiz-20261121]
-groups:
-  cache: {roles: [redis], count: 2, memory_mb: 256}
-  store:
-    roles: [zookeeper, hdfs/namenode]
-    count: 1
-    memory_mb: 1024
-settings:
-  redis_maxmemory_mb: 64
-"""
 BAD: list[dict[str, Any]] = yaml.safe_load((REPO / "tests" / "unit" / "topology" / "bad_topologies.yml").read_text())
 
 

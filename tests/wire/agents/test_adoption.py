@@ -24,10 +24,10 @@ from primetime.drivers.aws.tags import KEPT, NAME, NEW, OWNER, SHIPPED, SPOOL_DE
 from primetime.storage.spool.adoption import LOOK_EVERY_S, ORPHAN_S, Act, Adoption, Folders, request
 from primetime.storage.spool.directory import adopted
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import Crash, crashing
+from tests.support.shipper.process import Shipper
 from tests.support.shipping import SPOOL, Writer, event
 from tests.support.simulated_ec2.hooks import giving
-from tests.wire.agents.test_shipper_process import Shipper
-from tests.wire.machines.test_ec2_up_down import Crash, crashing
 
 TAGS = {OWNER: "evening", NAME: "collector"}
 ZONE = f"{REGION}a"

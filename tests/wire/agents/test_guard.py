@@ -40,12 +40,12 @@ from primetime.storage.spool.adoption import Folders, request
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.proxy import Proxy, proxy_before
+from tests.support.aws.show_day import EVENING
 from tests.support.aws.wire import query_error
 from tests.support.servers.collector_server import collector
 from tests.support.servers.collector_server import event as posted
+from tests.support.shipper.process import Shipper
 from tests.support.shipping import Writer, event
-from tests.wire.agents.test_shipper_process import Shipper
-from tests.wire.machines.test_ec2_up_down import EVENING, small_bundle  # noqa: F401
 
 GROUP = "evening-collector"
 DONE = b"<R/>"
@@ -116,7 +116,7 @@ class Instance:
 @pytest.fixture
 def instance(
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
 ) -> Iterator[Instance]:

@@ -18,8 +18,8 @@ from primetime.drivers.aws.kinesis import StreamsDriver
 from primetime.storage.kinesis.writer import Stream
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.streams import consumed, make_stream, throttled
+from tests.support.shipper.process import PATIENCE_S, Shipper, fill, wait_for
 from tests.support.shipping import SPOOL, Writer, event
-from tests.wire.agents.test_shipper_process import PATIENCE_S, Shipper, fill, wait_for
 
 STREAM = "quiz-events"
 

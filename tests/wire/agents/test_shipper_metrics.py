@@ -16,8 +16,8 @@ import pytest
 from bench.ports import free_port
 from primetime.agents.shipper.exporter import MAX_REQUESTS
 from primetime.verify.prometheus_text import samples
+from tests.support.shipper.process import Shipper, fill, lanes_of, wait_for
 from tests.support.shipping import Writer
-from tests.wire.agents.test_shipper_process import Shipper, fill, lanes_of, wait_for
 
 
 @pytest.fixture

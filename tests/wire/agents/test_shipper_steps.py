@@ -19,10 +19,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.servers.relay import Relay
+from tests.support.shipper.process import PATIENCE_S, Shipper, wait_for
 from tests.support.shipping import Writer, event
-from tests.wire.agents.test_shipper_process import PATIENCE_S, Shipper, shipper, wait_for
-
-__all__ = ["shipper"]  # the fixture
 
 EVENTS = 3  # of a segment
 MOST_STEPS = 60

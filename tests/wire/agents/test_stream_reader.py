@@ -18,8 +18,8 @@ from primetime.verify.prometheus_text import samples
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.streams import make_stream
 from tests.support.servers.collector_server import Server, collector
+from tests.support.shipper.process import wait_for
 from tests.support.shipping import event
-from tests.wire.agents.test_shipper_process import wait_for
 
 STREAM = "partner-votes"
 

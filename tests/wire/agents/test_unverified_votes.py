@@ -23,8 +23,8 @@ from primetime.shows.vote_results import Result, results
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import Spool
 from tests.support.servers.collector_server import PATIENCE_S, SHOW, Server, collector, compact, event, wait_for
-from tests.wire.agents.test_shipper_process import Shipper
-from tests.wire.roles.test_collector_tokens import by_python
+from tests.support.servers.tokens import by_python
+from tests.support.shipper.process import Shipper
 
 CLIENTS, REQUESTS = 8, 30
 POLLS = {"final": ("red", "blue", "green")}

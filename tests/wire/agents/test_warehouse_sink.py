@@ -7,7 +7,6 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import psycopg
 import pytest
@@ -17,33 +16,10 @@ from primetime.agents.shipper.positioned_sink import Applied
 from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
 from primetime.storage.spool.directory import Spool
-from primetime.storage.warehouse.client import Login
-from tests.support.servers.postgres_server import PORT, PostgresServer
+from tests.support.servers.postgres_server import PostgresServer
+from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, everything, go_on, login, take
 from tests.support.shipping import SHOW, SPOOL, Killed, MemoryHbase, Writer, event, record
 from tests.support.waiting import PATIENCE_S
-from tests.unit.storage.test_classify import UNFIT
-
-SOURCE = f"{SPOOL}-w00"
-ODD = {  # what a collector accepts and PostgreSQL refuses → its reason
-    r',"data":"\u0000"': "unsupported Unicode escape sequence",
-    r',"data":{"a\u0000":1}': "unsupported Unicode escape sequence",
-    r',"data":"\ud800"': "invalid input syntax for type json",
-    r',"data":"\ude00\ud83d"': "invalid input syntax for type json",
-    ',"data":1e200000': "a number beyond 1e99",
-    ',"data":-1E+200000': "a number beyond 1e99",
-    ',"data":1e-200000': "value overflows numeric format",
-    f',"data":{"9" * 140_000}': "value overflows numeric format",
-}
-SOUND = [
-    r',"data":"\ud83d\ude00 \\u0000 \u00fc"',
-    ',"data":"ü\x7f"',
-    ',"data":0.1e-7',
-    f',"data":{"9" * 4400}',
-    f',"data":{"[" * 30}{"]" * 30}',
-    ',"data":{"a":1,"a":2}',
-    ',"user":"another"',
-    ',"more":null,"at":1e30',
-]
 
 
 @pytest.fixture(scope="module")
@@ -56,26 +32,6 @@ def server() -> Iterator[PostgresServer]:
 @pytest.fixture(autouse=True)
 def _empty(server: PostgresServer) -> None:
     server.empty()
-
-
-def login(server: PostgresServer) -> Login:
-    return Login(str(server.folder), PORT, "shipper", lambda: f"{server.password}\n")
-
-
-def take(spool: Path, server: PostgresServer, until: str = "2:0", **options: Any) -> WarehouseSink:
-    """Run a sink until worker 0's position is `until`."""
-    sink = WarehouseSink(Spool(spool), login(server), **{"batch_events": 3, "settle_s": 0, **options})
-    go_on(sink, until)
-    return sink
-
-
-def go_on(sink: WarehouseSink, until: str = "2:0") -> None:
-    """What failed is repeated."""
-    deadline = time.monotonic() + PATIENCE_S
-    while sink.report()["positions"].get(SOURCE) != until:
-        with contextlib.suppress(psycopg.Error):
-            sink.step()
-        assert time.monotonic() < deadline, sink.report()
 
 
 def ids(server: PostgresServer) -> dict[str, list[str]]:
@@ -94,16 +50,6 @@ def in_hbase(spool: Path) -> list[str]:
     while sink.step():
         pass
     return sorted(qualifier[:26].decode() for cells in hbase.tables["events"].values() for qualifier in cells)
-
-
-def everything(spool: Path) -> None:
-    """Sound, odd and unfit events, with resends within a batch and across batches, and events that share an id."""
-    odd = [event(100 + number, more=more) for number, more in enumerate(ODD)]
-    sound = [event(200 + number, more=more) for number, more in enumerate(SOUND)]
-    unfit = [bytes_ for bytes_, _, _ in UNFIT if b"\n" not in bytes_]
-    twins = [event(1, more=f',"data":{number}') for number in (3, 1, 2)] + [event(1, more=r',"data":"\u0000"')]
-    writer = Writer(spool).write(*odd[:3], sound[0], odd[0], *twins)
-    writer.write(*sound, *unfit, *odd).write(*twins, event(2, show="news"), sound[0]).seal()
 
 
 @pytest.mark.parametrize("batch_events", [1, 3, 1000])

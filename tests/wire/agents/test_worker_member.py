@@ -16,10 +16,9 @@ from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import quiet
+from tests.support.aws.worker_topologies import EVENING_FILM, GROUP
 from tests.support.simulated_ec2.hooks import LAUNCHING, Hooks, acting
-from tests.unit.machines.test_ec2_queues import EVENING_FILM
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
-from tests.wire.machines.test_queue_scaling import GROUP
 
 
 @dataclass

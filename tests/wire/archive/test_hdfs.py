@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 
 import pytest
 
@@ -13,28 +11,10 @@ from primetime.archive import shows
 from primetime.archive.hadoop import Hadoop
 from primetime.archive.places import place
 from primetime.core.errors import PrimetimeError, UsageError
-from roles.hdfs.settings import HdfsDatanode, HdfsNamenode
-from tests.support.hbase.namenodes import NAMENODE, Machine, unpacked
-from tests.unit.archive.test_archive import EVENTS, SHOW, quiet
-
-SHELL, DATANODE = "org.apache.hadoop.fs.FsShell", "org.apache.hadoop.hdfs.server.datanode.DataNode"
-RPC = HdfsNamenode().rpc_port
-
-
-@pytest.fixture
-def machine(tmp_path: Path) -> Iterator[Machine]:
-    address = f"127.{os.getpid() >> 8 & 255}.{os.getpid() & 255}.1"
-    machine = Machine(address, tmp_path / "1", unpacked(tmp_path / "jars"))
-    machine.configure([address], [])
-    site = machine.folder / "conf" / "hdfs-site.xml"
-    one = "<name>dfs.namenode.replication.min</name><value>1<"  # there is one DataNode
-    site.write_text(site.read_text().replace(one.replace("1<", "2<"), one))
-    (machine.folder / "conf" / "webapps" / "datanode").mkdir()
-    (machine.folder / "name" / "may-format").touch()
-    machine.prepare("lone")
-    machine.start(NAMENODE, RPC)
-    yield machine
-    machine.stop()
+from roles.hdfs.settings import HdfsDatanode
+from tests.support.archived_show import EVENTS, SHOW, quiet
+from tests.support.hbase.hdfs_machine import DATANODE, RPC, SHELL
+from tests.support.hbase.namenodes import Machine
 
 
 @pytest.mark.long

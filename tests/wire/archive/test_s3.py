@@ -6,8 +6,8 @@ import boto3
 
 from primetime.archive import shows
 from primetime.archive.places import place
+from tests.support.archived_show import EVENTS, SHOW, quiet
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
-from tests.unit.archive.test_archive import EVENTS, SHOW, quiet
 
 REGION = "eu-central-1"
 

@@ -21,9 +21,9 @@ from primetime.core.console import Console
 from roles.hdfs.settings import HdfsDatanode
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.broadcasts import config, deliver, votes
+from tests.support.hbase.hdfs_machine import DATANODE, RPC, SHELL
 from tests.support.hbase.namenodes import Machine
 from tests.support.servers.postgres_server import PostgresServer
-from tests.wire.archive.test_hdfs import DATANODE, RPC, SHELL, machine  # noqa: F401
 
 SHOW = "quiz-1"
 NAME = f"show_id={SHOW}/events.parquet"
@@ -59,7 +59,7 @@ def test_a_bucket_has_it(settled: bytes, moto: Moto) -> None:  # noqa: F811
 
 
 @pytest.mark.long  # a NameNode and a DataNode start
-def test_hdfs_has_it(settled: bytes, machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+def test_hdfs_has_it(settled: bytes, machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     machine.start(DATANODE, HdfsDatanode().data_port)
 
     def shell(words: Sequence[str], content: bytes) -> subprocess.CompletedProcess[bytes]:

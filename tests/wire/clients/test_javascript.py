@@ -16,8 +16,8 @@ from bench.ports import free_port
 from primetime.core.event import ULID
 from primetime.core.paths import REPO
 from tests.support.browser import chromium
+from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import SHOW, Server, collector, new_id, wait_for
-from tests.wire.clients.test_python import viewer_token
 
 pytestmark = pytest.mark.long  # needs Chromium
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import importlib.util
 import json
 import random
-import runpy
 import signal
 import socketserver
 import sqlite3
@@ -16,17 +14,15 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from types import ModuleType, SimpleNamespace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from bench.ports import free_port
 from primetime.core.event import ULID
-from primetime.core.paths import REPO
+from tests.support.python_client import FILE, load, viewer_token
 from tests.support.servers.collector_server import SHOW, Server, collector, wait_for
-
-FILE = REPO / "docs" / "clients" / "primetime_client.py"
 
 # argv: outbox, address, how many. Prints each id once `send` has returned, and stays.
 SENDER = """
@@ -39,17 +35,7 @@ time.sleep(600)
 """
 
 
-def load() -> ModuleType:
-    """The client as a program has it that copied the file."""
-    spec = importlib.util.spec_from_file_location("primetime_client", FILE)
-    assert spec and spec.loader
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
-
-
 client_module = load()
-viewer_token = runpy.run_path(str(REPO / "clients" / "python" / "primetime_client" / "token.py"))["viewer_token"]
 
 
 @pytest.fixture

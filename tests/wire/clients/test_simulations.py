@@ -18,7 +18,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from primetime.core.paths import REPO
-from tests.wire.clients.test_python import load
+from tests.support.python_client import load
 
 WORLDS = int(os.environ.get("CLIENT_WORLDS", "150"))  # of each client; thousands for a change of how they send
 EVENTS = 80

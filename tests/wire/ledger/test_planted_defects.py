@@ -21,8 +21,8 @@ from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import Spool
 from primetime.storage.tables.ledger import everything
 from tests.support.hbase.gateway import GatewayServer
+from tests.support.rehearsal.whole_path import rehearse_on, shipper
 from tests.support.servers.collector_server import SHOW, Server, collector
-from tests.wire.rehearsal.test_generator_whole_path import rehearse_on, shipper
 
 PLAN = Plan(SHOW, 400, 0.3, connections=4, stored_deadline_s=0.2)
 

@@ -19,8 +19,8 @@ from primetime.ledger.warehouse import check, rebuild
 from primetime.storage.spool.directory import Spool
 from primetime.storage.tables.events import events
 from tests.support.servers.postgres_server import PostgresServer
+from tests.support.shipper.warehouse_sink import everything, take
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, Writer, event
-from tests.wire.agents.test_warehouse_sink import everything, take
 
 SOURCE = f"{SPOOL}-w00"
 

@@ -21,7 +21,7 @@ from primetime.inventory.ec2.ssh import private_key
 from primetime.machines.ec2 import iam_policy, up_down
 from primetime.topology import Topology, cloud_of, ec2_names, parse
 from tests.support.aws.moto_server import IMAGE, REGION, Moto, moto, moto_server  # noqa: F401
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
+from tests.support.aws.show_day import quiet
 
 TEXT = f"""\
 name: shop

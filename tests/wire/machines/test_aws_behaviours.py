@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import random
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.aws import connection
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.inventory.ec2.resources import Aws, find
-from primetime.machines.ec2 import golden_images, step_context, up_down
+from primetime.machines.ec2 import golden_images, up_down
 from primetime.machines.ec2.apply import Builder
 from primetime.machines.ec2.desired_state import Resource, owned
 from primetime.machines.ec2.losses import losses
@@ -22,22 +20,11 @@ from primetime.machines.ec2.plan import Step
 from primetime.topology import parse
 from tests.support.aws.behaviours import behaving, names
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
-from tests.support.aws.proxy import Proxy, proxy_before
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_throttling import everything, until_done
-from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, lose, quiet, small_bundle  # noqa: F401
-
-RARE = {"past-start", "snapshot-in-use", "forgotten-machines"}  # what an `up` and a `down` alone do not meet
-
-
-@pytest.fixture
-def aws(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:  # noqa: F811
-    monkeypatch.setattr(connection, "FIRST_WAIT_S", 0.01)
-    monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
-    monkeypatch.setattr(step_context, "LONGEST_AGAIN_S", 0.05)
-    with proxy_before(moto.url) as proxy:
-        monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
-        yield proxy
+from tests.support.aws.proxy import Proxy
+from tests.support.aws.realistic import RARE
+from tests.support.aws.retrying import everything, until_done
+from tests.support.aws.show_day import EVENING, Crash, crashing, lose, quiet
+from tests.support.aws.topologies import QUIET
 
 
 def services() -> Aws:

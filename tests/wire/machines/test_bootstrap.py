@@ -24,7 +24,7 @@ from primetime.topology import Topology, ec2_names
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.proxy import proxy_before
-from tests.wire.machines.test_ec2_up_down import EVENING, quiet
+from tests.support.aws.show_day import EVENING, quiet
 
 KEY = ("AccessKeyId", "SecretAccessKey")
 PROGRAM = """\

@@ -21,8 +21,8 @@ from primetime.machines.ec2.cloudformation import template
 from primetime.machines.ec2.desired_state import wanted
 from primetime.topology import Topology, parse
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
+from tests.support.aws.show_day import quiet
+from tests.support.aws.topologies import QUIET
 
 pytestmark = pytest.mark.long
 
@@ -160,7 +160,7 @@ def owned(tags: list[dict[str, Any]]) -> list[tuple[str, str]]:
 def test_the_template_creates_the_same_resources_as_up(
     topology: Topology,
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     modules: None,
 ) -> None:
     up_down.up(up_down.services(topology), topology, quiet)

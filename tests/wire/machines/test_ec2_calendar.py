@@ -23,8 +23,9 @@ from primetime.machines.ec2.launch_times import of_collectors
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import collectors
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import EVENING, quiet
+from tests.support.aws.topologies import QUIET
 from tests.support.simulated_ec2.hooks import ENDING, LAUNCHING, Hooks, acting
-from tests.wire.machines.test_ec2_up_down import EVENING, QUIET, quiet, small_bundle  # noqa: F401
 
 GROUP, LEAST = "evening-collector", 2
 BEFORE, AFTER = timedelta(minutes=30), timedelta(minutes=90 + 30)  # its length, and the longest that it may overrun

@@ -12,9 +12,9 @@ from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import health, launch_failures, up_down
 from primetime.topology import ec2_names, parse
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import EVENING, quiet
+from tests.support.aws.topologies import QUIET
 from tests.support.simulated_ec2.hooks import LAUNCHING, Hooks, acting
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_up_down import EVENING, quiet, small_bundle  # noqa: F401
 
 GROUP = "evening-collector"
 STAMP = "2026-11-29T20:00:00Z"

@@ -22,14 +22,14 @@ from primetime.topology import ec2_names
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Bench
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_up_down import EVENING, lose, quiet, small_bundle  # noqa: F401
+from tests.support.aws.show_day import EVENING, lose, quiet
+from tests.support.aws.topologies import QUIET
 
 
 @pytest.fixture
 def services(
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> Aws:

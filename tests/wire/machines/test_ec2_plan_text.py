@@ -18,8 +18,8 @@ from primetime.topology import Topology, parse
 from tests.support.aws.moto_server import ARM, IMAGE, NEWER, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.moto_server import _image as image_of
 from tests.support.aws.proxy import Proxy, proxy_before
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
+from tests.support.aws.show_day import quiet
+from tests.support.aws.topologies import QUIET
 
 
 def topology(*edits: tuple[str, str]) -> Topology:
@@ -33,7 +33,7 @@ def topology(*edits: tuple[str, str]) -> Topology:
 @pytest.fixture
 def aws(
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
 ) -> Iterator[Proxy]:

@@ -4,72 +4,21 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
-from dataclasses import dataclass, field
-from typing import Any
 
 import boto3
 import pytest
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import change_freeze, lock, roll, up_down
 from primetime.machines.ec2.roll_plan import Move
 from primetime.topology import Topology, parse
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
-from tests.support.simulated_ec2.hooks import ENDING, LAUNCHING, acting
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, on_air, quiet, small_bundle  # noqa: F401
+from tests.support.aws.rolling import CHANGED, GROUP, NEWER, World
+from tests.support.aws.show_day import EVENING, Crash, crashing, on_air, quiet
+from tests.support.simulated_ec2.hooks import acting
 
-GROUP = "evening-collector"
 FIRST, CALLS = 45, 74  # of a roll of two members: the first that changes something, and the last
 SAMPLE = (55,)  # an old one is ended
-CHANGED = QUIET.replace("ami-0123456789abcdef0", "ami-0123456789abcdef1")
-NEWER = parse(CHANGED, "evening.yml")
-
-
-@dataclass
-class World:
-    """What machines do while somebody waits: newcomers prove themselves, or fail; those that end are drained."""
-
-    services: Aws
-    client: Any  # not ours: a process of ours may be dead
-    fails: bool = False
-    drains: bool = True
-    least: int = 99  # the fewest that served at any time
-    told: list[str] = field(default_factory=list)
-    asked: int = 0
-
-    def turn(self, seconds: float = 0) -> None:
-        self.asked += 1
-        assert self.asked < 100, "it waits for what will not come"
-        self.least = min(self.least, len(self.serving()))
-        for each in self.group()["Instances"]:
-            if each["LifecycleState"] == LAUNCHING:
-                self.complete(each["InstanceId"], "configure", "ABANDON" if self.fails else "CONTINUE")
-            elif each["LifecycleState"] == ENDING and self.drains:
-                self.complete(each["InstanceId"], "drain", "CONTINUE")
-
-    def complete(self, instance: str, hook: str, result: str) -> None:
-        self.client.complete_lifecycle_action(
-            AutoScalingGroupName=GROUP, InstanceId=instance, LifecycleHookName=hook, LifecycleActionResult=result
-        )
-
-    def group(self) -> Any:
-        found = self.client.describe_auto_scaling_groups(AutoScalingGroupNames=[GROUP])["AutoScalingGroups"]
-        return found[0] if found else {"Instances": [], "DesiredCapacity": 0}  # `down` waits for more than the group
-
-    def serving(self) -> dict[str, str]:
-        """Instance → the version that it was made of."""
-        members = self.group()["Instances"]
-        serving = [each for each in members if each["LifecycleState"] == "InService"]
-        return {each["InstanceId"]: each["LaunchTemplate"]["Version"] for each in serving}
-
-    def desired(self) -> int:
-        return int(self.group()["DesiredCapacity"])
-
-    def roll(self, topology: Topology = NEWER, **how: Any) -> list[str]:
-        self.asked = 0
-        return roll.roll(self.services, topology, self.told.append, **how)
 
 
 @pytest.fixture

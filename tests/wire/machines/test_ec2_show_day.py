@@ -17,11 +17,11 @@ from primetime.machines.ec2 import roll, up_down
 from tests.support.aws.behaviours import Behaviours, behaving, names
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.proxy import Proxy
+from tests.support.aws.realistic import RARE
+from tests.support.aws.retrying import everything
+from tests.support.aws.rolling import NEWER, World
+from tests.support.aws.show_day import EVENING, Crash, crashing, quiet
 from tests.support.simulated_ec2.hooks import acting
-from tests.wire.machines.test_aws_behaviours import RARE, aws  # noqa: F401
-from tests.wire.machines.test_ec2_roll import NEWER, World
-from tests.wire.machines.test_ec2_throttling import everything
-from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, quiet, small_bundle  # noqa: F401
 
 DEATHS = 2  # before a verb is left alone
 PATIENCE = 12
@@ -51,7 +51,7 @@ def living(world: World) -> Callable[[str], None]:
 def test_up_plan_scale_roll_and_down_reach_the_declared_state(
     seed: int,
     world: World,
-    aws: Proxy,  # noqa: F811
+    aws: Proxy,
     moto: Moto,  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -8,18 +8,16 @@ import selectors
 from collections.abc import Iterator
 from typing import Any
 
-import boto3
 import pytest
 
-from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import connection
 from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
 from tests.support.aws.proxy import LOST, RESET, SILENT, THROTTLED, Proxy, proxy_before
-from tests.wire.machines.test_ec2_up_down import EVENING, quiet, small_bundle  # noqa: F401
+from tests.support.aws.retrying import everything, until_done
+from tests.support.aws.show_day import EVENING, quiet
 
-PATIENCE = 10  # commands that may fail before one gets through
 WAITED_FOR = {"CreateVpc", "CreateSubnet", "CreateAutoScalingGroup", "RunInstances"}  # the client has to lose patience
 MOMENT_S = 0.01
 
@@ -69,31 +67,6 @@ def storm(seed: int, **shares: int) -> Any:
     return faults
 
 
-def everything(url: str) -> dict[str, int]:
-    """How many there are of each kind, asked by another client, past the proxy and whatever their tags."""
-    place = {"region_name": REGION, "endpoint_url": url}
-    ec2, scaling, balancing = (boto3.client(name, **place) for name in ("ec2", "autoscaling", "elbv2"))
-    iam, storage, parameters = (boto3.client(name, **place) for name in ("iam", "s3", "ssm"))
-    states = [{"Name": "instance-state-name", "Values": ["pending", "running", "stopping", "stopped"]}]
-    reservations = ec2.describe_instances(Filters=states)["Reservations"]
-    return {
-        "networks": len(ec2.describe_vpcs()["Vpcs"]),
-        "subnets": len(ec2.describe_subnets()["Subnets"]),
-        "gateways": len(ec2.describe_internet_gateways()["InternetGateways"]),
-        "route tables": len(ec2.describe_route_tables()["RouteTables"]),
-        "security groups": len(ec2.describe_security_groups()["SecurityGroups"]),
-        "templates": len(ec2.describe_launch_templates()["LaunchTemplates"]),
-        "instances": sum(len(each["Instances"]) for each in reservations),
-        "roles": len(iam.list_roles(PathPrefix="/primetime/")["Roles"]),
-        "instance profiles": len(iam.list_instance_profiles()["InstanceProfiles"]),
-        "buckets": len(storage.list_buckets()["Buckets"]),
-        "parameters": len(parameters.describe_parameters()["Parameters"]),
-        "groups": len(scaling.describe_auto_scaling_groups()["AutoScalingGroups"]),
-        "balancers": len(balancing.describe_load_balancers()["LoadBalancers"]),
-        "target groups": len(balancing.describe_target_groups()["TargetGroups"]),
-    }
-
-
 def calm_pass(moto: Moto) -> dict[str, int]:  # noqa: F811
     """Run `up` and `down` without faults. Returns what existed in between."""
     empty = everything(moto.url)
@@ -102,17 +75,6 @@ def calm_pass(moto: Moto) -> dict[str, int]:  # noqa: F811
     assert until_done(down) == 0
     assert everything(moto.url) == empty
     return declared
-
-
-def until_done(verb: Any) -> int:
-    """Repeat a command, as its errors say, until it is done; how often it failed."""
-    for failed in range(PATIENCE):
-        try:
-            verb(up_down.services(EVENING))
-            return failed
-        except PrimetimeError as error:
-            assert "run the command again" in str(error) or "has to wait" in str(error), error
-    raise AssertionError(f"{PATIENCE} commands failed")
 
 
 def up(services: Aws) -> None:

@@ -8,10 +8,8 @@ import os
 import subprocess
 import time
 from collections.abc import Iterator
-from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any
-from zoneinfo import ZoneInfo
 
 import boto3
 import pytest
@@ -25,37 +23,19 @@ from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import Refusal, refused
 from primetime.drivers.aws.tags import KEPT, SHIPPED
 from primetime.inventory.ec2.resources import Aws, find
-from primetime.machines.ec2 import change_freeze, config_bundle, lock, orphaned_spools, step_context, up_down
+from primetime.machines.ec2 import change_freeze, lock, orphaned_spools, up_down
 from primetime.machines.ec2.desired_state import owned
 from primetime.topology import Topology, load, parse
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import collectors
 from tests.conftest import Bench
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import EVENING, Crash, crashing, on_air, quiet
+from tests.support.aws.topologies import QUIET
 from tests.support.simulated_ec2.hooks import acting
-from tests.unit.machines.test_ec2_plan import QUIET, TEXT
 
-EVENING = parse(QUIET, "evening.yml")
 CALLS_OF_UP = 140
 SAMPLE = (50, 53, 88, 104)  # a bundle without its signature; half a role; groups half made; machines half made
-
-
-@pytest.fixture
-def small_bundle(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Bundles of a few bytes, and short waits: what is in bundles is not the matter here, and 200 MB would be sent."""
-
-    def files(topology: Topology, making: Path, progress: Any) -> list[config_bundle.File]:
-        path = making / "tree.tar"
-        path.write_text("a tree")
-        return [config_bundle.File("tree", path)]
-
-    monkeypatch.setattr(config_bundle, "files", files)
-    monkeypatch.setattr(step_context, "FIRST_AGAIN_S", 0.01)
-    monkeypatch.setattr(step_context, "UNSEEN_S", 0.1)
-
-
-def quiet(text: str) -> None:
-    pass
 
 
 @pytest.fixture
@@ -70,32 +50,6 @@ def up(services: Aws, topology: Topology = EVENING) -> int:
 def down(services: Aws) -> list[str]:
     up_down.down(services, EVENING.name, quiet)
     return up_down.remaining(services, EVENING.name)[0]
-
-
-def lose(services: Aws, instance: str) -> None:
-    """As when its hardware fails, or somebody has switched its protection off first."""
-    services.ec2.connection.ask("ModifyInstanceAttribute", InstanceId=instance, DisableApiTermination={"Value": False})
-    services.ec2.connection.ask("TerminateInstances", InstanceId=[instance])
-
-
-class Crash(BaseException):
-    """The process dies here."""
-
-
-def crashing(monkeypatch: pytest.MonkeyPatch, call: int, sent: bool) -> None:
-    """Die at the `call`th call: before it is sent, or when it was carried out and its answer is on the way."""
-    once, made = AwsConnection._once, [0]
-
-    def dying(self: Any, asked: dict[str, Any]) -> Any:
-        made[0] += 1
-        if made[0] == call and not sent:
-            raise Crash
-        answer = once(self, asked) if made[0] <= call else None
-        if made[0] >= call:
-            raise Crash  # a dead process makes no further calls
-        return answer
-
-    monkeypatch.setattr(AwsConnection, "_once", dying)
 
 
 def test_up_creates_everything_a_second_up_changes_nothing_and_down_removes_everything(services: Aws) -> None:
@@ -416,12 +370,6 @@ def test_a_frozen_topology_is_not_changed(services: Aws) -> None:
     assert change_freeze.freeze(services, EVENING, False) == ["evening-collector"]
     change_freeze.require_quiet(services, EVENING, False, "converge")
     assert up(services) == 0
-
-
-def on_air() -> str:
-    """A topology whose show begins in ten minutes, as text."""
-    start = datetime.now(ZoneInfo("Europe/Berlin")) + timedelta(minutes=10)
-    return TEXT.replace("2026-11-28 20:35", f"{start:%Y-%m-%d %H:%M}")
 
 
 def test_up_is_refused_during_a_show(services: Aws) -> None:

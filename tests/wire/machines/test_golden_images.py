@@ -19,8 +19,8 @@ from primetime.machines.ec2 import config_bundle, golden_images, image_cleanup, 
 from primetime.topology import ec2_names, parse
 from tests.conftest import Bench
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import EVENING, Crash, crashing, on_air, quiet
 from tests.support.simulated_ec2.hooks import acting, imaging
-from tests.wire.machines.test_ec2_up_down import EVENING, Crash, crashing, on_air, quiet, small_bundle  # noqa: F401
 
 FIRST, CALLS = 26, 77  # of a bake: the first that changes something, and the last
 SAMPLE = (52,)  # its image is made

@@ -11,10 +11,10 @@ from primetime.machines.ec2 import change_freeze, operator_policy, orphaned_spoo
 from primetime.topology import parse
 from tests.support.aws.behaviours import S3_ACTIONS
 from tests.support.aws.moto_server import IMAGE, OWN, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import quiet
+from tests.support.aws.topologies import QUIET
+from tests.support.aws.worker_topologies import with_workers
 from tests.support.simulated_ec2.hooks import acting
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.unit.machines.test_ec2_queues import with_workers
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
 
 # allowed for calls that carry tags or roles, or that AWS makes in the caller's name
 BY_OTHER_CALLS = {
@@ -41,7 +41,7 @@ NEVER_ASKED_FOR = {"sts:GetCallerIdentity"}  # needs no permission
 def test_the_policy_has_exactly_the_calls_of_the_commands(
     declared: str,
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     called, once = set[str](), AwsConnection._once

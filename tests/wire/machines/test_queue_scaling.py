@@ -18,12 +18,10 @@ from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
 from primetime.topology import parse
 from tests.support.aws.moto_server import Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import quiet
+from tests.support.aws.topologies import QUIET
+from tests.support.aws.worker_topologies import EVENING_FILM, GROUP, QUEUE, SCALE_BY, with_workers
 from tests.support.simulated_ec2.hooks import acting
-from tests.unit.machines.test_ec2_plan import QUIET
-from tests.unit.machines.test_ec2_queues import EVENING_FILM, SCALE_BY, with_workers
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
-
-GROUP, QUEUE = "evening-worker", "evening-resize"
 
 
 @dataclass

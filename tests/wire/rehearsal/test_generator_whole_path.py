@@ -3,10 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
-import signal
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,48 +11,14 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal.certificate import Certificate, check
+from primetime.rehearsal.certificate import check
 from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.run import rehearse
 from primetime.storage.hbase import Hbase
 from primetime.storage.tables.events import events
-from roles.shipper.settings import Shipper
 from tests.support.hbase.gateway import GatewayServer
+from tests.support.rehearsal.whole_path import PLAN, rehearse_on, shipper, silent
 from tests.support.servers.collector_server import SHOW, Server, collector
-from tests.support.shipping import shipper_config
-
-PLAN = Plan(SHOW, 3000, 0.5, connections=8, stored_deadline_s=60)
-
-
-def silent(text: str) -> None:
-    pass
-
-
-@contextmanager
-def shipper(folder: Path, spool: Path, gateway: GatewayServer) -> Iterator[None]:
-    """A shipper with its role's knobs from this spool to this gateway, without a Redis."""
-    knobs = Shipper()
-    hbase = knobs.of_sink("hbase") | {"hosts": ["127.0.0.1"], "port": gateway.port}
-    path = folder / "shipper.toml"
-    path.write_text(
-        shipper_config(
-            **{"spool": str(spool), "run": str(folder / "run"), "metrics_address": "", "metrics_port": 0},
-            **{"poll_active_ms": knobs.poll_active_ms, "poll_idle_ms": knobs.poll_idle_ms},
-            hbase=hbase | {"dead_letters": knobs.dead_letters},
-        )
-    )
-    with (folder / "shipper.log").open("wb") as log:
-        process = subprocess.Popen(
-            [sys.executable, "-m", "primetime.agents.shipper", "--config", str(path)],
-            stdout=log,
-            stderr=log,
-            start_new_session=True,
-        )
-    try:
-        yield
-    finally:
-        os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
 
 
 @contextmanager
@@ -65,11 +27,6 @@ def path(folder: Path) -> Iterator[tuple[Server, GatewayServer]]:
     gateway.start()
     with collector(workers=2) as server, shipper(folder, server.spool, gateway):
         yield server, gateway
-
-
-def rehearse_on(server: Server, gateway: GatewayServer, folder: Path, plan: Plan = PLAN) -> Certificate:
-    collectors = [("127.0.0.1", server.settings.port)]
-    return rehearse(plan, collectors, ("127.0.0.1", gateway.port), folder / "runs", silent)
 
 
 def test_acknowledged_events_are_stored_and_a_cell_deleted_later_is_named(tmp_path: Path) -> None:

@@ -15,7 +15,8 @@ from primetime.rehearsal import worker_pool
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
 from primetime.rehearsal.worker_messages import ACKED
-from tests.support.servers.collector_server import SHOW, Answer, Server, collector, compact, event, wait_for
+from tests.support.servers.collector_server import SHOW, Server, collector, event, wait_for
+from tests.support.servers.tokens import by_python, post
 
 SIGN = "import { viewerToken } from './primetime-token.js'; process.stdout.write(viewerToken(...process.argv.slice(1)))"
 
@@ -32,23 +33,9 @@ def counting() -> Iterator[Server]:
         yield found
 
 
-def by_python(key: str, show: str, viewer: str, seconds: int = 900) -> str:
-    code = (
-        "import sys; from primetime_client.token import viewer_token as t; print(t(*sys.argv[1:4], int(sys.argv[4])))"
-    )
-    command = ["/usr/bin/python3", "-c", code, key, show, viewer, str(seconds)]
-    return subprocess.run(
-        command, cwd=REPO / "clients/python", capture_output=True, text=True, check=True
-    ).stdout.strip()
-
-
 def by_javascript(key: str, show: str, viewer: str) -> str:
     command = ["node", "--input-type=module", "-e", SIGN, key, show, viewer]
     return subprocess.run(command, cwd=REPO / "clients/javascript", capture_output=True, text=True, check=True).stdout
-
-
-def post(server: Server, token: str, *events: dict[str, object]) -> Answer:
-    return server.request("POST", "/events", compact(list(events)), Authorization=f"Bearer {token}")
 
 
 @pytest.mark.parametrize("sign", [by_python, by_javascript])

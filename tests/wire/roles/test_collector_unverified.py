@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.support.servers.collector_server import SHOW, Server, collector, compact, event, wait_for
-from tests.wire.roles.test_collector_tokens import by_python, post
+from tests.support.servers.tokens import by_python, post
 
 
 @pytest.fixture

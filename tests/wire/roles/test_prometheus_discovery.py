@@ -24,10 +24,10 @@ from primetime.machines.ec2 import up_down
 from primetime.topology import ec2_names
 from roles.monitoring.settings import Monitoring
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
+from tests.support.aws.monitored import WATCHED, inventory
 from tests.support.aws.moto_server import REGION, Moto, moto, moto_server  # noqa: F401
+from tests.support.aws.show_day import quiet
 from tests.support.waiting import wait_for
-from tests.unit.inventory.test_discovery import WATCHED, inventory
-from tests.wire.machines.test_ec2_up_down import quiet, small_bundle  # noqa: F401
 
 NEVER = 1 << 30
 
@@ -75,7 +75,7 @@ def asked(services: Aws) -> dict[str, Any]:
 @pytest.fixture
 def services(
     moto: Moto,  # noqa: F811
-    small_bundle: None,  # noqa: F811
+    small_bundle: None,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> Aws:

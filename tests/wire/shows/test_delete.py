@@ -20,7 +20,7 @@ from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import SPOOL
-from tests.unit.topology.test_topology import GOOD
+from tests.support.valid_topology import GOOD
 
 
 @pytest.fixture(scope="module")

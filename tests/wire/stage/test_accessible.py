@@ -15,8 +15,8 @@ from primetime.stage.snapshot import Node
 from tests.support.browser import chromium
 from tests.support.servers.collector_server import SHOW
 from tests.support.servers.stage import NODES, Running, Told, stage
+from tests.support.stage_page import SIZES, open_, press, sized, text
 from tests.support.waiting import wait_for
-from tests.wire.stage.test_browser import SIZES, home, open_, press, saved, sized, text, told  # noqa: F401
 
 pytestmark = pytest.mark.long  # needs Chromium
 
@@ -36,7 +36,7 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
 
 
 @pytest.fixture
-def running(told: Told) -> Iterator[Running]:  # noqa: F811
+def running(told: Told) -> Iterator[Running]:
     """With a room, something that fails, and something beside the path."""
     told.nodes = [*NODES[:2], Node("store-1", "hbase", "10.0.0.3", ("base",), "cut"), NODES[3]]
     told.nodes += [Node("watch-1", "other", "10.0.0.5", ("base", "monitoring"))]
@@ -98,7 +98,7 @@ def test_the_audience_s_page(browser: Any, running: Running) -> None:
     assert everywhere(browser) == []
 
 
-def test_a_saved_session(browser: Any, saved: Path) -> None:  # noqa: F811
+def test_a_saved_session(browser: Any, saved: Path) -> None:
     browser.get(saved.as_uri())
     wait_for(lambda: "▶ recorded" in text(browser, "contact"), "it plays")
     assert everywhere(browser) == []

@@ -15,7 +15,7 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from primetime.stage import actions, poller
+from primetime.stage import actions
 from primetime.stage.cost import capacity, price_of
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Billing
@@ -24,12 +24,11 @@ from primetime.topology import load
 from tests.support.browser import chromium
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.servers.stage import NODES, Running, Told, stage
+from tests.support.stage_page import NOW_MS, SIZES, collectors, open_, press, sized, text
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # needs Chromium
 
-NOW_MS = time.time_ns() // 1_000_000
-SIZES = ((1280, 720), (1920, 1080), (390, 844))
 OVERFLOWING = """
 const words = ["header *", ".hero p:not(#counted)", ".proof dd", ".proof dt", "#buttons button", ".phones b",
   ".host .state", "#choices span"].join()
@@ -87,20 +86,6 @@ return dataset.node || dataset.moment || id
 """
 
 
-@pytest.fixture(autouse=True)
-def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr(poller, "BOOKS_S", 0.2)
-
-
-@pytest.fixture
-def told() -> Told:
-    return Told(
-        poll=Poll("q1", (("a", 40_123), ("b", 28_571), ("c", 14_286), ("d", 14_285))),
-        proof=Proof(sent=1_000_000, stored=1_000_000, at_ms=NOW_MS, checked_ms=NOW_MS),
-    )
-
-
 @pytest.fixture
 def running(told: Told) -> Iterator[Running]:
     with stage(told) as found:
@@ -111,30 +96,6 @@ def running(told: Told) -> Iterator[Running]:
 def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
     with chromium(tmp_path_factory.mktemp("browser") / "profile") as driver:
         yield driver
-
-
-def sized(browser: Any, width: int, height: int, scheme: str = "light", motion: str = "no-preference") -> None:
-    metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
-    browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
-    features = [("prefers-color-scheme", scheme), ("prefers-reduced-motion", motion)]
-    browser.execute_cdp_cmd(
-        "Emulation.setEmulatedMedia", {"features": [{"name": name, "value": value} for name, value in features]}
-    )
-
-
-def open_(browser: Any, running: Running, width: int = 1280, height: int = 720) -> None:
-    sized(browser, width, height)
-    browser.get("about:blank")
-    browser.get(running.url)
-    wait_for(lambda: "live" in text(browser, "contact"), "the page is live")
-
-
-def text(browser: Any, id_: str) -> str:
-    return str(browser.execute_script("return document.getElementById(arguments[0])?.textContent ?? ''", id_))
-
-
-def press(browser: Any, *keys: str) -> None:
-    browser.find_element(By.TAG_NAME, "body").send_keys(*keys)
 
 
 def test_the_number_moves_and_the_token_does_not_stay_in_the_address(browser: Any, running: Running) -> None:
@@ -328,15 +289,6 @@ def measured(browser: Any, folder: Path, name: str, scheme: str) -> None:
             assert browser.execute_script("return document.documentElement.scrollHeight") <= height
 
 
-def collectors(count: int) -> list[Node]:
-    """So many, each with its shipper; the addresses are 10.0.0.20 and following."""
-    return [
-        Node(f"collector-{number + 1}", kind, f"10.0.0.{20 + number}", ("base", "collector", "shipper"))
-        for number in range(count)
-        for kind in ("collector", "shipper")
-    ]
-
-
 FLOWS = """
 return [...document.querySelectorAll("#flows path[data-from]")]
   .map(({ dataset }) => `${dataset.from} > ${dataset.place} ${dataset.to}`)
@@ -524,25 +476,6 @@ def test_the_script_s_countdown_is_shown(browser: Any, running: Running) -> None
     assert text(browser, "next-in") in ("0:59", "1:00")
     press(browser, "s")
     wait_for(lambda: text(browser, "next-name") == "S starts the script", "nothing comes next")
-
-
-@pytest.fixture
-def saved(browser: Any, running: Running, tmp_path: Path) -> Path:
-    """A session in which 1,111 came, and then 77,777, as the page saves it."""
-    folder = {"behavior": "allow", "downloadPath": str(tmp_path)}
-    browser.execute_cdp_cmd("Browser.setDownloadBehavior", folder)
-    open_(browser, running)
-    for total, word in ((1_111, "1,111"), (78_888, "78,888")):
-        running.told.total = total
-        wait_for(lambda word=word: text(browser, "last") == word, word)
-        wait_for(lambda word=word: recorded(running, word), f"{word} is recorded")
-    press(browser, "w")
-    wait_for(lambda: bool(list(tmp_path.glob("quiz-*.html"))), "the page is saved")
-    return next(tmp_path.glob("quiz-*.html"))
-
-
-def recorded(running: Running, word: str) -> bool:
-    return f'"last":{word.replace(",", "")}' in running.ask("GET", "/session.html")[1]
 
 
 def test_a_saved_session_plays_without_a_server(browser: Any, saved: Path) -> None:

@@ -21,8 +21,8 @@ from primetime.stage.app import TICK_S
 from primetime.stage.snapshot import Poll, Proof
 from tests.support.browser import chromium
 from tests.support.servers.stage import NODES, Told, stage
+from tests.support.stage_page import collectors, open_, text
 from tests.support.waiting import wait_for
-from tests.wire.stage.test_browser import collectors, open_, text
 
 pytestmark = pytest.mark.long  # needs Chromium, and takes its time
 

@@ -1,0 +1,24 @@
+"""An AWS endpoint with the documented behaviours that moto lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from primetime.drivers.aws import connection
+from primetime.machines.ec2 import step_context
+from tests.support.aws.moto_server import Moto
+from tests.support.aws.proxy import Proxy, proxy_before
+
+RARE = {"past-start", "snapshot-in-use", "forgotten-machines"}  # what an `up` and a `down` alone do not meet
+
+
+@pytest.fixture
+def aws(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:
+    monkeypatch.setattr(connection, "FIRST_WAIT_S", 0.01)
+    monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
+    monkeypatch.setattr(step_context, "LONGEST_AGAIN_S", 0.05)
+    with proxy_before(moto.url) as proxy:
+        monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
+        yield proxy

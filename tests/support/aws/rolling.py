@@ -1,0 +1,61 @@
+"""Simulates the members of a scaling group during a roll."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import roll
+from primetime.topology import Topology, parse
+from tests.support.aws.topologies import QUIET
+from tests.support.simulated_ec2.hooks import ENDING, LAUNCHING
+
+GROUP = "evening-collector"
+CHANGED = QUIET.replace("ami-0123456789abcdef0", "ami-0123456789abcdef1")
+NEWER = parse(CHANGED, "evening.yml")
+
+
+@dataclass
+class World:
+    """What machines do while somebody waits: newcomers prove themselves, or fail; those that end are drained."""
+
+    services: Aws
+    client: Any  # not ours: a process of ours may be dead
+    fails: bool = False
+    drains: bool = True
+    least: int = 99  # the fewest that served at any time
+    told: list[str] = field(default_factory=list)
+    asked: int = 0
+
+    def turn(self, seconds: float = 0) -> None:
+        self.asked += 1
+        assert self.asked < 100, "it waits for what will not come"
+        self.least = min(self.least, len(self.serving()))
+        for each in self.group()["Instances"]:
+            if each["LifecycleState"] == LAUNCHING:
+                self.complete(each["InstanceId"], "configure", "ABANDON" if self.fails else "CONTINUE")
+            elif each["LifecycleState"] == ENDING and self.drains:
+                self.complete(each["InstanceId"], "drain", "CONTINUE")
+
+    def complete(self, instance: str, hook: str, result: str) -> None:
+        self.client.complete_lifecycle_action(
+            AutoScalingGroupName=GROUP, InstanceId=instance, LifecycleHookName=hook, LifecycleActionResult=result
+        )
+
+    def group(self) -> Any:
+        found = self.client.describe_auto_scaling_groups(AutoScalingGroupNames=[GROUP])["AutoScalingGroups"]
+        return found[0] if found else {"Instances": [], "DesiredCapacity": 0}  # `down` waits for more than the group
+
+    def serving(self) -> dict[str, str]:
+        """Instance → the version that it was made of."""
+        members = self.group()["Instances"]
+        serving = [each for each in members if each["LifecycleState"] == "InService"]
+        return {each["InstanceId"]: each["LaunchTemplate"]["Version"] for each in serving}
+
+    def desired(self) -> int:
+        return int(self.group()["DesiredCapacity"])
+
+    def roll(self, topology: Topology = NEWER, **how: Any) -> list[str]:
+        self.asked = 0
+        return roll.roll(self.services, topology, self.told.append, **how)

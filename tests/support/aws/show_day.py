@@ -1,0 +1,68 @@
+"""The topology of a show on EC2, and faults for its commands."""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from primetime.drivers.aws.connection import AwsConnection
+from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import config_bundle, step_context
+from primetime.topology import Topology, parse
+from tests.support.aws.topologies import QUIET, TEXT
+
+EVENING = parse(QUIET, "evening.yml")
+
+
+@pytest.fixture
+def small_bundle(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Bundles of a few bytes, and short waits: what is in bundles is not the matter here, and 200 MB would be sent."""
+
+    def files(topology: Topology, making: Path, progress: Any) -> list[config_bundle.File]:
+        path = making / "tree.tar"
+        path.write_text("a tree")
+        return [config_bundle.File("tree", path)]
+
+    monkeypatch.setattr(config_bundle, "files", files)
+    monkeypatch.setattr(step_context, "FIRST_AGAIN_S", 0.01)
+    monkeypatch.setattr(step_context, "UNSEEN_S", 0.1)
+
+
+def quiet(text: str) -> None:
+    pass
+
+
+def lose(services: Aws, instance: str) -> None:
+    """As when its hardware fails, or somebody has switched its protection off first."""
+    services.ec2.connection.ask("ModifyInstanceAttribute", InstanceId=instance, DisableApiTermination={"Value": False})
+    services.ec2.connection.ask("TerminateInstances", InstanceId=[instance])
+
+
+class Crash(BaseException):
+    """The process dies here."""
+
+
+def crashing(monkeypatch: pytest.MonkeyPatch, call: int, sent: bool) -> None:
+    """Die at the `call`th call: before it is sent, or when it was carried out and its answer is on the way."""
+    once, made = AwsConnection._once, [0]
+
+    def dying(self: Any, asked: dict[str, Any]) -> Any:
+        made[0] += 1
+        if made[0] == call and not sent:
+            raise Crash
+        answer = once(self, asked) if made[0] <= call else None
+        if made[0] >= call:
+            raise Crash  # a dead process makes no further calls
+        return answer
+
+    monkeypatch.setattr(AwsConnection, "_once", dying)
+
+
+def on_air() -> str:
+    """A topology whose show begins in ten minutes, as text."""
+    start = datetime.now(ZoneInfo("Europe/Berlin")) + timedelta(minutes=10)
+    return TEXT.replace("2026-11-28 20:35", f"{start:%Y-%m-%d %H:%M}")

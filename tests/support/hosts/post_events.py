@@ -1,0 +1,19 @@
+"""Posts events to the demo's collector."""
+
+from __future__ import annotations
+
+import urllib.error
+import urllib.request
+
+from tests.conftest import Demo
+from tests.support.waiting import PATIENCE_S
+
+
+def post(demo: Demo, body: bytes) -> int:
+    host, port = demo.endpoint("collector")
+    request = urllib.request.Request(f"http://{host}:{port}/events", data=body, method="POST")
+    try:
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
+            return int(answer.status)
+    except urllib.error.HTTPError as error:
+        return error.code

@@ -1,0 +1,19 @@
+"""Closes the segments of dead writers in a spool."""
+
+from __future__ import annotations
+
+import time
+
+from primetime.agents.shipper.orphan_segments import OrphanCloser
+from primetime.storage.spool.directory import SegmentId
+
+
+def patrol(warden: OrphanCloser, wanted: int) -> list[SegmentId]:
+    """What a warden closes until there are `wanted`."""
+    closed: list[SegmentId] = []
+    until = time.monotonic() + 20
+    while len(closed) < wanted:
+        closed += warden.close_dead()
+        assert time.monotonic() < until
+        time.sleep(0.02)
+    return closed

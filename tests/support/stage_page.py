@@ -1,0 +1,84 @@
+"""Opens the live page in a browser, and reads it."""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+from typing import Any
+
+import pytest
+from selenium.webdriver.common.by import By
+
+from primetime.stage import poller
+from primetime.stage.snapshot import Node, Poll, Proof
+from tests.support.servers.stage import Running, Told
+from tests.support.waiting import wait_for
+
+NOW_MS = time.time_ns() // 1_000_000
+SIZES = ((1280, 720), (1920, 1080), (390, 844))
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    monkeypatch.setattr(poller, "BOOKS_S", 0.2)
+
+
+@pytest.fixture
+def told() -> Told:
+    return Told(
+        poll=Poll("q1", (("a", 40_123), ("b", 28_571), ("c", 14_286), ("d", 14_285))),
+        proof=Proof(sent=1_000_000, stored=1_000_000, at_ms=NOW_MS, checked_ms=NOW_MS),
+    )
+
+
+def sized(browser: Any, width: int, height: int, scheme: str = "light", motion: str = "no-preference") -> None:
+    metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+    browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+    features = [("prefers-color-scheme", scheme), ("prefers-reduced-motion", motion)]
+    browser.execute_cdp_cmd(
+        "Emulation.setEmulatedMedia", {"features": [{"name": name, "value": value} for name, value in features]}
+    )
+
+
+def open_(browser: Any, running: Running, width: int = 1280, height: int = 720) -> None:
+    sized(browser, width, height)
+    browser.get("about:blank")
+    browser.get(running.url)
+    wait_for(lambda: "live" in text(browser, "contact"), "the page is live")
+
+
+def text(browser: Any, id_: str) -> str:
+    return str(browser.execute_script("return document.getElementById(arguments[0])?.textContent ?? ''", id_))
+
+
+def press(browser: Any, *keys: str) -> None:
+    browser.find_element(By.TAG_NAME, "body").send_keys(*keys)
+
+
+def collectors(count: int) -> list[Node]:
+    """So many, each with its shipper; the addresses are 10.0.0.20 and following."""
+    return [
+        Node(f"collector-{number + 1}", kind, f"10.0.0.{20 + number}", ("base", "collector", "shipper"))
+        for number in range(count)
+        for kind in ("collector", "shipper")
+    ]
+
+
+@pytest.fixture
+def saved(browser: Any, running: Running, tmp_path: Path) -> Path:
+    """A session in which 1,111 came, and then 77,777, as the page saves it."""
+    folder = {"behavior": "allow", "downloadPath": str(tmp_path)}
+    browser.execute_cdp_cmd("Browser.setDownloadBehavior", folder)
+    open_(browser, running)
+    for total, word in ((1_111, "1,111"), (78_888, "78,888")):
+        running.told.total = total
+        wait_for(lambda word=word: text(browser, "last") == word, word)
+        wait_for(lambda word=word: recorded(running, word), f"{word} is recorded")
+    press(browser, "w")
+    wait_for(lambda: bool(list(tmp_path.glob("quiz-*.html"))), "the page is saved")
+    return next(tmp_path.glob("quiz-*.html"))
+
+
+def recorded(running: Running, word: str) -> bool:
+    return f'"last":{word.replace(",", "")}' in running.ask("GET", "/session.html")[1]
