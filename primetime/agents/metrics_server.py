@@ -6,7 +6,7 @@ from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 
-CLIENT_TIMEOUT_S = 4.0  # for a client's socket: shorter than Prometheus' scrape timeout
+PATIENCE_S = 4.0  # for a client, below Prometheus' scrape timeout; programs on hosts import this name
 
 
 class Threaded(ThreadingTCPServer):
@@ -26,7 +26,7 @@ class Teller(Threaded):
 
 class _Answer(BaseHTTPRequestHandler):
     server: Teller
-    timeout = CLIENT_TIMEOUT_S
+    timeout = PATIENCE_S
 
     def do_GET(self) -> None:
         if self.path != "/metrics":

@@ -74,7 +74,7 @@ def socket_path(where: Address) -> Path | None:
     route = _routes.get(where[0])
     if route is None:
         return None
-    from primetime.core.ssh_forward import SocketForward  # imported late: the hosts' bundles lack it
+    from primetime.core.ssh_forward import SocketForward  # imported late: most programs forward nothing
 
     with _forwards_lock:
         forward = _forwards.setdefault((route, where), SocketForward(route.ssh_config, route.node, where))

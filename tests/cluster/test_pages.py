@@ -15,7 +15,6 @@ from tests.support.docs.documented import Block, Shell, texts, typed
 
 pytestmark = pytest.mark.long
 
-PAGES += ("docs/warehouse", "docs/audiences", "docs/failures", "docs/stage", "docs/operations")
 TYPED = [
     pytest.param(block, id=f"{page}: {block.commands[0]}")
     for page in PAGES

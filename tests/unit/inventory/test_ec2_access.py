@@ -11,7 +11,7 @@ from primetime.topology import parse
 TEXT = """name: mixed
 provider: ec2
 region: eu-central-1
-zones: [eu-central-1a]
+zones: [eu-central-1a, eu-central-1b]
 network: 10.40.0.0/20
 image: bookworm
 controllers: [{controllers}]
