@@ -313,8 +313,8 @@ def go(cluster: Cluster, before: list[str]) -> None:
 
 
 def changes(log: str) -> int:
-    """How many operations of its first converge had something to change."""
-    found = re.search(r"(\d+) of \d+ operations will change something", log)
+    """The number of changes that its first converge made."""
+    found = re.search(r"converge: (\d+) changes? made", log)
     assert found, log
     return int(found[1])
 

@@ -16,6 +16,7 @@ from libcloud.common.types import LibcloudError
 
 from primetime.converge import converge
 from primetime.core.errors import PrimetimeError
+from primetime.core.plurals import plural
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import aws
 from primetime.machines.ec2.bootstrap import LOG
@@ -59,6 +60,7 @@ def attempt(topology: str, instance: str, progress: Callable[[str], None]) -> li
     report = converge(topology, here=here, progress=progress)
     if report.failures:
         return [str(each).removeprefix(f"{here}: ") for each in (*report.failures, *report.not_tried)]
+    progress(f"converge: {plural(report.changed, 'change')} made")
     verified = verify(live.inventory(declared, services, here=True), topology, progress, here=here)
     every = [str(each).removeprefix(f"{here}: ") for each in (*verified.failed, *verified.following)]
     return [f"check failed: {each}" for each in every]
