@@ -17,7 +17,7 @@ from tests.support.aws.rolling import CHANGED, GROUP, NEWER, World
 from tests.support.aws.show_day import EVENING, Crash, crashing, on_air, quiet
 from tests.support.simulated_ec2.hooks import acting
 
-FIRST, CALLS = 45, 74  # of a roll of two members: the first that changes something, and the last
+FIRST, CALLS = 45, 76  # of a roll of two members: nothing changes before the first one; the second is the last
 SAMPLE = (55,)  # an old one is ended
 
 
