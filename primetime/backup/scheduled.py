@@ -16,7 +16,7 @@ import msgspec
 import psycopg
 
 from primetime.archive.places import open_destination
-from primetime.backup import drills, manifest, snapshot
+from primetime.backup import drills, history, manifest, snapshot
 from primetime.backup.lock import Busy
 from primetime.backup.pruning import Retention
 from primetime.backup.taking import Options
@@ -42,6 +42,8 @@ class Config(msgspec.Struct, frozen=True):
     region_servers: dict[str, str]  # name → address
     warehouse: str  # a connection string without the password; empty if there is none
     secrets: list[str]  # names
+    history: str = ""  # on EC2: s3://BUCKET/PREFIX; elsewhere the operators' commands keep a copy in the job's folder
+    history_region: str = ""
 
 
 def run(folder: Path, metrics: Path) -> int:
@@ -68,7 +70,8 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
     with closing(ReadingHbase(host, port, 60, others, config.region_servers)) as hbase:
         erasures.add_place(hbase, config.to, config.region)
         result = snapshot.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, print)
-    for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *result.taken.warnings):
+    notes = history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
+    for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *result.taken.warnings, *notes):
         print(line)
     backup = result.taken.backup
     print(f"{backup.name}: {plural(backup.events, 'event')}; {plural(result.removed, 'old backup')} deleted")
@@ -82,7 +85,12 @@ def _export(vault: Vault, config: Config, metrics: Path) -> int:
         write_text(metrics, "")
         return 0
     began_s = newest.began_ms // 1000
-    write_text(metrics, f"{SUCCESS} {began_s}\n{drills.METRIC} {drills.tested_s(vault, config.topology)}\n")
+    times = {
+        SUCCESS: began_s,
+        drills.METRIC: drills.tested_s(vault, config.topology),
+        drills.DRILL_METRIC: drills.drilled_s(vault, config.topology),
+    }
+    write_text(metrics, "".join(f"{name} {time_s}\n" for name, time_s in times.items()))
     return began_s
 
 

@@ -40,6 +40,20 @@ GROUPS = {
 }
 FOLDERS = {"promises": "checks"}  # groups whose released name is not that of their folder
 NOTHING_CHOSEN = 5  # pytest's exit code
+# Folders of PRIMETIME_HOME with an entry for each topology.
+KEPT_BY_TOPOLOGY = (
+    "keys",
+    "secrets",
+    "runs",
+    "stage",
+    "drill",
+    "ec2",
+    "with",
+    "seeds",
+    "questions",
+    "unchanged",
+    "history",
+)
 # These start servers on this machine; the others only create hosts.
 LOCAL = ("unit", "wire")
 AT_WORK = Path("/run/lock/primetime-test")  # one suite at a time, since each cleans up after others
@@ -114,7 +128,7 @@ def _recover(console: Console) -> None:
 
 def forget(prefix: str) -> None:
     """Remove keys, secrets and records of test topologies, so that the next run does not find them."""
-    for folder in ("keys", "secrets", "runs", "stage", "ec2", "with", "seeds", "questions", "unchanged"):
+    for folder in KEPT_BY_TOPOLOGY:
         for path in (home() / folder).glob(f"{prefix}*"):
             if path.is_dir():
                 shutil.rmtree(path)

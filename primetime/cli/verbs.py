@@ -8,8 +8,8 @@ from collections.abc import Callable
 # In the order in which a new user needs them.
 GROUPS = {
     "Start": ("demo", "init", "doctor", "up", "converge", "verify", "down"),
-    "Inspect": ("status", "plan", "logs", "ssh", "exec", "open", "stage"),
-    "Run a show": ("show", "rehearse", "ledger", "events", "archive", "signal"),
+    "Inspect": ("status", "history", "plan", "logs", "ssh", "exec", "open", "stage"),
+    "Run a show": ("show", "rehearse", "drill", "ledger", "events", "archive", "signal"),
     "Viewers and data": ("warehouse", "audience", "suggest", "forget"),
     "Operate": (
         *("app", "backup", "restore", "snapshot", "secret", "certificate", "notify"),
@@ -28,6 +28,7 @@ EXAMPLES = {
     "converge": ("converge --dry-run", "converge --limit redis-1"),
     "verify": ("verify", "verify --role hdfs,redis --node store-1"),
     "status": ("status", "status --runs"),
+    "history": ("history -t production", "history --last 100 --from /mnt/backups"),
     "ssh": ("ssh redis-1", "ssh redis-1 -- systemctl status primetime-redis", "ssh redis-1 -- 'df -h | sort'"),
     "exec": ("exec -- uptime", "exec --role hdfs --except store-1 -- 'df -h | sort'"),
     "open": ("open prometheus -t production", "open postgresql --port 15432"),
@@ -48,6 +49,7 @@ EXAMPLES = {
     "down": ("down", "down -t production --yes"),
     "export": ("export cloudformation -t production",),
     "rehearse": ("rehearse --updates 1e6 --in 5s",),
+    "drill": ("drill drills/burst.feature", "drill drills --junit drills.xml", "drill --steps"),
     "ledger": ("ledger", "ledger reconcile --apply", "ledger deadletters list"),
     "events": ("events quiz-20261121 --from 1:00 --to 1:10",),
     "signal": (
@@ -63,12 +65,17 @@ EXAMPLES = {
     "show": (
         "show capacity --updates 1e6 --in 5s",
         "show calendar -t production",
+        "show ready quiz -t production",
         "show report quiz-20261121",
         "show audience quiz-20261121",
     ),
     "completion": ("completion bash",),
     "check": ("check",),
-    "validate": ("validate redis --on bookworm", "validate --changed-since main --list"),
+    "validate": (
+        "validate redis --on bookworm",
+        "validate --changed-since main --list",
+        "validate --upgrade-from main",
+    ),
     "test": ("test", "test --group unit", "test -- -q tests/unit/core/test_event.py"),
     "bench": ("bench burst --help",),
 }
@@ -87,6 +94,7 @@ CHANGES: dict[str, Callable[[argparse.Namespace], bool]] = {
     "patch": lambda given: not given.dry,
     "down": lambda given: not given.dry,
     "rehearse": _ALWAYS,
+    "drill": lambda given: bool(given.file) and not (given.dry or given.steps),
     "stage": _ALWAYS,
     "secret": lambda given: given.action != "list",
     "certificate": lambda given: given.action in ("set", "renew"),

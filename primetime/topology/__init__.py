@@ -27,6 +27,7 @@ from primetime.topology import (
     flows,
     inheritance,
     notify,
+    operators,
     optional_groups,
     polls,
     servers,
@@ -113,6 +114,7 @@ class Topology:
     flows: tuple[Flow, ...] = ()  # explicitly declared flows
     optional: tuple[str, ...] = ()  # its optional groups, active or not
     servers: Servers | None = None  # settings for provider ssh
+    operators: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # name → public ssh keys
 
     def can(self, ability: Ability) -> bool:
         """Whether the topology's provider has an ability."""
@@ -239,7 +241,7 @@ def parse(text: str, where: str, fresh: bool = False) -> Topology:
         **group_data().get(data["name"], {}),
         **(data.get("settings") or {}),
     }
-    roles = validate_cluster.watched(groups, flows.ends(data) | backups.roles(data), settings)
+    roles = validate_cluster.watched(groups, flows.ends(data) | backups.roles(data) | notify.roles(data), settings)
     for group in groups:
         group.roles = app.roles_of(roles[group.name], data)
     return Topology(
@@ -263,6 +265,7 @@ def parse(text: str, where: str, fresh: bool = False) -> Topology:
         suggestions=audiences.read_suggestions(source),
         flows=flows.read(data),
         optional=tuple(optional),
+        operators=operators.read(data),
         servers=servers.read(source, groups) if on_servers else None,
     )
 

@@ -203,6 +203,8 @@ def test_only_finished_shows_are_settled_automatically(warehouse: PostgresServer
     assert settle(config(warehouse, tmp_path, quiet_s=0, audiences={})).rows["viewer_shows"] == 2
     deliver(warehouse, votes(100, ben="2"))
     assert settle(over).shows == {"quiz-2": 2}
+    deliver(warehouse, [event(200, "quiz-1", "anna", "join").replace("quiz-1", "drill")])
+    assert settle(over).shows == {}
 
 
 def test_the_file_of_a_show_whose_events_are_gone_from_postgresql_stays(
