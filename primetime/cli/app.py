@@ -22,6 +22,7 @@ from primetime.drivers.nspawn import workshop as nspawn_workshop
 from primetime.inventory import app_release
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown
+from primetime.machines import freeze
 from primetime.machines.app import address, deploy, hosts
 from primetime.machines.lock import locked
 from primetime.machines.notifications import announce, announcing_failure
@@ -71,7 +72,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _deploy(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    _require_no_show(topology, arguments.during_show, "app deploy")
+    freeze.require_quiet(topology, arguments.during_show, "app deploy")
     with locked(topology, "app deploy"):
         with console.stage("build"):
             release = releases.read(Path(arguments.tar)) if arguments.tar else _built(topology, console)
@@ -109,7 +110,7 @@ def _built(topology: Topology, console: Console) -> releases.Release:
 
 
 def _roll_back(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    _require_no_show(topology, arguments.during_show, "app rollback")
+    freeze.require_quiet(topology, arguments.during_show, "app rollback")
     with locked(topology, "app rollback"), console.stage("rollback"), announcing_failure(topology, "A rollback"):
         version, down = deploy.roll_back(topology, arguments.version, console.progress)
     announce(topology, "RolledBack", f"Release {version} is active again")
@@ -193,10 +194,3 @@ def _run(topology: Topology, arguments: argparse.Namespace, console: Console) ->
     if os.isatty(0):
         command.insert(1, "-t")
     os.execvp(command[0], command)
-
-
-def _require_no_show(topology: Topology, during_show: bool, verb: str) -> None:
-    if topology.cloud:
-        from primetime.machines.ec2 import change_freeze, up_down  # imported here, since local topologies need no AWS
-
-        change_freeze.require_quiet(up_down.services(topology), topology, during_show, verb)

@@ -16,6 +16,7 @@ from primetime.core.paths import home, page
 from primetime.core.plurals import plural
 from primetime.core.text_files import decoded
 from primetime.inventory import phones
+from primetime.machines import freeze
 from primetime.machines.lock import locked
 from primetime.machines.maintenance import collector_certificates
 from primetime.topology import Topology, load
@@ -153,10 +154,7 @@ def _require_no_show(topology: Topology, during_show: bool) -> None:
             f"{on[0].name} is on air until {on[0].until:%H:%M} UTC, and a new certificate makes every phone reconnect",
             hint="wait, or add --during-show",
         )
-    if topology.cloud:
-        from primetime.machines.ec2 import change_freeze, up_down  # imported late: others need nothing of AWS
-
-        change_freeze.require_quiet(up_down.services(topology), topology, during_show, "certificate renew")
+    freeze.require_quiet(topology, during_show, "certificate renew")
 
 
 def _trust(remove: bool, console: Console) -> int:

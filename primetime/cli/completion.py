@@ -64,7 +64,7 @@ def _completer(action: argparse.Action) -> Callable[..., Iterable[str]] | None:
     if action.dest == "role" and action.option_strings:
         return _listed(lambda topology: map(label, topology.all_groups()))
     if action.dest == "group" and not action.option_strings:
-        return _listed(lambda topology: [each.name for each in topology.cloud.groups] if topology.cloud else [])
+        return _listed(lambda topology: [each.name for each in topology.instance_groups])
     if action.dest == "show":
         return _listed(lambda topology: topology.shows)
     return None

@@ -17,7 +17,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.inventory import applied_commit, phones
 from primetime.inventory.live import live
-from primetime.machines import notifications
+from primetime.machines import freeze, notifications
 from primetime.machines.local import changes, hosts, orphaned_spools
 from primetime.machines.lock import locked
 from primetime.topology import Topology, load
@@ -50,10 +50,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError(f"--plan {arguments.plan}: no such file", f"{write} creates it")
     if arguments.plan:
         saved_plan.read(Path(arguments.plan), topology.given)  # before any host is asked
-    if topology.cloud and arguments.purge:
-        raise UsageError("--purge works for local hosts only", hint="remove the option")
-    if topology.cloud and not arguments.dry:
-        _require_no_show(topology, arguments.during_show)
+    if topology.can(Ability.ATTACH_VOLUMES) and arguments.purge:
+        raise UsageError("--purge does not work on EC2, where data is on volumes", hint="remove the option")
+    if not arguments.dry:
+        freeze.require_quiet(topology, arguments.during_show, "converge")
     selection = selection_of(arguments)
     limit = selected(topology, selection)
     announcing = nullcontext() if arguments.dry else notifications.announcing_failure(topology, "A converge")
@@ -120,12 +120,6 @@ def _share_state(topology: Topology) -> None:
         shared_state.share(topology)
     except PrimetimeError as error:  # the report of the converge matters more
         notices.send(f"the cluster's state was not copied to all servers: {error}")
-
-
-def _require_no_show(topology: Topology, during_show: bool) -> None:
-    from primetime.machines.ec2 import change_freeze, up_down
-
-    change_freeze.require_quiet(up_down.services(topology), topology, during_show, "converge")
 
 
 def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> None:

@@ -35,6 +35,7 @@ from primetime.rolespec.settings import value
 from primetime.storage.hbase import admin
 from primetime.storage.tables.ledger import everything
 from primetime.topology import NodeSpec, Topology
+from primetime.topology.abilities import Ability
 
 BATCH = 1_000
 SERVES_S = 90.0  # a killed store is back after about 25 s
@@ -46,8 +47,8 @@ _WATCHING = ("primetime-prometheus", "primetime-alertmanager")
 
 def require_machines(topology: Topology) -> None:
     """Raise PrimetimeError if there is nothing to reset."""
-    if topology.cloud:
-        raise PrimetimeError(f"{topology.name} is on EC2, and reset works for local hosts only")
+    if not topology.can(Ability.RUN_HERE):
+        raise PrimetimeError(f"{topology.name} has provider {topology.provider}, and reset works for local hosts only")
     if not hosts.existing_states(topology):
         raise PrimetimeError(f"{topology.name} is not running", hint=f"start it with {topology.command('demo')}")
 

@@ -17,7 +17,8 @@ from primetime.inventory.providers import driver_for, remembered
 from primetime.machines.doctor import prerequisites
 from primetime.machines.local import hosts, ownership
 from primetime.stage import background
-from primetime.topology import Topology, load, optional_groups
+from primetime.topology import Topology, cloud_of, load, optional_groups
+from primetime.topology.abilities import Ability
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -57,14 +58,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         from primetime.cli import servers  # imported late, like the other providers
 
         return servers.down(topology, arguments, console)
-    if topology.cloud and arguments.node:
+    if topology.can(Ability.MANAGE_ACCOUNT) and arguments.node:
         from primetime.cli import down_undeclared  # imported late: other topologies need nothing of AWS
 
         return down_undeclared.run(topology, arguments, console)
     names = arguments.node.split(",") if arguments.node else []
     if arguments.dry:
         return _would_remove(topology, names, console)
-    if topology.cloud:
+    if topology.can(Ability.MANAGE_ACCOUNT):
         return _on_ec2(topology, arguments, console)
     prerequisites.require_root("down")
     ownership.require(topology, "down", arguments.take_over)
@@ -100,10 +101,10 @@ def _leave(topology: Topology, names: list[str], purge: bool, console: Console) 
 
 
 def _would_remove(topology: Topology, names: list[str], console: Console) -> int:
-    if topology.cloud:
+    if topology.can(Ability.MANAGE_ACCOUNT):
         from primetime.machines.ec2 import up_down as cloud
 
-        left, _ = cloud.remaining(cloud.services(topology), topology.name, topology.cloud.dns)
+        left, _ = cloud.remaining(cloud.services(topology), topology.name, cloud_of(topology).dns)
         there = [thing for thing in left if "not deleted" not in thing]  # `down` keeps spools that may hold events
     else:
         existing = hosts.existing_states(topology)
@@ -122,8 +123,7 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
     from primetime.machines.ec2 import up_down as cloud
     from primetime.machines.ec2.losses import losses
 
-    assert topology.cloud
-    services = cloud.services(topology)
+    services, dns = cloud.services(topology), cloud_of(topology).dns
     lost = losses(topology, find(services, topology.name))
     for sentence in lost.text_lines():
         console.print(f"down {sentence}")
@@ -132,9 +132,9 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
     with console.stage("down"):
         if saved := backup_places.keep_copy(topology):  # its parameter is about to be deleted
             console.print(saved)
-        guarded = [each.name for each in topology.cloud.groups if each.scales and "guard" in each.roles]
-        cloud.down(services, topology.name, console.progress, arguments.leave_spools, guarded, topology.cloud.dns)
-        left, money = cloud.remaining(services, topology.name, topology.cloud.dns)
+        guarded = [each.name for each in topology.scaling_groups if "guard" in each.roles]
+        cloud.down(services, topology.name, console.progress, arguments.leave_spools, guarded, dns)
+        left, money = cloud.remaining(services, topology.name, dns)
     for thing in left:
         console.print(f"left behind: {thing}")
     console.print(

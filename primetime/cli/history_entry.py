@@ -113,5 +113,5 @@ def _value(word: str, known: set[str]) -> str:
 def _names(topology: Topology) -> set[str]:
     nodes = [node.name for node in topology.nodes]
     groups = [name.rpartition("-")[0] for name in nodes]
-    groups += [group.name for group in topology.cloud.groups] if topology.cloud else []
+    groups += [group.name for group in topology.instance_groups]
     return {*nodes, *groups, *topology.optional, *topology.all_groups(), *topology.shows, *secrets.declared(topology)}

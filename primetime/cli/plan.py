@@ -37,11 +37,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 def show(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     """Print what `up` would change."""
-    if topology.cloud:
+    if topology.can(Ability.MANAGE_ACCOUNT):
         return _on_ec2(topology, arguments, console)
     if arguments.save:
         topology.require(Ability.CREATE_HOSTS, "--save", hint="remove --save")
-        raise UsageError(f"--save works on EC2 only, and {topology.name} is local", hint="remove --save")
+        topology.require(Ability.MANAGE_ACCOUNT, "--save", hint="remove it: it works on EC2 only")
     if topology.servers:
         return _on_servers(topology, console)
     from primetime.inventory import host_differences

@@ -34,6 +34,7 @@ from primetime.rehearsal.record import Record, runs
 from primetime.rehearsal.run import Plan, rehearse
 from primetime.rehearsal.worker_pool import Sender
 from primetime.topology import Topology, load
+from primetime.topology.abilities import Ability
 
 PAGE = "certificate.html"
 MAX_GENERATORS = 50
@@ -110,8 +111,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _require_generators_possible(topology: Topology, arguments: argparse.Namespace) -> None:
-    if not topology.cloud:
-        raise UsageError(f"--generators works on EC2 only, and {topology.name} is local", hint="remove --generators")
+    topology.require(Ability.MANAGE_ACCOUNT, "--generators", hint="remove it: it works on EC2 only")
     if arguments.check:
         raise UsageError("--check sends nothing", hint="remove --generators")
     if not 1 <= arguments.generators <= MAX_GENERATORS:
@@ -121,7 +121,7 @@ def _require_generators_possible(topology: Topology, arguments: argparse.Namespa
 @contextmanager
 def _locked(topology: Topology, console: Console) -> Iterator[None]:
     """On EC2 a rehearsal excludes only other rehearsals and `down`, so that groups can be scaled under it."""
-    if not topology.cloud:
+    if not topology.can(Ability.SCALE):
         with lock.locked(topology, "rehearse"):
             yield
         return

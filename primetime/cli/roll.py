@@ -15,6 +15,7 @@ from primetime.inventory.live import live
 from primetime.machines.lock import locked
 from primetime.machines.maintenance import roll as roll_fixed
 from primetime.topology import Topology, load
+from primetime.topology.abilities import Ability
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -37,10 +38,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError(
             "roll changes hosts one at a time", hint=f"review {topology.command('status')}, then add --yes"
         )
-    scaling = [each.name for each in topology.cloud.groups if each.scales] if topology.cloud else []
-    if topology.cloud and arguments.group in ("", *scaling):
+    scaling = [group.name for group in topology.scaling_groups]
+    if topology.can(Ability.SCALE) and arguments.group in ("", *scaling):
         return _replace(topology, arguments, console)
-    if topology.cloud:
+    if topology.can(Ability.FREEZE):
         from primetime.machines.ec2 import change_freeze
 
         change_freeze.require_no_show(topology, arguments.during_show, "roll")

@@ -17,10 +17,10 @@ from primetime.core.files import write_bytes
 from primetime.core.paths import home
 from primetime.core.quantities import count, seconds
 from primetime.machines.ec2.prices import cost
-from primetime.topology import Topology, load
+from primetime.topology import Topology, cloud_of, load
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
-from primetime.topology.ec2_schedule import calendar, collecting
+from primetime.topology.ec2_schedule import calendar
 from primetime.topology.schedule import Broadcast, Change
 
 
@@ -168,17 +168,17 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
-    group = collecting(topology.cloud) if topology.cloud else None
-    if topology.cloud is None or group is None:
+    group = topology.scaling_collectors
+    if group is None:
         raise UsageError(f"{topology.name} has no collectors that scale", hint="choose a topology on EC2 with -t")
     since = arguments.since or datetime.now(UTC)
-    found = calendar(topology.cloud, group, since, since + timedelta(days=arguments.days))
+    found = calendar(cloud_of(topology), group, since, since + timedelta(days=arguments.days))
     size = group.sizes[0]
     shows, most_during = [], _peak_changes(found.changes)
     for broadcast in found.broadcasts:
         most = most_during[broadcast.name]
         hours = (broadcast.until - broadcast.since).total_seconds() / 3600
-        price = cost([size] * most.collectors, topology.cloud.region)
+        price = cost([size] * most.collectors, topology.region)
         shows.append(
             {
                 "show": broadcast.name,

@@ -13,6 +13,7 @@ from primetime.core.project_file import default_topology
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
 from primetime.topology import Topology, load
+from primetime.topology.abilities import Ability
 
 _TOPOLOGY = ("-t", "--topology")
 _VOLUME = ("-q", "--quiet", "-v", "--verbose")  # of every command; this one prints no progress
@@ -65,7 +66,7 @@ def _after_node(words: list[str], topology: str) -> tuple[str, list[str]]:
 
 def _config(topology: Topology, node: str) -> str:
     """The ssh configuration of a host. Raises UsageError if the host does not exist or is not running."""
-    if topology.cloud:
+    if topology.can(Ability.SCALE):
         inventory = live(topology)
         inventory.topology.require_nodes([node])
         return inventory.located[node].ssh_config

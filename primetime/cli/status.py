@@ -12,7 +12,6 @@ from primetime.cli import add_topology
 from primetime.cli.rehearse import last_certificate
 from primetime.core import program, run_log
 from primetime.core.console import Console, table
-from primetime.core.errors import UsageError
 from primetime.inventory import maintenance, phones
 from primetime.inventory.availability import probed
 from primetime.inventory.live import live
@@ -23,6 +22,7 @@ from primetime.machines.local import expiry, hosts
 from primetime.rolespec.dependencies import label
 from primetime.stage import session_state
 from primetime.topology import Topology, load, name_in
+from primetime.topology.abilities import Ability
 
 MAX_PRINTED_RUNS = 20  # --json has all
 OUTCOMES = {run_log.RUNNING: "running", run_log.CUT_SHORT: "interrupted"}
@@ -44,10 +44,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(line)
     if page := session_state.running_url(topology.name):
         console.print(f"live page: {page}")
-    if topology.cloud:  # its hosts come and go, so they are looked up
+    if topology.can(Ability.SCALE):  # its hosts come and go, so they are looked up
         return _log(topology, arguments.log, console) if arguments.log else _on_ec2(topology, console)
     if arguments.log:
-        raise UsageError(f"--log works on EC2 only, and {topology.name} is local", hint="use ssh instead")
+        topology.require(Ability.MANAGE_ACCOUNT, "--log", hint="use ssh instead: it works on EC2 only")
     found = hosts.existing_states(topology)
     if at_work := driver_for(topology).ex_at_work():
         console.print(f"{at_work} is running on {topology.name}, so this may change")

@@ -17,6 +17,7 @@ from primetime.machines import doctor
 from primetime.machines.doctor import prerequisites
 from primetime.machines.local import hosts, lxc_boxes, ownership
 from primetime.topology import Topology, load, optional_groups
+from primetime.topology.abilities import Ability
 
 if TYPE_CHECKING:
     from primetime.inventory.ec2.resources import Aws
@@ -70,7 +71,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         from primetime.cli import servers  # imported late, like the other providers
 
         return servers.up(topology, arguments, console)
-    if topology.cloud:
+    if topology.can(Ability.MANAGE_ACCOUNT):
         return _on_ec2(topology, arguments, console)
     if arguments.plan:
         raise UsageError(f"--plan works on EC2 only, and {topology.name} is local", hint="remove --plan")

@@ -21,6 +21,7 @@ from primetime.inventory.selection import Selection, require_roles
 from primetime.machines.local import changes, hosts
 from primetime.machines.lock import locked
 from primetime.topology import load
+from primetime.topology.abilities import Ability
 from primetime.verify import Finding, VerifyReport, verify
 from primetime.verify.drift import drift, exceptions_file, read
 
@@ -46,7 +47,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         nodes = [name for name in having if not nodes or name in nodes] or nodes
     if arguments.drift:
         return _drift(inventory, arguments.topology, nodes, console)
-    if not topology.cloud:  # the checks would wait much longer for a host that hangs
+    if not topology.can(Ability.SCALE):  # the checks would wait much longer for a host that hangs
         inventory = probed(inventory, topology.nodes)
     # under the lock, since checks would fail while another command changes the hosts
     with locked(inventory.topology, "verify"), console.stage("verify"):
@@ -55,7 +56,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         where = ", ".join(nodes) or f"no host of {topology.name}"
         raise NotAsDeclared(f"no checks: {where} has no role {', '.join(roles)}", "choose other hosts or roles")
     print_checks(console, report)
-    if not topology.cloud and (undeclared := hosts.undeclared(topology, hosts.existing_states(topology))):
+    if not topology.can(Ability.SCALE) and (undeclared := hosts.undeclared(topology, hosts.existing_states(topology))):
         console.print(changes.undeclared_sentence(topology, undeclared))
     console.result(
         {

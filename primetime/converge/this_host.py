@@ -18,7 +18,8 @@ from pyinfra.facts.server import Command
 from primetime.core import distributions
 from primetime.rolespec import RoleSettings
 from primetime.rolespec.settings import from_data, packages_of
-from primetime.topology import Cloud, load
+from primetime.topology import Cloud, cloud_of, load
+from primetime.topology.abilities import Ability
 from primetime.topology.app import App
 from primetime.topology.flows import Flow
 from primetime.topology.secrets import topology as secrets
@@ -234,12 +235,12 @@ def app_if_any() -> App | None:
 
 def cloud() -> tuple[Cloud, Account] | None:
     """The topology's EC2 settings and AWS account, or None for a local topology."""
-    found = _load(host.data.topology).cloud
-    if not found:
+    topology = _load(host.data.topology)
+    if not topology.can(Ability.MANAGE_ACCOUNT):
         return None
     from primetime.drivers.aws.iam import Account  # with libcloud, which takes 0.1 s
 
-    return found, Account(**host.data.aws_account)
+    return cloud_of(topology), Account(**host.data.aws_account)
 
 
 def app_release() -> dict[str, str]:

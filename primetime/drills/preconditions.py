@@ -38,7 +38,7 @@ def show_for(topology: Topology, scenarios: Sequence[Scenario]) -> str:
 
 def require_possible(topology: Topology, scenarios: Sequence[Scenario]) -> None:
     """UsageError lists the steps that do not fit the topology."""
-    scaling = topology.cloud.groups if topology.cloud else ()
+    scaling = topology.instance_groups
     groups = {*topology.all_groups(), *(name for group in scaling for name in inventory_groups(list(group.roles)))}
     for group in GROUPS:
         if group not in groups:
@@ -89,7 +89,7 @@ def _require_step(step: Step, topology: Topology, groups: set[str]) -> None:
         topology.require(Ability.RUN_HERE, "adding a collector", hint="on EC2, scale its group")
     if run is Changes.scale:
         topology.require(Ability.SCALE, "scaling a group", hint='for local hosts, write "a collector is added"')
-        scaling = [group.name for group in topology.cloud.groups if group.scales] if topology.cloud else []
+        scaling = [group.name for group in topology.scaling_groups]
         if values["group"] not in scaling:
             raise UsageError(f"{values['group']} is no group that scales", hint=f"choose from {', '.join(scaling)}")
     if run in (Changes.deploy, Changes.roll_back) and not topology.app:

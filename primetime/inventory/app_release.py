@@ -21,6 +21,7 @@ from primetime.drivers.ssh import releases as on_servers
 from primetime.drivers.ssh.login import folder_of
 from primetime.inventory import cluster_record
 from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 
 if TYPE_CHECKING:
     from primetime.artifacts.release import Release
@@ -71,7 +72,7 @@ class History:
 
 def history(topology: Topology) -> History:
     """The deployed releases that are still available."""
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         from primetime.inventory.ec2 import app_release  # imported late: other topologies need nothing of AWS
 
         text = app_release.read(topology)
@@ -86,7 +87,7 @@ def history(topology: Topology) -> History:
 def record(topology: Topology, found: History) -> None:
     """Store the history. Except on EC2, also delete the tars of releases that are not in it."""
     text = json.dumps(asdict(found))
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         from primetime.inventory.ec2 import app_release
 
         app_release.write(topology, text)
@@ -102,7 +103,7 @@ def record(topology: Topology, found: History) -> None:
 
 def store_release(topology: Topology, release: Release) -> None:
     """Store a release's tar with the cluster's state."""
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         from primetime.inventory.ec2 import app_release
 
         app_release.store_release(topology, release)
@@ -131,7 +132,7 @@ def share(topology: Topology) -> None:
 
 def tar(topology: Topology, release: Deployed) -> Path:
     """Path of a recorded release's tar."""
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         from primetime.inventory.ec2 import app_release
 
         return app_release.tar(topology, release.version, release.sha256)

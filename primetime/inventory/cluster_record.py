@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from primetime.core.files import write_text
 from primetime.drivers.nspawn.state import Network
 from primetime.topology import Topology, ec2_names
+from primetime.topology.abilities import Ability
 
 if TYPE_CHECKING:
     from primetime.inventory.ec2.resources import Aws
@@ -23,7 +24,7 @@ def read(topology: Topology, name: str) -> str:
     """The text of a record; empty if there is none. AwsError if it cannot be read."""
     if topology.servers:
         return topology.servers.site.read(name).strip()
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         return (_aws(topology).read(topology.name, ec2_names.record(name)) or b"").decode().strip()
     path = _folder(topology) / name
     return path.read_text().strip() if path.exists() else ""
@@ -34,7 +35,7 @@ def write(topology: Topology, name: str, text: str, services: Aws | None = None)
     if topology.servers:
         topology.servers.site.write(name, text)
         return
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         with tempfile.TemporaryDirectory() as folder:
             path = Path(folder) / name
             path.write_text(f"{text}\n")
@@ -51,5 +52,4 @@ def _folder(topology: Topology) -> Path:
 def _aws(topology: Topology) -> Aws:
     from primetime.inventory.ec2.resources import aws  # imported late: other topologies need nothing of AWS
 
-    assert topology.cloud
-    return aws(topology.cloud.region)
+    return aws(topology.region)

@@ -18,7 +18,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.show_schedule import showtimes
 from primetime.rolespec import heap
 from primetime.rolespec.settings import problems
-from primetime.topology import NodeSpec, app, ec2_names, load
+from primetime.topology import NodeSpec, app, cloud_of, ec2_names, load
 from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 
@@ -31,6 +31,7 @@ def heap_mb(node: NodeSpec) -> dict[str, int]:
 def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
     """Data of one host for roles and checks (without group_data)."""
     where, is_guest = inventory.located[node.name], inventory.topology.can(Ability.SHARE_SERVERS)
+    has_account = inventory.topology.can(Ability.MANAGE_ACCOUNT)
     return {
         **inventory.topology.settings,
         "ssh_hostname": where.reached_at or where.address,
@@ -53,9 +54,9 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "network": inventory.network,
         "is_guest": is_guest,
         "ssh_config": where.ssh_config,
-        "is_network_shared": is_guest or bool(inventory.topology.cloud and inventory.topology.cloud.vpc),
+        "is_network_shared": is_guest or (has_account and bool(cloud_of(inventory.topology).vpc)),
         "operators": dict(inventory.topology.operators),
-        "shared_key": ec2_names.key_comment(inventory.topology.name) if inventory.topology.cloud else "",
+        "shared_key": ec2_names.key_comment(inventory.topology.name) if has_account else "",
         "controllers": list(inventory.controllers),
         "flows_in": [asdict(flow) for flow in into(inventory.flows, where.address)],
         "flows_out": [asdict(flow) for flow in inventory.begun_by(where.address)],
@@ -72,8 +73,8 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
 def _app_data(inventory: Inventory) -> dict[str, Any]:
     """Data for hosts of the app: its release, and on EC2 the account that owns its queues and buckets."""
     found: dict[str, Any] = {"app_release": inventory.app_release}
-    cloud = inventory.topology.cloud
-    return found | {"aws_account": _account(cloud.region)} if cloud else found
+    region = inventory.topology.region
+    return found | {"aws_account": _account(region)} if region else found
 
 
 @cache

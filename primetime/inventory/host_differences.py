@@ -42,7 +42,7 @@ def too_small(topology: Topology, names: Collection[str] = ()) -> list[str]:
 
 
 def _sizes(topology: Topology, names: Collection[str] = ()) -> list[tuple[NodeSpec, sizes.Size]]:
-    if not topology.cloud and (made := project.recorded(topology.name)):
+    if topology.can(Ability.RUN_HERE) and (made := project.recorded(topology.name)):
         found = sizes.current(made)
         return [
             (node, found[node.name]) for node in topology.nodes if node.name in found and node.name in (names or found)

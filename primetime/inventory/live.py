@@ -17,6 +17,7 @@ from primetime.inventory import availability, cluster_record
 from primetime.inventory.model import MISSING, SILENT, STOPPED, UNCLAIMED, HostAccess, HostsDown, Inventory
 from primetime.inventory.providers import driver_for, provider_of
 from primetime.topology import Topology, cloud_of
+from primetime.topology.abilities import Ability
 
 ADDRESSES = "addresses"  # the cluster's record of its local hosts
 
@@ -30,7 +31,7 @@ def live(topology: Topology, here: bool = False) -> Inventory:
     if topology.servers:
         inventory = _on_servers(topology)
     else:
-        inventory = _on_ec2(topology, here) if topology.cloud else _local(topology)
+        inventory = _on_ec2(topology, here) if topology.can(Ability.MANAGE_ACCOUNT) else _local(topology)
     availability.announce(dict(inventory.down))
     return inventory
 

@@ -16,7 +16,8 @@ from primetime.rolespec.dependencies import label
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import NodeSpec, Topology
+from primetime.topology import NodeSpec, Topology, cloud_of
+from primetime.topology.abilities import Ability
 
 FORWARD = "PRIMETIME_FORWARD"  # 1: forward all connections through ssh, also to hosts in a reachable network
 STOPPED, MISSING, SILENT = "is stopped", "does not exist", "does not answer"  # why a host is down
@@ -126,8 +127,9 @@ class Inventory:
         for group, cls in settings_classes().items():
             if other := cls.reaches_as:
                 members[other] = [*members.get(other, ()), *members.get(group, ())]
-        cloud = self.topology.cloud
-        ssh_only = cloud.ssh_only if cloud else self.controllers if self.topology.servers else ()
+        if self.topology.can(Ability.MANAGE_ACCOUNT):
+            return flows(exposed, members, self.controllers, cloud_of(self.topology).ssh_only)
+        ssh_only = self.controllers if self.topology.can(Ability.SHARE_SERVERS) else ()
         return flows(exposed, members, self.controllers, ssh_only)
 
     @cached_property

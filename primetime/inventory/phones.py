@@ -17,6 +17,7 @@ from primetime.inventory.answering import answering
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
 from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 
 if TYPE_CHECKING:
@@ -41,7 +42,7 @@ def certificate(topology: Topology) -> str:
 
 def lacks_https(topology: Topology) -> bool:
     """Whether phones can connect to this topology only by plain HTTP."""
-    groups = {group for each in topology.cloud.groups for group in each.roles} if topology.cloud else set()
+    groups = {group for each in topology.instance_groups for group in each.roles}
     return bool(topology.in_group("collector") or "collector" in groups) and not certificate(topology)
 
 
@@ -80,7 +81,7 @@ def way_in(inventory: Inventory, *, plain: bool = False) -> tuple[list[tuple[str
     inventory = maintenance.without_paused_collectors(inventory)
     found = None if plain else trust(inventory.topology)
     endpoint = "https" if found else "http"
-    if inventory.topology.cloud:
+    if inventory.topology.can(Ability.BALANCE):
         from primetime.inventory.ec2.entrance import public_entrance  # late: other topologies need nothing of AWS
 
         return public_entrance(inventory, endpoint), found

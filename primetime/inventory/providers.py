@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def driver_for(topology: Topology) -> MachineDriver:
     """The libcloud driver for a topology's local hosts or servers. UsageError for a topology on EC2."""
-    if topology.cloud:
+    if topology.can(Ability.MANAGE_ACCOUNT):
         raise UsageError(f"{topology.name} is on EC2, but this command only works for local hosts")
     from libcloud.compute.providers import get_driver  # imported late: most commands only need the hosts' addresses
 
@@ -62,7 +62,7 @@ def choose(topology: Topology, wanted: str | None) -> Topology:
     """The topology with another local provider. UsageError if it is unknown, or if the hosts exist in another one."""
     if wanted is None:
         return topology
-    if topology.cloud or wanted == "ec2":
+    if topology.can(Ability.MANAGE_ACCOUNT) or wanted == "ec2":
         raise UsageError(f"--provider chooses between local providers: {topology.name} cannot switch to or from EC2")
     if not topology.can(Ability.RUN_HERE) or Ability.RUN_HERE not in abilities_of(wanted):
         raise UsageError(f"--provider chooses between local providers: {topology.name} cannot switch to or from ssh")

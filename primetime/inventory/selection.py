@@ -73,5 +73,5 @@ def _hosts(topology: Topology, word: str) -> list[str]:
 def _group(topology: Topology, node: NodeSpec) -> str:
     """A host's name is that of its group with a number, or with an instance id in a scaling group."""
     group = node.name.rpartition("-")[0]
-    scaling = [each.name for each in topology.cloud.groups if each.scales] if topology.cloud else []
+    scaling = [each.name for each in topology.scaling_groups]
     return next((name for name in scaling if group == f"{name}-i"), group)

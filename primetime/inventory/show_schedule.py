@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from primetime.topology import Topology
+from primetime.topology import Topology, cloud_of
 from primetime.topology.capacity_data import FIGURES
-from primetime.topology.ec2_schedule import collecting
 from primetime.topology.schedule import collectors
 from primetime.topology.shows import Show
 
@@ -31,7 +30,6 @@ def showtimes(topology: Topology) -> dict[str, Any]:
 
 def _needed(topology: Topology, show: Show) -> int:
     """Collectors that a show needs: computed from its burst if they scale, otherwise all."""
-    cloud = topology.cloud
-    if cloud and (group := collecting(cloud)):
-        return collectors(show, len(cloud.zones), group.cores, FIGURES)
+    if group := topology.scaling_collectors:
+        return collectors(show, len(cloud_of(topology).zones), group.cores, FIGURES)
     return len(topology.in_group("collector"))

@@ -9,7 +9,8 @@ from typing import Any
 
 from primetime.core.plurals import plural
 from primetime.machines.ec2.prices import cost, price
-from primetime.topology import Cloud, Topology, load
+from primetime.topology import Cloud, Topology, cloud_of, load
+from primetime.topology.abilities import Ability
 
 MODEL = "production"  # used for local clusters
 
@@ -18,7 +19,7 @@ def bill(topology: Topology) -> dict[str, str]:
     """Descriptions → prices, in display order."""
     cloud, of = _model(topology)
     least, most = _sizes(cloud, most=False), _sizes(cloud, most=True)
-    what = "per hour" if topology.cloud else f"{of}, per hour"
+    what = "per hour" if topology.can(Ability.MANAGE_ACCOUNT) else f"{of}, per hour"
     return {
         f"{what}, between shows": f"{_money(least, cloud)} for {plural(len(least), 'host')}",
         f"{what}, during a show": f"{_money(most, cloud)} for up to {plural(len(most), 'host')}",
@@ -31,7 +32,7 @@ def price_of(topology: Topology) -> str:
     least, most = (_money(_sizes(cloud, most=most), cloud) for most in (False, True))
     texts = topology.brand.texts
     summary = texts("live.price", least=least, most=most)
-    return summary if topology.cloud else texts("live.price_on_ec2", price=summary)
+    return summary if topology.can(Ability.MANAGE_ACCOUNT) else texts("live.price_on_ec2", price=summary)
 
 
 def capacity(topology: Topology) -> tuple[dict[str, Any], ...]:
@@ -50,9 +51,9 @@ def capacity(topology: Topology) -> tuple[dict[str, Any], ...]:
 
 
 def _model(topology: Topology) -> tuple[Cloud, str]:
-    cloud, of = (topology.cloud, topology.name) if topology.cloud else (load(MODEL).cloud, MODEL)
-    assert cloud is not None
-    return cloud, of
+    if topology.can(Ability.MANAGE_ACCOUNT):
+        return cloud_of(topology), topology.name
+    return cloud_of(load(MODEL)), MODEL
 
 
 def _sizes(cloud: Cloud, *, most: bool) -> list[str]:

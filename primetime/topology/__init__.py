@@ -24,6 +24,7 @@ from primetime.topology import (
     backups,
     brand,
     ec2_cluster,
+    ec2_schedule,
     flows,
     inheritance,
     notify,
@@ -38,7 +39,7 @@ from primetime.topology import (
 )
 from primetime.topology.abilities import Ability, abilities_of
 from primetime.topology.app import App
-from primetime.topology.ec2_cluster import Cloud
+from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.flows import Flow
 from primetime.topology.servers import Servers
 from primetime.topology.shows import Show
@@ -125,6 +126,26 @@ class Topology:
         if not self.can(ability):
             cause = f"provider {self.provider} cannot {ability.value}"
             raise UsageError(f"{what} does not work for {self.name}, because {cause}", hint=hint)
+
+    @property
+    def instance_groups(self) -> tuple[CloudGroup, ...]:
+        """The groups that are declared by instance type. Only EC2 has any."""
+        return self.cloud.groups if self.cloud else ()
+
+    @property
+    def scaling_groups(self) -> tuple[CloudGroup, ...]:
+        """The groups whose hosts come and go. `nodes` has their members only in an inventory's topology."""
+        return tuple(group for group in self.instance_groups if group.scales)
+
+    @property
+    def scaling_collectors(self) -> CloudGroup | None:
+        """The group that the calendar of shows scales."""
+        return ec2_schedule.collecting(self.cloud) if self.cloud else None
+
+    @property
+    def region(self) -> str:
+        """The cloud's region; empty for other providers."""
+        return self.cloud.region if self.cloud else ""
 
     @property
     def argument(self) -> str:

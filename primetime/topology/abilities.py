@@ -12,11 +12,16 @@ class Ability(Enum):
     CREATE_HOSTS = "create hosts"
     SHARE_SERVERS = "use servers that others own"  # primetime is a guest there
     SCALE = "scale groups"  # hosts come and go, so they are looked up
+    MANAGE_ACCOUNT = "manage the resources of a cloud account"  # with plans, quotas and prices
+    KEEP_STATE = "keep state outside of the hosts"  # the lock, records, releases and secrets
+    BALANCE = "provide a load balancer"
+    ATTACH_VOLUMES = "attach volumes"
+    FREEZE = "freeze changes around a show"
 
 
 _LOCAL = frozenset((Ability.RUN_HERE, Ability.CREATE_HOSTS))
 _BY_PROVIDER = {
-    "ec2": frozenset((Ability.CREATE_HOSTS, Ability.SCALE)),
+    "ec2": frozenset(Ability) - {Ability.RUN_HERE, Ability.SHARE_SERVERS},
     "ssh": frozenset((Ability.SHARE_SERVERS,)),
 }
 

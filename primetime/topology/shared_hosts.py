@@ -11,9 +11,8 @@ _SENSITIVE = ("hbase", "hdfs", "zookeeper", "shipper", "monitoring")
 def app_warnings(topology: Topology) -> list[str]:
     """Return a warning for each group of hosts that runs the app beside the store, a shipper or the monitoring."""
     hosts = {node.name: set(node.groups) for node in topology.nodes}
-    for group in topology.cloud.groups if topology.cloud else ():
-        if group.scales:
-            hosts[group.name] = set(inventory_groups(list(group.roles)))
+    for group in topology.scaling_groups:
+        hosts[group.name] = set(inventory_groups(list(group.roles)))
     return [
         f"warning: {name} runs the app beside {', '.join(roles)}, so a flaw in the app puts all events at risk: "
         f"give the app its own hosts, see {page('security.md')}"

@@ -15,9 +15,8 @@ PATH = ("balancer", "collector", "shipper", "redis")  # and their dependencies
 def weak_spots(topology: Topology) -> dict[str, tuple[int, int]]:
     """Daemon → (its number of hosts, the number that would survive the loss of one), for daemons with too few."""
     hosts = Counter(group for node in topology.nodes for group in node.groups)
-    for each in topology.cloud.groups if topology.cloud else ():
-        if each.scales:
-            hosts.update({group: each.least for group in inventory_groups(list(each.roles))})
+    for each in topology.scaling_groups:
+        hosts.update({group: each.least for group in inventory_groups(list(each.roles))})
     path = [group for group in PATH if hosts[group]]
     for group in path:  # the list grows during the loop
         path += [need for need in needs(group) if need not in path and hosts[need]]

@@ -31,7 +31,7 @@ def monitoring_ready() -> None:
         every_s=EVERY_S,
         config=msgspec.to_builtins(_config(topology)),
         secrets={scheduled.TOKEN_KEY: this_host.secret("collector_token_key")} if has_tokens else {},
-        environment=regions.endpoint_variables() if topology.cloud else {},
+        environment=regions.endpoint_variables() if topology.can(Ability.MANAGE_ACCOUNT) else {},
     )
 
 

@@ -13,9 +13,11 @@ from typing import Any
 
 import pytest
 
-from primetime.cli.role_matrix import Case
+from primetime.cli.role_matrix import Case, matrix
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn import leftovers
+from primetime.drivers.nspawn.state import Network
+from primetime.machines.doctor.leftovers import list_leftovers
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # tests/machine/test_roles.py is the quick look
@@ -156,6 +158,19 @@ def at_work() -> Iterator[subprocess.Popen[str]]:
         process.kill()
         process.wait()
         leftovers.sweep("test-base-bookworm")
+
+
+def test_doctor_takes_the_folder_of_a_running_validate_for_no_leftover() -> None:
+    def reported() -> list[str]:
+        return [what for what, _ in list_leftovers("demo", "demo") if what.startswith("test-between-")]
+
+    try:
+        with matrix.alone("test-between"):
+            Network("test-between-commands").run.mkdir(parents=True)
+            assert reported() == []
+        assert len(reported()) == 1
+    finally:
+        leftovers.sweep("test-between")
 
 
 def test_ctrl_c_leaves_nothing(at_work: subprocess.Popen[str]) -> None:

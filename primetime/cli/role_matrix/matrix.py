@@ -28,7 +28,7 @@ SHARE = 0.8  # of available memory; the rest is for other programs
 @contextmanager
 def alone(prefix: str) -> Iterator[None]:
     """Allow one run of a prefix at a time. Raises PrimetimeError if another one is running."""
-    with file_lock.locked(Network(f"{prefix}-all").command_lock, "validate"):  # `down` removes the lock of a killed run
+    with file_lock.locked(leftovers.run_lock(prefix), "validate"):
         yield
 
 

@@ -44,11 +44,11 @@ def files(system: str, topology: Topology) -> dict[str, str]:
     values = {
         "topology": name,
         "release": release if release in RELEASES else distributions.DEFAULT,
-        "region": topology.cloud.region if topology.cloud else "",
+        "region": topology.region,
     }
     pipeline = filled(f"ci/{system}.txt", **values)
     # Lines that end with this mark get credentials for AWS.
-    pipeline = pipeline.replace(" @aws@", "") if topology.cloud else re.sub(r".* @aws@\n", "", pipeline)
+    pipeline = pipeline.replace(" @aws@", "") if topology.region else re.sub(r".* @aws@\n", "", pipeline)
     return {
         SYSTEMS[system]: pipeline,
         SCRIPT: filled("ci/run.txt", **values),

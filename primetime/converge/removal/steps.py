@@ -18,6 +18,7 @@ from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
+from primetime.topology.abilities import Ability
 
 FOLDER_MODE = "755"
 
@@ -77,7 +78,7 @@ def host_change(
         steps += [Step(Phase.TIDY, f"Delete the data of {label(group)}", _purge(left[group])) for group in left]
         left = {}
     for group in filter(_is_built_in, declared.titles):
-        stale = _stale(roles[group].without(needed), bool(inventory.topology.cloud))
+        stale = _stale(roles[group].without(needed), inventory.topology.can(Ability.ATTACH_VOLUMES))
         name = "Remove files that are no longer declared"
         steps.append(Step(Phase.TIDY, name, _removal(stale, needed), declared.titles[group]))
         roles[group] = roles[group].without(stale)
@@ -99,9 +100,9 @@ def _is_built_in(group: str) -> bool:
     return bool(file) and Path(str(file)).is_relative_to(REPO / "roles")
 
 
-def _stale(unused: Placed, is_cloud: bool) -> Placed:
+def _stale(unused: Placed, has_volumes: bool) -> Placed:
     """Configuration and units. Earlier programs stay for `roll --back`, and on EC2 the units that mount volumes."""
-    places = (OURS[0],) if is_cloud else (OURS[0], OURS[-1])
+    places = (OURS[0],) if has_volumes else (OURS[0], OURS[-1])
     paths = tuple(path for path in unused.paths if path.startswith(places))
     return Placed(tuple(unit for unit in unused.units if f"{UNITS}/{unit}" in paths), paths)
 

@@ -38,6 +38,21 @@ def networks() -> list[str]:
     return sorted(name for name in names if NETWORK_NAME.fullmatch(name))
 
 
+def run_lock(prefix: str) -> Path:
+    """The lock of a `validate`, whose temporary networks have names that start with `prefix`."""
+    return Network(f"{prefix}-all").command_lock  # `down` removes the lock of a killed run
+
+
+def is_in_use(name: str) -> bool:
+    """Whether a running command holds this network, or a `validate` that is between two of its commands."""
+    prefixes = [name[:position] for position, character in enumerate(name) if character == "-"]
+    locks = [
+        Network(name).command_lock,
+        *(run_lock(each) for each in prefixes if NETWORK_NAME.fullmatch(f"{each}-all")),
+    ]
+    return any(map(file_lock.is_locked, locks))
+
+
 def sweep(prefix: str, wait_s: float = 1) -> dict[str, list[str]]:
     """Remove every network whose name starts with `prefix`, even if incomplete: name → what was removed.
 

@@ -26,15 +26,14 @@ def service_discovery(inventory: Inventory, source: str) -> dict[str, Any]:
     {"name", "member_of", "port", "labels"}. `now`: targets of the existing members, in the format of
     prometheus_targets.
     """
-    cloud = inventory.topology.cloud
-    if cloud is None or not inventory.coming:
+    if not inventory.coming:
         return {"scrapes": [], "probes": [], "now": []}
     from primetime.inventory.ec2.resources import BAKE  # imported late: other topologies need nothing of AWS
 
     members = [node for node in inventory.topology.nodes if node.name in inventory.members]
     members = [node for node in members if not inventory.located[node.name].baking]
     return {
-        "region": cloud.region,
+        "region": inventory.topology.region,
         "filters": [
             {"name": f"tag:{OWNER}", "values": [inventory.topology.name]},
             {"name": f"tag:{NAME}", "values": [node.name for node in inventory.coming]},

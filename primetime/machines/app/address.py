@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from primetime.inventory.model import Inventory
 from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 
 WEB = "app/web"
 
@@ -24,17 +25,17 @@ def url(inventory: Inventory) -> str:
 def _reached_at(inventory: Inventory, node: str) -> str:
     """The host's address; on EC2 its public one, if this machine is outside."""
     where = inventory.located[node]
-    return (where.reached_at if inventory.topology.cloud else "") or where.address
+    return (where.reached_at if inventory.topology.can(Ability.MANAGE_ACCOUNT) else "") or where.address
 
 
 def _network_balancer(topology: Topology) -> str:
     """The host name of the load balancer of a scaling group on EC2; empty if there is none."""
-    if not topology.cloud:
+    if not topology.can(Ability.BALANCE):
         return ""
     from primetime.inventory.ec2.resources import aws, find_balancers  # imported late: others need nothing of AWS
 
-    groups = {group.name for group in topology.cloud.groups if group.scales and WEB in group.roles}
-    things = find_balancers(aws(topology.cloud.region), topology.name) if groups else []
+    groups = {group.name for group in topology.scaling_groups if WEB in group.roles}
+    things = find_balancers(aws(topology.region), topology.name) if groups else []
     return next((str(each.extra.address) for each in things if each.kind == "balancer" and each.name in groups), "")
 
 

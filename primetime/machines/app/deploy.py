@@ -25,6 +25,7 @@ from primetime.inventory.live import live
 from primetime.machines.app.hosts import Process, answering, at_once, processes
 from primetime.machines.ec2.architectures import check_release
 from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 from primetime.topology.app import App
 
 POLL_S = 1.0
@@ -155,7 +156,7 @@ def _newcomers(topology: Topology, every: Sequence[Process], progress: Progress)
     """
     joined = []
     known = {process.node for process in every}
-    for process in processes(live(topology)) if topology.cloud else []:
+    for process in processes(live(topology)) if topology.can(Ability.SCALE) else []:
         if process.node in known:
             continue
         try:

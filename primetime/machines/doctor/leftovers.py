@@ -37,7 +37,7 @@ def _leftovers(name: str, topology: str, named: str) -> Iterator[tuple[str, str]
     network = Network(name)
     if project.recorded(name):
         return  # Vagrant manages its machines
-    if file_lock.is_locked(network.command_lock):
+    if leftovers.is_in_use(name):
         return
     down = program.command("down", "--yes", topology=named if name == topology else name)
     records = network.records()

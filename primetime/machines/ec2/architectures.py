@@ -50,5 +50,5 @@ def check_deployed_release(topology: Topology) -> None:
 
 
 def _arm64_app_groups(topology: Topology) -> list[CloudGroup]:
-    groups = cloud_of(topology).groups if topology.cloud else ()
+    groups = topology.instance_groups
     return [group for group in groups if app.ROLE in inventory_groups(list(group.roles)) and of_group(group) == ARM64]

@@ -9,7 +9,7 @@ from primetime.archive.places import bucket_of
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, NEW, OWNER, SHIPPED
 from primetime.machines.ec2 import renewal_policy
-from primetime.topology import Topology, app, ec2_names, inventory_groups
+from primetime.topology import Topology, app, cloud_of, ec2_names, inventory_groups
 from primetime.topology.ec2_account import SSM
 from primetime.topology.ec2_cluster import CloudGroup
 from primetime.topology.flows import Flow, stream_of
@@ -43,8 +43,7 @@ _USE_QUEUES = (
 
 def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str, Any]:
     """Allows: read the bundle and the roles' secrets, find peers, write its own objects, complete its own hooks."""
-    assert topology.cloud
-    begin, region = f"arn:{account.partition}", topology.cloud.region
+    begin, region = f"arn:{account.partition}", topology.region
     bucket = f"{begin}:s3:::{ec2_names.bucket(topology.name, region, account)}"
     parameters = f"{begin}:ssm:{region}:{account.number}:parameter{ec2_names.parameters(topology.name)}"
     scaling = f"{begin}:autoscaling:{region}:{account.number}:autoScalingGroup:*:autoScalingGroupName"
@@ -60,7 +59,7 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         statements.append(_allow(["ec2:DescribeAvailabilityZones"], ["*"]))
     if READY in group.roles:
         statements.append(_allow(_DESCRIBE_SCHEDULE, ["*"]))
-    if topology.cloud.access.kind == SSM:
+    if cloud_of(topology).access.kind == SSM:
         statements.append(_allow(_SSM_AGENT, ["*"]))
     if {"hdfs/namenode", "hdfs/journalnode"} & set(group.roles):  # records whether HDFS was ever formatted
         statements.append(_allow(["s3:GetObject", "s3:PutObject"], [f"{bucket}/{ec2_names.RECORDS}/*"]))
@@ -134,8 +133,8 @@ def _streams(flows: list[Flow], account: Account) -> list[str]:
 
 def _app_statements(topology: Topology, account: Account) -> Iterator[dict[str, Any]]:
     """Access to the app's queues (including dead letters) and buckets."""
-    assert topology.cloud and topology.app
-    begin, region = f"arn:{account.partition}", topology.cloud.region
+    assert topology.app
+    begin, region = f"arn:{account.partition}", topology.region
     if topology.app.queues:
         queues = f"{begin}:sqs:{region}:{account.number}:{ec2_names.group(topology.name, '*')}"
         yield _allow([f"sqs:{action}" for action in _USE_QUEUES], [queues])

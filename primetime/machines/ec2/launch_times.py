@@ -16,7 +16,6 @@ from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2.launch_failures import activities
 from primetime.topology import Topology
-from primetime.topology.ec2_schedule import collecting
 from primetime.topology.shows import PEOPLE_S, Show
 
 LENGTHEN = "raise it in the topology, then run `up`, which updates the scheduled actions"
@@ -48,7 +47,7 @@ class Launches:
 
 def of_collectors(services: Aws, topology: Topology) -> Launches:
     """Launches of the group that scales with the shows; empty if there is no such group or it is not up."""
-    group = collecting(topology.cloud) if topology.cloud else None
+    group = topology.scaling_collectors
     marks = {OWNER: topology.name, NAME: group.name} if group else {}
     found = services.scaling.list_auto_scale_groups(ex_tags=marks)[:1] if group else []
     return measured([each for one in found for each in activities(services, one.name)])

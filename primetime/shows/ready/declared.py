@@ -16,7 +16,8 @@ from primetime.machines import notifications
 from primetime.rolespec import alerts
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
-from primetime.topology import Topology, ec2_names, ec2_schedule, inventory_groups, schedule
+from primetime.topology import Topology, cloud_of, ec2_names, inventory_groups, schedule
+from primetime.topology.abilities import Ability
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import Broadcast
@@ -91,13 +92,13 @@ class Occasion:
 
 def declared_by(topology: Topology) -> Declared:
     """The demands of a topology as it was loaded, without members of scaling groups."""
-    cloud, collector = topology.cloud, phones.settings(topology)
+    collector = phones.settings(topology)
     hosts = {group: len(topology.in_group(group)) for group in topology.all_groups()}
-    for each in cloud.groups if cloud else ():
-        for name in inventory_groups(list(each.roles)) if each.scales else ():
+    for each in topology.scaling_groups:
+        for name in inventory_groups(list(each.roles)):
             hosts[name] = hosts.get(name, 0) + (each.most or 0)
-    group = ec2_schedule.collecting(cloud) if cloud else None
-    if cloud and group:
+    cloud = cloud_of(topology) if topology.can(Ability.MANAGE_ACCOUNT) else None
+    if cloud and (group := topology.scaling_collectors):
         scaling = Scaling(cloud.region, ec2_names.group(topology.name, group.name), group.most or 0)
         needs = {show.name: schedule.collectors(show, len(cloud.zones), group.cores, FIGURES) for show in cloud.shows}
     else:
@@ -145,8 +146,7 @@ def _fixed_collectors(show: Show, cores: int) -> int:
 
 def _cores(topology: Topology) -> int:
     """The cores that the smallest fixed collector can use: one for each worker, unless its host has fewer."""
-    groups = topology.cloud.groups if topology.cloud else ()
-    limits = [group.cores for group in groups if "collector" in group.roles]
+    limits = [group.cores for group in topology.instance_groups if "collector" in group.roles]
     limits += [math.ceil(node.cpus) for node in topology.in_group("collector") if node.cpus]
     return min(filter(None, [*limits, phones.settings(topology).workers]), default=Load.cores)
 

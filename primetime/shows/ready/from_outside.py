@@ -28,7 +28,7 @@ from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.entrance import Way
 from primetime.shows.ready.gauges import Gauges, Latest
 from primetime.shows.ready.result import Check, NotChecked, Readiness, listed, run_checks, skipped
-from primetime.topology import Topology, ec2_schedule
+from primetime.topology import Topology, cloud_of
 from primetime.topology.abilities import Ability
 from primetime.verify import drift
 
@@ -131,7 +131,7 @@ class _Run:
     def _own_addresses(self) -> set[str]:
         if self.topology.can(Ability.SHARE_SERVERS):
             return set()  # servers are often behind address translation; the burst shows where the name leads
-        if self.topology.cloud:
+        if self.topology.can(Ability.BALANCE):
             return {address for address, _ in phones.resolve(self._way_in)}
         nodes = self.topology.in_group("balancer") or self.topology.in_group("collector")
         return {self._inventory.located[node.name].address for node in nodes if node.name in self._inventory.located}
@@ -143,12 +143,12 @@ class _Run:
 
     def _quotas(self) -> str:
         """The quotas of `plan`, with as many collectors as this show needs."""
-        cloud = self.topology.cloud
-        if cloud is None:
+        if not self.topology.can(Ability.MANAGE_ACCOUNT):
             raise NotChecked("the topology is not on EC2")
+        cloud = cloud_of(self.topology)
         groups = tuple(
             replace(each, most=max(each.least or 0, min(each.most or 0, self.occasion.collectors)))
-            if each == ec2_schedule.collecting(cloud) and self.occasion.broadcast
+            if each == self.topology.scaling_collectors and self.occasion.broadcast
             else each
             for each in cloud.groups
         )
@@ -167,7 +167,7 @@ class _Run:
     def _drift(self) -> str:
         """`plan` on EC2, then `verify --drift`."""
         topology = self.topology
-        if topology.cloud and (differences := self._differences_at_aws()):
+        if topology.can(Ability.MANAGE_ACCOUNT) and (differences := self._differences_at_aws()):
             raise PrimetimeError(
                 f"AWS differs: {listed(differences)}", f"review {topology.command('plan')}, and apply it"
             )
@@ -188,9 +188,8 @@ class _Run:
 
     def _differences_at_aws(self) -> list[str]:
         """Without the collectors' actions, which `calendar` checks, and without actions after the show."""
-        assert self.topology.cloud
         plan = preview.make_plan(preview.services(self.topology), self.topology).plan
-        collectors, broadcast = ec2_schedule.collecting(self.topology.cloud), self.occasion.broadcast
+        collectors, broadcast = self.topology.scaling_collectors, self.occasion.broadcast
 
         def matters(resource: Resource) -> bool:
             if resource.kind != "action":

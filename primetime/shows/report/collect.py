@@ -23,7 +23,8 @@ from primetime.shows.report import stored, time_range
 from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.summary import ReportData, certificates, rehearsed, size, watch
 from primetime.shows.vote_results import results
-from primetime.topology import Topology
+from primetime.topology import Topology, cloud_of
+from primetime.topology.abilities import Ability
 from primetime.topology.capacity import Load
 from primetime.topology.schedule import Broadcast, broadcasts
 
@@ -78,7 +79,7 @@ def _totals(evening: ReportData, inventory: Inventory, records: Path) -> None:
 
 
 def _latest_broadcast(topology: Topology, show: str, now: datetime) -> list[Broadcast]:
-    every = topology.cloud.shows if topology.cloud else ()
+    every = cloud_of(topology).shows if topology.can(Ability.SCALE) else ()
     earliest = min((each.start for each in every), default=None)
     if earliest is None:
         return []

@@ -242,9 +242,9 @@ def size(evening: ReportData, topology: Topology, crowd: Load | None) -> None:
 
 def _members(topology: Topology, group: str) -> int:
     """Number of hosts in an inventory group; for scaling groups the maximum."""
-    if topology.cloud is None:
+    if not topology.instance_groups:
         return len(topology.in_group(group))
-    return sum(each.most or each.count or 0 for each in topology.cloud.groups if label(group) in each.roles)
+    return sum(each.most or each.count or 0 for each in topology.instance_groups if label(group) in each.roles)
 
 
 def _largest(rehearsals: Sequence[Rehearsed]) -> Load | None:

@@ -13,7 +13,8 @@ from primetime.core.suggestions import suggestion
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.secret import Secret
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import Topology, app, inventory_groups
+from primetime.topology import Topology, app, cloud_of, inventory_groups
+from primetime.topology.abilities import Ability
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
 from primetime.topology.secrets.value import Value
@@ -25,12 +26,12 @@ if TYPE_CHECKING:
 
 def store(topology: Topology) -> Store | ParameterStore | ServerStore:
     """The store of a topology's secrets: SecureString parameters on EC2, its servers, or a file in PRIMETIME_HOME."""
-    if topology.cloud:
+    if topology.can(Ability.KEEP_STATE):
         from primetime.topology.secrets.parameters import (
             ParameterStore,  # imported late: other topologies need nothing of AWS
         )
 
-        return ParameterStore(topology.name, topology.cloud.region, topology.cloud.tags)
+        return ParameterStore(topology.name, topology.region, cloud_of(topology).tags)
     file = Store(home() / "secrets" / f"{topology.name}.secrets", Key(home() / "keys" / f"{topology.name}.key"))
     if topology.servers:
         from primetime.topology.secrets.on_servers import ServerStore  # imported late: slow
@@ -55,7 +56,7 @@ def key_holders(topology: Topology) -> list[str]:
 def declared(topology: Topology) -> dict[str, tuple[str, Secret]]:
     """Name → (owner, secret) of every secret that the topology's roles and its app declare."""
     groups = topology.all_groups()
-    for each in topology.cloud.groups if topology.cloud else ():
+    for each in topology.instance_groups:
         groups += [group for group in inventory_groups(list(each.roles)) if group not in groups]
     of_app = topology.app.declared_secrets() if topology.app else []
     return {
@@ -132,7 +133,7 @@ def value(topology: Topology, name: str) -> Value:
     """The value of a secret. PrimetimeError if it is not set."""
     found = store(topology).get(require_declared(topology, name))
     if found is None:
-        if not topology.cloud:  # machines on EC2 may not list secrets
+        if not topology.can(Ability.KEEP_STATE):  # machines on EC2 may not list secrets
             check(topology)
         raise PrimetimeError(
             f"Secret {name} of {topology.name} is not set",

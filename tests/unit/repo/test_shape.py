@@ -70,6 +70,12 @@ def test_every_group_is_deployed_by_one_line_of_deploy_py() -> None:
     assert daemons <= deployed
 
 
+def test_code_asks_for_an_ability_and_not_whether_a_topology_is_in_the_cloud() -> None:
+    sources = [*REPO.glob("primetime/**/*.py"), *REPO.glob("roles/*/*.py")]
+    asking = [path for path in sources if re.search(r"topology\.cloud\b", path.read_text())]
+    assert asking == [REPO / "primetime" / "topology" / "__init__.py"]
+
+
 def test_no_two_daemons_of_a_demo_host_want_the_same_port() -> None:
     for node in load("demo").nodes:
         ports = [
