@@ -39,7 +39,7 @@ DEFECTS = {
         (
             (
                 "roles/redis/deploy.py",
-                '        _if=restart_due("primetime-redis", config, unit, script, reads=CONFIG),\n',
+                '        _if=restart_due("primetime-redis", config, unit, script, *following, reads=CONFIG),\n',
                 "",
             ),
         ),
@@ -58,7 +58,7 @@ DEFECTS = {
         "collector-1: base: nothing undeclared listens (something listens on 8099 (tcp)",
     ),
     "zookeeper": Defect(
-        (("roles/java/deploy.py", 'group=daemon.user, mode="750")', 'group=daemon.user, mode="755")'),),
+        (("roles/java/deploy.py", 'user=daemon.user, mode="750")', 'user=daemon.user, mode="755")'),),
         "verify",
         "zookeeper-1: zookeeper: data is private",
     ),
@@ -129,7 +129,7 @@ def test_planted_defects_leave_nothing_and_end_with_3(defective: tuple[int, dict
 def test_a_leaked_secret_is_reported_and_its_host_can_be_kept(tmp_path: Path) -> None:
     repository = copy_of_the_repository(tmp_path / "primetime")
     deploy, put = "roles/redis/deploy.py", '    config = files.template(\n        name="Write redis.conf"'
-    leak = 'src=StringIO(here.secret("redis_controller").text), dest="/etc/leak", mode="644"'
+    leak = 'src=StringIO(this_host.secret("redis_controller").text), dest="/etc/leak", mode="644"'
     plant(repository, deploy, put, f'    files.put(name="Leak", {leak})\n{put}')
     plant(repository, deploy, "import json", "import json\nfrom io import StringIO")
     try:
@@ -152,7 +152,7 @@ def at_work() -> Iterator[subprocess.Popen[str]]:
     command = [REPO / "bin" / "primetime", "validate", "base", "--on", "bookworm", "--name", NAME, "--keep"]
     process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     try:
-        wait_for(lambda: any("runs" in thing for thing in leftovers.find("test-base-bookworm")), "its host")
+        wait_for(lambda: any("is running" in thing for thing in leftovers.find("test-base-bookworm")), "its host")
         yield process
     finally:
         process.kill()
