@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import os
 import signal
-import subprocess
 import urllib.request
 from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -24,38 +22,16 @@ from primetime.stage.director import Director
 from primetime.stage.session_state import StateFile
 from primetime.topology import load
 from tests.conftest import Demo
+from tests.support.hosts.live_page import GOAL, ask, by_hand
 from tests.support.waiting import wait_for
 
-SCALE = 50
-GOAL = 1_000_000 // SCALE
-
 pytestmark = pytest.mark.long
-
-
-@contextmanager
-def by_hand(demo: Demo) -> Iterator[str]:
-    """Where a stage of the demo is, which has ended by Ctrl-C after the block and says that nothing is left."""
-    command = [str(demo.repository / "bin" / "primetime"), "stage", "-t", str(demo.topology), "--json"]
-    words = ["--port", str(free_port()), "--scale", f"1:{SCALE}"]
-    with subprocess.Popen([*command, *words], stdout=subprocess.PIPE, text=True, env=dict(os.environ)) as process:
-        assert process.stdout
-        yield json.loads(process.stdout.readline())["url"]
-        process.send_signal(signal.SIGINT)
-        assert process.wait(60) == 0
 
 
 @pytest.fixture
 def url(demo: Demo) -> Iterator[str]:
     with by_hand(demo) as found:
         yield found
-
-
-def ask(url: str, path: str, method: str = "GET") -> dict[str, Any]:
-    parts = urlsplit(url)
-    request = urllib.request.Request(f"http://{parts.netloc}{path}", method=method)
-    request.add_header("Authorization", f"Bearer {parts.fragment}")
-    with urllib.request.urlopen(request, timeout=20) as answer:
-        return dict(json.load(answer))
 
 
 def test_a_burst_moves_the_numbers_and_they_agree_with_the_ledger(demo: Demo, url: str) -> None:

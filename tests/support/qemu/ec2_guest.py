@@ -28,6 +28,7 @@ from primetime.drivers.aws.tags import SPOOL_DEVICE
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.qemu import image
 from tests.support.qemu.guest import MAC, Guest, Hardware, Network, running
+from tests.support.servers import time_server
 
 NETWORK, GATEWAY = "172.20.0.0/20", "172.20.255.2"  # for the topology's `network` and `controllers`
 # QEMU only forwards addresses of its own network. This one has the topology's, the metadata service and AWS.
@@ -40,15 +41,6 @@ _PACKAGES = (
     *("cloud-guest-utils", "systemd-resolved", "libnss-myhostname", "netplan.io", "apparmor", "systemd-timesyncd"),
     *("ca-certificates", "e2fsprogs", "locales", "procps", "iproute2", "unattended-upgrades"),
 )
-_TIME_SERVER = """\
-import socket, struct, time
-server = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-server.bind(("169.254.169.123", 123))
-while True:
-    request, client = server.recvfrom(512)
-    now = struct.pack(">Q", int((time.time() + 2208988800) * 2**32))
-    server.sendto(struct.pack(">4B2I4s", 0x24, 1, 4, 246, 0, 0, b"TEST") + now + request[40:48] + now + now, client)
-"""
 # In a network namespace, since the guest's checks allow no undeclared port.
 _TIME_UNIT = """\
 [Service]
@@ -59,13 +51,13 @@ ExecStartPre=ip route add 169.254.169.123 dev time
 ExecStartPre=ip -n time address add 169.254.169.123 dev time
 ExecStartPre=ip -n time link set time up
 ExecStartPre=ip -n time route add default dev time
-ExecStart=ip netns exec time python3 -I -S /opt/time-server.py
+ExecStart=ip netns exec time python3 -I -S /opt/time-server.py 169.254.169.123
 TimeoutStartSec=infinity
 [Install]
 WantedBy=multi-user.target
 """
 _FILES = {
-    "/opt/time-server.py": _TIME_SERVER,
+    "/opt/time-server.py": Path(time_server.__file__).read_text(),
     "/etc/systemd/system/time-server.service": _TIME_UNIT,
     "/etc/systemd/network/10-netplan-eth0.network.d/route.conf": f"[Route]\nGateway={GATEWAY}\nGatewayOnLink=yes\n",
     "/etc/udev/rules.d/70-ebs.rules": (

@@ -1,7 +1,7 @@
 """A virtual machine in QEMU, with software emulation, so it needs no KVM.
 
 Its network is QEMU's own, in restricted mode: QEMU refuses or drops everything that the guest sends, except to the
-addresses in `Network.services`. Those end on this machine's loopback.
+addresses in `Network.services`. Those end on this machine's loopback. With a `Cable`, it is on a bridge of local hosts.
 
 A power cut loses the guest's page cache. It does not lose writes that have reached the disk without a flush.
 """
@@ -50,6 +50,14 @@ class Network:
 
 
 @dataclass(frozen=True)
+class Cable:
+    """A connection to a bridge. The guest's image must configure `address`."""
+
+    bridge: str
+    address: str
+
+
+@dataclass(frozen=True)
 class Hardware:
     """`volumes`: NVMe serial number → raw file, beside the root disk. `smbios`: fields of the system's record."""
 
@@ -62,10 +70,13 @@ class Hardware:
 class Guest:
     """A guest with its disk and console log in `folder`. `ports`: the guest's port → port on 127.0.0.1."""
 
-    def __init__(self, folder: Path, image: Image, network: Network, hardware: Hardware) -> None:
+    def __init__(self, folder: Path, image: Image, network: Network | Cable, hardware: Hardware) -> None:
         self._folder, self._image, self._network, self._hardware = folder, image, network, hardware
         self._process: subprocess.Popen[bytes] | None = None
-        self.ports = {port: free_port() for port in (SSH, *network.ports)}
+        if isinstance(network, Cable):
+            self._address, self.ports = network.address, {SSH: SSH}
+        else:
+            self._address, self.ports = "127.0.0.1", {port: free_port() for port in (SSH, *network.ports)}
         private, public = key_pair(Ed25519PrivateKey.generate(), "test")
         write_text(folder / "key", private, mode=0o600)
         self.disk = image.copy_disk(folder / "root.raw", {"/root/.ssh/authorized_keys": public.strip() + "\n"})
@@ -91,6 +102,11 @@ class Guest:
 
     def _netdev(self) -> str:
         network = self._network
+        if isinstance(network, Cable):  # the device ends with QEMU
+            write_text(
+                plug := self._folder / "plug", f'#!/bin/sh\nip link set "$1" master {network.bridge} up\n', mode=0o700
+            )
+            return f"tap,id=net,script={plug},downscript=no"
         options = ["user", "id=net", "restrict=on", "ipv6=off", f"net={network.cidr}", f"host={network.gateway}"]
         options += [f"dns={network.name_server}", f"dhcpstart={network.address}"]
         options += [f"hostfwd=tcp:127.0.0.1:{outer}-{network.address}:{inner}" for inner, outer in self.ports.items()]
@@ -122,12 +138,12 @@ class Guest:
         self.wait_until(lambda: self.attempt("true").returncode == 0, "ssh answers")
 
     def ssh(self, *words: str, options: Sequence[str] = ()) -> list[str]:
-        """The command line of ssh as root. A guest makes its own host key, and only loopback reaches it."""
+        """The command line of ssh as root. A guest makes its own host key, and only this machine reaches it."""
         command = ["ssh", "-F", "/dev/null", "-i", str(self._folder / "key"), "-p", str(self.ports[SSH]), *options]
         settings = ("BatchMode=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR")
         for setting in (*settings, "ConnectTimeout=60", "ExitOnForwardFailure=yes"):
             command += ["-o", setting]
-        return [*command, "root@127.0.0.1", *words]
+        return [*command, f"root@{self._address}", *words]
 
     def attempt(self, command: str) -> subprocess.CompletedProcess[str]:
         """Run a shell command that may fail."""
@@ -154,7 +170,7 @@ class Guest:
 
 
 @contextmanager
-def running(folder: Path, image: Image, network: Network, hardware: Hardware) -> Iterator[Guest]:
+def running(folder: Path, image: Image, network: Network | Cable, hardware: Hardware) -> Iterator[Guest]:
     """A guest that is booting. After the block it is off, and its root disk is deleted."""
     guest = Guest(folder, image, network, hardware)
     try:

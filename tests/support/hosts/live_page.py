@@ -1,0 +1,41 @@
+"""The live page of a running cluster, started with `stage`."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from urllib.parse import urlsplit
+
+from bench.ports import free_port
+from tests.conftest import Cli
+
+SCALE = 50
+GOAL = 1_000_000 // SCALE  # updates of a burst
+
+
+@contextmanager
+def by_hand(cli: Cli) -> Iterator[str]:
+    """The address of the page. After the block, Ctrl-C ends it with exit code 0."""
+    command = [str(cli.repository / "bin" / "primetime"), "stage", "-t", str(cli.topology), "--json"]
+    words = ["--port", str(free_port()), "--scale", f"1:{SCALE}"]
+    with subprocess.Popen([*command, *words], stdout=subprocess.PIPE, text=True, env=dict(os.environ)) as process:
+        assert process.stdout
+        try:
+            yield json.loads(process.stdout.readline())["url"]
+        finally:
+            process.send_signal(signal.SIGINT)
+        assert process.wait(60) == 0
+
+
+def ask(url: str, path: str, method: str = "GET") -> dict[str, Any]:
+    parts = urlsplit(url)
+    request = urllib.request.Request(f"http://{parts.netloc}{path}", method=method)
+    request.add_header("Authorization", f"Bearer {parts.fragment}")
+    with urllib.request.urlopen(request, timeout=20) as answer:
+        return dict(json.load(answer))
