@@ -55,6 +55,7 @@ class Record:
     left: Mapping[str, Placed] = field(default_factory=dict)
     spool: str = ""  # the folder of the host's spool, if it has or had one
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
+    regions: int = 0  # hbase_regions_per_server, on the hosts of HBase's masters
 
     def text(self) -> str:
         return json.dumps({"format": FORMAT, **asdict(self)})
@@ -71,7 +72,7 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
             {group: Placed(**{name: tuple(items) for name, items in placed.items()}) for group, placed in part.items()}
             for part in (content["roles"], content["left"])
         )
-        return Record(roles, left, content["spool"], dict(content.get("ports", {})))
+        return Record(roles, left, content["spool"], dict(content.get("ports", {})), content.get("regions", 0))
     except (IndexError, ValueError, KeyError, TypeError):
         return _inferred([line for line in lines if line.startswith("primetime-")], groups, settings)
 

@@ -22,6 +22,7 @@ def refusals(inventory: Inventory, records: Mapping[str, Record], ask: Ask, purg
     """A sentence with the next step for each refused change of the hosts in `records`."""
     topology = inventory.topology
     yield from store_ports.refusals(inventory, records, ask)
+    yield from _other_regions(inventory, records)
     for node in topology.nodes:
         if (record := records.get(node.name)) is None:
             continue
@@ -84,3 +85,18 @@ def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[st
             "without it: to accept that, converge without the role first, then add it to the other host"
         )
     return ""
+
+
+def regions_of(inventory: Inventory, node: NodeSpec) -> int:
+    """The regions for each RegionServer with which a host would create the table of events; 0 if it creates none."""
+    return int(value("hbase", "regions_per_server", inventory.settings(node))) if "hbase_master" in node.groups else 0
+
+
+def _other_regions(inventory: Inventory, records: Mapping[str, Record]) -> Iterator[str]:
+    for node in inventory.topology.in_group("hbase_master"):
+        if (before := records.get(node.name, Record()).regions) not in (0, regions_of(inventory, node)):
+            yield (
+                f"{node.name}: hbase_regions_per_server cannot change, because the table of events exists: "
+                f"declare {before} again; to change it, restore a backup in a new cluster"
+            )
+            return

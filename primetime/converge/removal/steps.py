@@ -57,7 +57,8 @@ def recorded_only(inventory: Inventory, node: NodeSpec, before: Record, declared
     }
     left = {group: placed for group, placed in before.left.items() if group not in roles}
     spool = before.spool or refusals.spool_of(inventory, node)
-    return Record({**before.roles, **roles}, left, spool, store_ports.declared(inventory, node))
+    ports, regions = store_ports.declared(inventory, node), refusals.regions_of(inventory, node)
+    return Record({**before.roles, **roles}, left, spool, ports, regions)
 
 
 def host_change(
@@ -83,7 +84,7 @@ def host_change(
         steps.append(Step(Phase.TIDY, name, _removal(stale, needed), declared.titles[group]))
         roles[group] = roles[group].without(stale)
     steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, ask)))
-    after = Record(roles, left, spool or ("" if purge else before.spool), during.ports)
+    after = Record(roles, left, spool or ("" if purge else before.spool), during.ports, during.regions)
     return HostChange(tuple(step for step in steps if step.commands), during, after)
 
 
