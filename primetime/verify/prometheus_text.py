@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 
 SAMPLE = re.compile(r"([a-zA-Z_:][a-zA-Z0-9_:]*(?:\{.*\})?) (\S+)")
 
 
 def samples(address: str, port: int, path: str = "/metrics") -> dict[str, float]:
     """All samples of an exporter, by name and labels as written. Raises OSError if it does not answer."""
-    with http_client.urlopen(f"http://{address}:{port}{path}", timeout=10) as answer:
+    with http_client.urlopen(f"http://{address}:{port}{path}", timeout=scale_by_load(10)) as answer:
         return read(answer.read().decode())
 
 

@@ -148,7 +148,7 @@ _READ = """
 import socket, sys
 _, _, address, path = sys.argv[1].split("/", 3)
 host, _, port = address.rpartition(":")
-with socket.create_connection((host, int(port)), 5) as http:
+with socket.create_connection((host, int(port)), float(sys.argv[2])) as http:
     http.sendall(f"GET /{path} HTTP/1.0\\r\\nHost: {address}\\r\\n\\r\\n".encode())
     head, _, body = b"".join(iter(lambda: http.recv(65536), b"")).partition(b"\\r\\n\\r\\n")
 if head.split()[1:2] != [b"200"]:
@@ -159,4 +159,4 @@ sys.stdout.buffer.write(body)
 
 def read(host: Any, url: str) -> str:
     """Get a URL from the host itself, for ports that this machine cannot reach."""
-    return str(host.check_output("python3 -IS -c %s %s", _READ, url))
+    return str(host.check_output("python3 -IS -c %s %s %s", _READ, url, str(scale_by_load(5))))

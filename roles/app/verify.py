@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from roles.app.settings import AppWeb
 
@@ -43,7 +44,9 @@ def test_the_haproxy_configuration_is_valid(host: Any) -> None:
 def _ready(node: LiveNode) -> str:
     """Its answer to the balancer's health check."""
     try:
-        with http_client.urlopen(f"http://{node.address}:{node.settings(AppWeb).port}/ready", timeout=10) as answer:
+        with http_client.urlopen(
+            f"http://{node.address}:{node.settings(AppWeb).port}/ready", timeout=scale_by_load(10)
+        ) as answer:
             return str(answer.read().decode().strip())
     except urllib.error.HTTPError as error:
         return str(error.read().decode().strip())

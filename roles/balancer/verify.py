@@ -5,6 +5,7 @@ import urllib.error
 from typing import Any
 
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 from primetime.inventory import phones
 from primetime.topology import load
 from primetime.verify import LiveNode
@@ -16,7 +17,7 @@ _STATE = re.compile(r'haproxy_server_status\{proxy="(collectors\w*)",server="([^
 
 
 def _get(node: LiveNode, port: int, path: str) -> str:
-    with http_client.urlopen(f"http://{node.address}:{port}{path}", timeout=10) as answer:
+    with http_client.urlopen(f"http://{node.address}:{port}{path}", timeout=scale_by_load(10)) as answer:
         return str(answer.read().decode())
 
 
@@ -51,7 +52,7 @@ def test_forwards_https_to_a_collector(node: LiveNode) -> None:
     if trust is None:
         return
     url = f"https://{node.address}:{node.settings(Balancer).https_port}/ready"
-    with http_client.urlopen(url, timeout=10, context=trust.context()) as answer:
+    with http_client.urlopen(url, timeout=scale_by_load(10), context=trust.context()) as answer:
         assert answer.read() == b"ready\n"
 
 

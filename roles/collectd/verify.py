@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from primetime.core import http_client
-from primetime.core.waiting import wait_while
+from primetime.core.waiting import scale_by_load, wait_while
 from primetime.rolespec.settings import from_data
 from primetime.verify import LiveNode
 from primetime.verify.prometheus_text import read as samples
@@ -70,7 +70,7 @@ def test_prometheus_has_metrics_from_every_host(node: LiveNode, network: Any) ->
     url = f"http://{watcher.address}:{settings.prometheus_port}/api/v1/query?{query}"
 
     def unknown() -> list[str]:
-        with http_client.urlopen(url, timeout=10) as answer:
+        with http_client.urlopen(url, timeout=scale_by_load(10)) as answer:
             found = {each["metric"]["host"] for each in json.load(answer)["data"]["result"]}
         return [name for name in names if name not in found]
 

@@ -4,7 +4,7 @@ from typing import Any
 
 from primetime.core import http_client
 from primetime.core.event import ULID
-from primetime.core.waiting import wait_for
+from primetime.core.waiting import scale_by_load, wait_for
 from primetime.inventory import phones
 from primetime.topology import load
 from primetime.verify import LiveNode
@@ -15,7 +15,7 @@ GROUP = "collector"
 
 
 def _request(node: LiveNode, method: str, path: str, body: str | None = None, show: str = "") -> tuple[int, str]:
-    connection = http_client.Connection(node.address, node.settings(Collector).port, timeout=10)
+    connection = http_client.Connection(node.address, node.settings(Collector).port, timeout=scale_by_load(10))
     try:
         connection.request(
             method, path, body, phones.headers(load(node.data["topology"]), show or node.data["shows"][0])
@@ -43,7 +43,9 @@ def test_is_ready_for_https_traffic(node: LiveNode) -> None:
     settings, trust = node.settings(Collector), phones.trust(load(node.data["topology"]))
     if trust is None:
         return
-    connection = http_client.Connection(node.address, settings.https_port, timeout=10, context=trust.context())
+    connection = http_client.Connection(
+        node.address, settings.https_port, timeout=scale_by_load(10), context=trust.context()
+    )
     try:
         connection.request("GET", "/ready")
         assert connection.getresponse().status == 200

@@ -8,6 +8,7 @@ from typing import Any
 from xml.etree import ElementTree
 
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 from primetime.rolespec.settings import settings_classes
 
 RESPONSE_TIMEOUT_S = 10
@@ -16,7 +17,7 @@ RESPONSE_TIMEOUT_S = 10
 def fetch(where: tuple[str, int], path: str) -> bytes:
     """Return the body of a GET request to (address, port). URLError if there is no answer."""
     address, port = where
-    with http_client.urlopen(f"http://{address}:{port}{path}", timeout=RESPONSE_TIMEOUT_S) as answer:
+    with http_client.urlopen(f"http://{address}:{port}{path}", timeout=scale_by_load(RESPONSE_TIMEOUT_S)) as answer:
         return bytes(answer.read())
 
 

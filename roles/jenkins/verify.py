@@ -9,6 +9,7 @@ from typing import Any
 
 from primetime.converge.passwords import hashed
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from roles.jenkins.accounts import MATRIX
 from roles.jenkins.plugins import inactive, locked, look, sums
@@ -28,7 +29,7 @@ def _open(host: Any, node: LiveNode, path: str, user: str = "", password: str = 
     request = urllib.request.Request(f"https://{node.address}:{node.settings(Jenkins).port}{path}")
     if user:
         request.add_header("Authorization", "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode())
-    return http_client.urlopen(request, 20, trusted, redirects=False)
+    return http_client.urlopen(request, scale_by_load(20), trusted, redirects=False)
 
 
 def _status(host: Any, node: LiveNode, path: str, user: str = "", password: str = "") -> int:

@@ -11,7 +11,7 @@ import pytest
 
 from primetime.core import http_client
 from primetime.core.paths import REPO
-from primetime.core.waiting import wait_while
+from primetime.core.waiting import scale_by_load, wait_while
 from primetime.rolespec import alerts
 from primetime.rolespec.endpoints import Endpoint
 from primetime.topology import load
@@ -28,7 +28,7 @@ def _query(node: LiveNode, path: str, **query: str) -> Any:
     """The `data` of a response from Prometheus' API."""
     port = node.settings(Monitoring).prometheus_port
     url = f"http://{node.address}:{port}/api/v1/{path}?{urllib.parse.urlencode(query)}"
-    with http_client.urlopen(url, timeout=10) as answer:
+    with http_client.urlopen(url, timeout=scale_by_load(10)) as answer:
         return json.load(answer)["data"]
 
 
@@ -119,7 +119,7 @@ def test_alerts_reach_alertmanager(node: LiveNode) -> None:
     url = f"http://{node.address}:{settings.alertmanager_port}/api/v2/alerts?filter=alertname%3DWatchdog"
 
     def missing() -> list[str]:
-        with http_client.urlopen(url, timeout=10) as answer:
+        with http_client.urlopen(url, timeout=scale_by_load(10)) as answer:
             heard = [datetime.fromisoformat(alert["updatedAt"]) for alert in json.load(answer)]
         since = datetime.now(UTC) - timedelta(seconds=3 * settings.resend_s)
         return [] if any(at > since for at in heard) else [f"Watchdog did not arrive within {3 * settings.resend_s} s"]
@@ -130,7 +130,9 @@ def test_alerts_reach_alertmanager(node: LiveNode) -> None:
 def test_all_console_pages_load(node: LiveNode) -> None:
     port = node.settings(Monitoring).prometheus_port
     for page in sorted((REPO / "templates" / GROUP / "consoles").glob("*.html")):
-        with http_client.urlopen(f"http://{node.address}:{port}/consoles/{page.name}", timeout=10) as answer:
+        with http_client.urlopen(
+            f"http://{node.address}:{port}/consoles/{page.name}", timeout=scale_by_load(10)
+        ) as answer:
             assert b"</html>" in answer.read(), page.name
 
 

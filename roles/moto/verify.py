@@ -5,6 +5,7 @@ import urllib.request
 from typing import Any
 
 from primetime.core import http_client
+from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from roles.moto.settings import Moto
 
@@ -19,7 +20,7 @@ LIST_QUEUES = {  # moto reads the service's name from the signature
 
 def _request(node: LiveNode, path: str, body: bytes | None = None, headers: dict[str, str] | None = None) -> bytes:
     where = f"http://{node.address}:{node.settings(Moto).port}{path}"
-    with http_client.urlopen(urllib.request.Request(where, body, headers or {}), timeout=10) as answer:
+    with http_client.urlopen(urllib.request.Request(where, body, headers or {}), timeout=scale_by_load(10)) as answer:
         return bytes(answer.read())
 
 

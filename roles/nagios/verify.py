@@ -9,7 +9,7 @@ from typing import Any
 
 from primetime.converge.passwords import hashed
 from primetime.core import http_client
-from primetime.core.waiting import wait_while
+from primetime.core.waiting import scale_by_load, wait_while
 from primetime.rolespec.endpoints import Endpoint
 from primetime.verify import LiveNode
 from roles.nagios.settings import Nagios
@@ -31,7 +31,7 @@ def _response(host: Any, node: LiveNode, path: str, password: str | None = None)
     if password is not None:
         request.add_header("Authorization", "Basic " + base64.b64encode(f"{USER}:{password}".encode()).decode())
     try:
-        with http_client.urlopen(request, timeout=20, context=trusted) as answer:
+        with http_client.urlopen(request, timeout=scale_by_load(20), context=trusted) as answer:
             return int(answer.status), answer.read()
     except urllib.error.HTTPError as refused:
         return refused.code, b""

@@ -8,6 +8,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from primetime.core.waiting import scale_by_load
 from primetime.storage import REDIS_PRIMARY
 from primetime.storage.counts.client import Login, connect, routed
 from primetime.verify import LiveNode
@@ -72,7 +73,7 @@ def test_writes_an_append_only_file(node: LiveNode) -> None:
 def test_refuses_commands_without_a_login(node: LiveNode) -> None:
     once = Retry(NoBackoff(), 0)  # the library would treat a refusal as a broken connection, and retry
     at: dict[str, Any] = {"host": node.address, "port": node.settings(Redis).port}
-    with closing(routed(redis.Redis(**at, retry=once, socket_timeout=RESPONSE_TIMEOUT_S))) as stranger:
+    with closing(routed(redis.Redis(**at, retry=once, socket_timeout=scale_by_load(RESPONSE_TIMEOUT_S)))) as stranger:
         answered = [words for words in UNKNOWN if not _refused(stranger, *words)]
     assert answered == []
 

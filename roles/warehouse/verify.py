@@ -10,6 +10,7 @@ from psycopg import errors
 
 from primetime.core import connections, http_client
 from primetime.core.paths import search_path
+from primetime.core.waiting import scale_by_load
 from primetime.inventory.warehouse_client import libpq_host
 from primetime.storage.warehouse.client import Login
 from primetime.verify import LiveNode
@@ -77,7 +78,7 @@ def test_refuses_a_wrong_password(node: LiveNode) -> None:
 
 
 def test_offers_tls(node: LiveNode) -> None:
-    with closing(connections.connect((node.address, node.settings(Warehouse).port), 10)) as connection:
+    with closing(connections.connect((node.address, node.settings(Warehouse).port), scale_by_load(10))) as connection:
         connection.sendall(SSL_REQUEST)
         assert connection.recv(1) == b"S"
 
@@ -141,7 +142,9 @@ def test_refuses_requests_without_the_token(node: LiveNode) -> None:
 
 def _request_status(node: LiveNode, token: str) -> int:
     """The HTTP status of a request about a viewer."""
-    with closing(http_client.Connection(node.address, node.settings(WarehouseAudience).port, timeout=10)) as connection:
+    with closing(
+        http_client.Connection(node.address, node.settings(WarehouseAudience).port, timeout=scale_by_load(10))
+    ) as connection:
         connection.request("GET", "/viewers/nobody", headers={"Authorization": f"Bearer {token}"})
         return connection.getresponse().status
 

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from primetime.verify.ssh_backend import read
 from roles.java import promises as java
@@ -13,7 +14,7 @@ GROUP = "zookeeper"
 
 QUERY = """
 import socket, sys
-with socket.create_connection((sys.argv[1], int(sys.argv[2])), 5) as connection:
+with socket.create_connection((sys.argv[1], int(sys.argv[2])), float(sys.argv[4])) as connection:
     connection.sendall(sys.argv[3].encode())
     print(connection.makefile().read())
 """
@@ -22,7 +23,8 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2])), 5) as connection:
 def send_command(host: Any, node: LiveNode, word: str) -> str:
     """The answer to a four-letter command, sent from the host, since the port is closed to the control machine."""
     port = node.settings(Zookeeper).client_port
-    return str(host.check_output("python3 -c %s %s %s %s", QUERY, node.address, str(port), word))
+    words = (node.address, str(port), word, str(scale_by_load(5)))
+    return str(host.check_output("python3 -c %s %s %s %s %s", QUERY, *words))
 
 
 def test_answers_ruok(host: Any, node: LiveNode) -> None:
