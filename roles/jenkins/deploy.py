@@ -208,10 +208,4 @@ def _backup(settings: Jenkins) -> None:
         for unit in ("primetime-jenkins-backup.service", timer)
     }
     systemd.daemon_reload(name="Read the changed units of Jenkins' backup", _if=any_reload_due(written.items()))
-    systemd.service(
-        name="Restart the timer of Jenkins' backup on its new time",
-        service=timer,
-        restarted=True,
-        _if=written[timer].did_change,
-    )
     systemd.service(name="Keep the timer of Jenkins' backup running", service=timer, running=True, enabled=True)
