@@ -55,7 +55,7 @@ DEFECTS = {
             ),
         ),
         "verify",
-        "collector-1: base: nothing undeclared listens (something listens on 8099 (tcp)",
+        "collector-1: base: nothing listens on undeclared ports (a process listens on 8099 (tcp)",
     ),
     "zookeeper": Defect(
         (("roles/java/deploy.py", 'user=daemon.user, mode="750")', 'user=daemon.user, mode="755")'),),
