@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import math
 import shlex
+
+from primetime.core.waiting import MAX_LOAD_FACTOR
 
 DRAINING = "/run/primetime-collector/draining"  # the collector drains while this file exists: docs/formats/events.md
 MOVER = "/opt/primetime/bin/java-tool hbase-regionserver org.apache.hadoop.hbase.util.RegionMover"
-STALLED_S = 60
+STALLED_S = 60  # on an idle host
 STUCK_MIN = 2  # a working shipper removes a segment within seconds
 
 # The second wait is for requests that were open when the collector stopped.
 _DRAIN = """
+load=$(($(cut -d. -f1 /proc/loadavg) / $(nproc)))
+limit=$(({stalled_s} * (load < 1 ? 1 : load > {most_load} ? {most_load} : load) + {kept_s}))
 stored() {{
     before= waited=0
     while now=$({segments} | sort); [ -n "$now" ]; do
         [ "$now" = "$before" ] || waited=0
         before=$now waited=$((waited + 1))
-        [ $waited -le {stalled_s} ] || return 1
+        [ $waited -le $limit ] || return 1
         sleep 1
     done
 }}
@@ -26,19 +31,23 @@ if stored; then
     stored && exit
 fi
 rm -f {draining}
-echo "no segment of the spool was stored for {stalled_s} s, so nothing was removed: see the shipper's log" >&2
+echo "no segment of the spool was stored for $limit s, so nothing was removed: see the shipper's log" >&2
 exit 1
 """
 
 
-def drain_spool(spool: str) -> str:
-    """Stops the collector once its events are stored. If that stalls, it fails, and the collector serves again."""
-    return _DRAIN.format(segments=_segments(spool), draining=DRAINING, stalled_s=STALLED_S)
+def drain_spool(spool: str, kept_s: float = 0) -> str:
+    """Stops the collector once its events are stored. If that stalls, it fails, and the collector serves again.
+
+    The shipper keeps a stored segment for `kept_s`.
+    """
+    limits = {"stalled_s": STALLED_S, "most_load": MAX_LOAD_FACTOR, "kept_s": math.ceil(kept_s)}
+    return _DRAIN.format(segments=_segments(spool), draining=DRAINING, **limits)
 
 
-def stuck_segment(spool: str) -> str:
+def stuck_segment(spool: str, kept_s: float = 0) -> str:
     """Prints a segment that the shipper should have stored by now, if there is one."""
-    age = f"$(systemctl -q is-active primetime-shipper && echo -mmin +{STUCK_MIN})"
+    age = f"$(systemctl -q is-active primetime-shipper && echo -mmin +{STUCK_MIN + int(kept_s // 60)})"
     return f"{_segments(spool)} {age} -print -quit || true"
 
 

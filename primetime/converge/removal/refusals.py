@@ -36,7 +36,8 @@ def refusals(inventory: Inventory, records: Mapping[str, Record], ask: Ask, purg
                 "close: remove the setting; it names the port of sshd, and does not change it"
             )
         is_purged = purge and record.spool and not spool_of(inventory, node)
-        if (is_purged or must_drain(inventory, node, record)) and ask(node.name, stuck_segment(record.spool)):
+        stuck = stuck_segment(record.spool, kept_s(inventory, node))
+        if (is_purged or must_drain(inventory, node, record)) and ask(node.name, stuck):
             yield (
                 f"{node.name}: its spool {record.spool} has events that are not being stored: keep its roles and its "
                 f"spool until {topology.command('ledger')} shows that nothing waits"
@@ -85,6 +86,11 @@ def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[st
             "without it: to accept that, converge without the role first, then add it to the other host"
         )
     return ""
+
+
+def kept_s(inventory: Inventory, node: NodeSpec) -> float:
+    """The longest time for which a host's shipper keeps a segment that all sinks have."""
+    return float(value("shipper", "redis_keep_s", inventory.settings(node)))
 
 
 def regions_of(inventory: Inventory, node: NodeSpec) -> int:

@@ -90,7 +90,9 @@ def host_change(
 
 def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[Step]:
     if refusals.must_drain(inventory, node, before):
-        yield Step(Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool),))
+        yield Step(
+            Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool, refusals.kept_s(inventory, node)),)
+        )
     if "hbase_regionserver" in refusals.leaving(node, before) and inventory.topology.in_group("hbase_regionserver"):
         yield Step(Phase.DRAIN, "Move the regions to other hosts", (drains.move_regions(node.name),))
 

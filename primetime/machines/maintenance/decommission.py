@@ -88,7 +88,7 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     spool = refusals.spool_of(inventory, node)
     if spool:
         progress(f"{node.name}: waiting until its spool is stored")
-        run(f"set +e; {drains.drain_spool(spool)}")
+        run(f"set +e; {drains.drain_spool(spool, refusals.kept_s(inventory, node))}")
     run("systemctl stop 'primetime-*.service'")
     driver = driver_for(inventory.topology)
     driver.destroy_node(next(found for found in driver.list_nodes() if found.name == node.name))

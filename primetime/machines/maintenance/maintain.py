@@ -143,7 +143,8 @@ def _hand_over(inventory: Inventory, node: NodeSpec, groups: list[str], progress
     if "collector" in running:
         progress(f"{node.name}: waiting until its spool is stored")
         try:
-            run(f"set +e; {drains.drain_spool(refusals.spool_of(inventory, node))}")
+            spool, kept_s = refusals.spool_of(inventory, node), refusals.kept_s(inventory, node)
+            run(f"set +e; {drains.drain_spool(spool, kept_s)}")
         except PrimetimeError as error:
             logs = inventory.topology.command("logs", "--node", node.name, "--unit", "shipper")
             raise PrimetimeError(f"{node.name}: its spool was not stored", hint=f"see {logs}") from error

@@ -130,3 +130,14 @@ def test_a_collector_is_stopped_only_when_its_spool_is_stored(
     done = subprocess.run(["sh", "-c", drains.drain_spool(str(tmp_path))], capture_output=True)
     outcome = (done.returncode == 0, (tmp_path / "calls").exists(), (tmp_path / "draining").exists())
     assert outcome == (is_stored,) * 3
+
+
+def test_a_drain_waits_for_as_long_as_the_shipper_keeps_a_stored_segment(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(drains, "DRAINING", str(tmp_path / "draining"))
+    monkeypatch.setattr(drains, "STALLED_S", 1)
+    (tmp_path / "1.sealed").touch()
+    fakes = f"systemctl() {{ :; }}; sleep() {{ [ $waited -lt 30 ] || rm {tmp_path}/1.sealed; }}"
+    codes = [subprocess.run(["sh", "-c", fakes + drains.drain_spool(str(tmp_path), s)]).returncode for s in (0, 29.5)]
+    assert codes == [1, 0]
