@@ -13,7 +13,6 @@ from roles.collector.volume import SERVICE, mount_spool
 CONF = "/etc/primetime/collector"
 TLS = "/etc/primetime/collector-tls"  # not in CONF, since a new certificate needs no restart
 RUN = "/run/primetime-collector"  # created by the unit, in memory, to keep nginx's own files off the spool's disk
-NO_CLIENT_HELLO = ("jammy",)  # its Lua module has no hook before the TLS handshake
 LOADED = f"{RUN}/loaded"  # its mtime is the time of the last reload
 
 
@@ -68,7 +67,7 @@ def collector() -> None:
         run_path=RUN,
         lua_path=f"{CONF}/lua",
         tls_path=TLS,
-        admits=settings.handshake_wait_ms and this_host.release() not in NO_CLIENT_HELLO,
+        admits=settings.handshake_wait_ms,
     )
     shown = certificate.kept(settings, TLS)
     unit = files.template(

@@ -27,12 +27,14 @@ CLOCK_S = (1.0, 15.0)  # warning, error: HBase refuses a RegionServer that is 30
 EVERY_ADDRESS = ("0.0.0.0", "*", "::")
 DHCP_PORTS = (68, 546)
 _OLD_REDIS = "redis needs Redis 7 for the rights of its users"
-# Release → inventory group → why its package is too old there.
+# Release → inventory group → why its package is too old or missing there.
 TOO_OLD = {
     "jammy": {
         "redis": _OLD_REDIS,
         "redis_sentinel": _OLD_REDIS,
         "base_exporter": "monitoring needs version 1.4 of the node exporter",
+        "collector": "collector needs nginx's Lua module",  # removed: Launchpad bug 1893753
+        "collectd_agent": "collectd is not packaged",  # Launchpad bug 1971093
     }
 }
 
