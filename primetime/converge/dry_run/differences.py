@@ -69,7 +69,8 @@ def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
     found = hashlib.sha256()
     for command in commands:
         if isinstance(command, FileUploadCommand):
-            found.update(f"{command.dest} {get_file_sha256(command.src)} {_remote(host, command.dest)[0]}\0".encode())
+            source = Path(command.src).name if _is_fetched_later(command.src) else get_file_sha256(command.src)
+            found.update(f"{command.dest} {source} {_remote(host, command.dest)[0]}\0".encode())
         elif isinstance(command, StringCommand):
             found.update(f"{command}\0".encode())  # with secrets masked
     return found.hexdigest()[:16]
@@ -104,8 +105,13 @@ def _difference(host: Host, command: FileUploadCommand, masks: Masks) -> Sequenc
     return [*shown[:MAX_LINES], *([f"... and {plural(more, 'more line')}"] if more > 0 else [])]
 
 
+def _is_fetched_later(source: Any) -> bool:
+    """A dry run fetches no packages, so their tar may be missing. Its name has a digest of them."""
+    return isinstance(source, (str, Path)) and not Path(source).exists()
+
+
 def _local(source: Any) -> list[str] | None:
-    if isinstance(source, (str, Path)) and Path(source).stat().st_size > MAX_BYTES:
+    if _is_fetched_later(source) or (isinstance(source, (str, Path)) and Path(source).stat().st_size > MAX_BYTES):
         return None
     with get_file_io(source, "rb") as file:
         return _lines(file.read())

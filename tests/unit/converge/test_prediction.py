@@ -9,6 +9,7 @@ from pathlib import Path
 import pyinfra
 import pytest
 from pyinfra import host
+from pyinfra.api.command import FileUploadCommand
 from pyinfra.api.config import Config
 from pyinfra.api.connect import connect_all
 from pyinfra.api.inventory import Inventory
@@ -191,3 +192,11 @@ def test_a_difference_shows_lines_without_their_secrets(tmp_path: Path) -> None:
         [difference] = differences(next(iter(state.inventory)), write.commands, masks)
     assert difference.splitlines()[3:] == ["-x = the-old-secret", "+x = ***", "+password = ***"]
     assert services(write.commands) == []
+
+
+def test_a_file_that_only_a_real_converge_fetches_is_shown_and_planned(tmp_path: Path) -> None:
+    [here] = prepared(lambda: None).inventory
+    uploads = [[FileUploadCommand(str(tmp_path / name), str(tmp_path / "debs.tar"))] for name in ("a.tar", "b.tar")]
+    assert digest(here, uploads[0]) != digest(here, uploads[1])
+    (tmp_path / "debs.tar").write_text("left by an interrupted converge")
+    assert "debs.tar: changed" in differences(here, uploads[0], Masks([]))[0]
