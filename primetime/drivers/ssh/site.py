@@ -8,10 +8,12 @@ from __future__ import annotations
 import json
 import shlex
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field, replace
+from functools import cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any, TypeVar
@@ -114,13 +116,17 @@ class Site:
 
     def write(self, name: str, text: str) -> None:
         """Store a record on all servers that answer. They also get other records that they have missed."""
+        with _writing():  # the operations of several hosts write at the same time
+            self._write(name, text)
+
+    def _write(self, name: str, text: str) -> None:
         keepers = self._keepers()
         records = newest(keepers)
         serial, old = records.get(name, (0, None))
         if text != old:  # the time decides if the servers with the last change do not answer now
             records[name] = (max(serial + 1, int(time.time())), text)
         path = f"{on_server.STATE}/records"
-        replace_file = f"cat >{path}.new && sync {path}.new && mv {path}.new {path} && sync {on_server.STATE}"
+        replace_file = f"cat >{path}.$$ && sync {path}.$$ && mv {path}.$$ {path} && sync {on_server.STATE}"
         behind = [each for each in keepers if each.records != records]
         in_parallel(lambda each: each.run(replace_file, f"{json.dumps(records)}\n"), behind)
 
@@ -197,3 +203,9 @@ def _attempt(command: list[str], content: str, within_s: float) -> tuple[int, st
         return 1, "", f"timed out after {within_s:.0f} s"
     refused = [line for line in done.stderr.splitlines() if "open failed" in line]  # by the jump host
     return done.returncode, done.stdout, reason("\n".join(refused) or done.stderr) or f"exit code {done.returncode}"
+
+
+@cache
+def _writing() -> threading.Lock:
+    """Created at its first use, so after a converge has replaced threads by greenlets."""
+    return threading.Lock()
