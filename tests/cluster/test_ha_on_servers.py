@@ -17,6 +17,7 @@ import pytest
 import yaml
 
 from primetime.core.paths import REPO
+from primetime.core.waiting import FACTOR_VARIABLE
 from primetime.drivers.ssh.on_server import STATE
 from roles.base.settings import Clock
 from roles.redis.settings import Redis
@@ -87,6 +88,7 @@ def prepared(folder: Path) -> Iterator[Racks]:
 def racks(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Racks]:
     with prepared(tmp_path_factory.mktemp("racks")) as made, pytest.MonkeyPatch.context() as patch:
         patch.setenv("PRIMETIME_HOME", str(tmp_path_factory.mktemp("home")))
+        patch.setenv(FACTOR_VARIABLE, "10")  # for the emulated guest
         yield made
 
 

@@ -13,7 +13,7 @@ from tests.conftest import Cli
 def declare(folder: Path, name: str) -> Cli:
     """Write the topology and the source of its app into a folder."""
     topology = yaml.safe_load((REPO / "inventories" / "ha.yml").read_text()) | {"name": name}
-    topology["app"] = {"name": name, "source": "app", "health": "/version", "watch": "1s", "drain_within": "1s"}
+    topology["app"] = {"name": "site", "source": "app", "health": "/version", "watch": "1s", "drain_within": "1s"}
     topology["groups"] |= {
         "watch": {"roles": ["monitoring", "logs/store"], "count": 1, "memory_mb": 384},
         "warehouse": {"roles": ["warehouse"], "count": 1, "memory_mb": 512},
