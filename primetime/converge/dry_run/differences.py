@@ -69,7 +69,7 @@ def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
     found = hashlib.sha256()
     for command in commands:
         if isinstance(command, FileUploadCommand):
-            source = Path(command.src).name if _is_fetched_later(command.src) else get_file_sha256(command.src)
+            source = Path(str(command.src)).name if _is_fetched_later(command.src) else get_file_sha256(command.src)
             found.update(f"{command.dest} {source} {_remote(host, command.dest)[0]}\0".encode())
         elif isinstance(command, StringCommand):
             found.update(f"{command}\0".encode())  # with secrets masked
