@@ -25,11 +25,11 @@ export function codes(show, firstSlot, count) {
   return new Int32Array(2 * count).map((_, i) => mix(mix(2 * firstSlot + i) ^ seed))
 }
 
-/** In place. The input is in bit-reversed order. */
+/** In place. The input is in bit-reversed order. The tables are for a transform of twice the size. */
 function fft(re, im, cos, sin) {
   const size = re.length
   for (let half = 1; half < size; half *= 2) {
-    const stride = (size / half) >> 1
+    const stride = (size / half) | 0
     for (let start = 0; start < size; start += 2 * half) {
       for (let a = start, b = start + half, k = 0; a < start + half; a++, b++, k += stride) {
         const x = re[b] * cos[k] + im[b] * sin[k]
@@ -53,24 +53,31 @@ class Ripple {
     this.sin = table(size / 2, (i) => Math.sin((2 * Math.PI * i) / size))
     this.shape = table(size / 2, (i) => Math.sin((2 * Math.PI * ((i * rate) / size - LOW_HZ)) / BAND_HZ))
     this.edges = new Int32Array(BANDS + 1).map((_, band) => Math.ceil(((LOW_HZ + band * BAND_HZ) * size) / rate))
-    this.reversed = new Int32Array(size)
-    for (let i = 1; i < size; i++) this.reversed[i] = (this.reversed[i >> 1] >> 1) | (i & 1 ? size / 2 : 0)
-    this.re = new Float64Array(size)
-    this.im = new Float64Array(size)
+    this.reversed = new Int32Array(size / 2)
+    for (let i = 1; i < size / 2; i++) this.reversed[i] = (this.reversed[i >> 1] >> 1) | (i & 1 ? size / 4 : 0)
+    this.re = new Float64Array(size / 2)
+    this.im = new Float64Array(size / 2)
     this.level = new Float64Array(BANDS)
     this.floor = new Float64Array(BANDS)
   }
 
   measure(frame, out) {
-    const { re, im, level, floor, edges, shape, window, reversed } = this
+    const { re, im, level, floor, edges, shape, window, reversed, cos, sin } = this
     re.fill(0)
     im.fill(0)
-    for (let i = 0; i < frame.length; i++) re[reversed[i]] = frame[i] * window[i]
-    fft(re, im, this.cos, this.sin)
+    // Even samples are the real part and odd ones the imaginary part, so a transform of half the size is enough.
+    for (let i = 0; i < frame.length; i += 2) re[reversed[i >> 1]] = frame[i] * window[i]
+    for (let i = 1; i < frame.length; i += 2) im[reversed[i >> 1]] = frame[i] * window[i]
+    fft(re, im, cos, sin)
     for (let band = 0; band < BANDS; band++) {
       out[band] = level[band] = 0
       for (let bin = edges[band]; bin < edges[band + 1]; bin++) {
-        const magnitude = Math.sqrt(re[bin] * re[bin] + im[bin] * im[bin])
+        const mirror = re.length - bin
+        const oddRe = im[bin] + im[mirror]
+        const oddIm = re[mirror] - re[bin]
+        const x = re[bin] + re[mirror] + oddRe * cos[bin] + oddIm * sin[bin]
+        const y = im[bin] - im[mirror] + oddIm * cos[bin] - oddRe * sin[bin]
+        const magnitude = Math.sqrt(x * x + y * y) / 2
         level[band] += magnitude
         out[band] += magnitude * shape[bin]
       }
@@ -94,15 +101,18 @@ class Ripple {
 function advance(scores, words, sums) {
   let best = 0
   let top = -Infinity
-  for (let i = scores.length - 1; i >= 0; i--) {
+  let kept = 0
+  for (let i = 0, count = scores.length | 0; i < count; i++) {
     const a = words[2 * i]
     const b = words[2 * i + 1]
-    const low = sums[a & 255] + sums[256 + ((a >> 8) & 255)] + sums[512 + ((a >> 16) & 255)] + sums[768 + (a >>> 24)]
-    const high =
-      sums[1024 + (b & 255)] + sums[1280 + ((b >> 8) & 255)] + sums[1536 + ((b >> 16) & 255)] + sums[1792 + (b >>> 24)]
-    const score = (i ? KEEP * scores[i - 1] : 0) + low + high
+    const first = sums[a & 255] + sums[256 | ((a >> 8) & 255)]
+    const second = sums[512 | ((a >> 16) & 255)] + sums[768 | (a >>> 24)]
+    const third = sums[1024 | (b & 255)] + sums[1280 | ((b >> 8) & 255)]
+    const fourth = sums[1536 | ((b >> 16) & 255)] + sums[1792 | (b >>> 24)]
+    const score = kept + (first + second + (third + fourth)) // in pairs, which a processor adds at the same time
+    kept = KEEP * scores[i]
     scores[i] = score
-    if (score > top) {
+    if (score >= top) {
       top = score
       best = i
     }
