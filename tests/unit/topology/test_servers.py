@@ -117,7 +117,7 @@ def test_each_kind_of_provider_states_its_abilities() -> None:
         "RUN_HERE": ["demo"],
         "CREATE_HOSTS": ["demo", "ec2"],
         "SHARE_SERVERS": ["ssh"],
-        "SCALE": ["ec2"],
+        **{name: ["ec2"] for name in ("SCALE", "MANAGE_ACCOUNT", "KEEP_STATE", "BALANCE", "ATTACH_VOLUMES", "FREEZE")},
     }
 
 
