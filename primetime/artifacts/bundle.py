@@ -91,18 +91,18 @@ _COMMON = (
     "core/plurals.py",
 )
 _AWS = ("core/files.py", "core/paths.py", "core/program.py", "drivers/__init__.py", "drivers/aws")
-_METRICS = "agents/metrics_server.py"
+_AGENT = ("agents/metrics_server.py", "agents/signals.py")
 SHIPPER = Bundle(
     "shipper",
     _LOCKS / "shipper.lock",
-    (*_COMMON, *_AWS, _METRICS, "agents/shipper", "storage", "core/loops.py", "core/loops.c"),
+    (*_COMMON, *_AWS, *_AGENT, "agents/shipper", "storage", "core/loops.py", "core/loops.c"),
     precompiled=True,
 )
 STREAMING_SHIPPER = replace(SHIPPER, also=(_LOCKS / "guard.lock",))  # with the dependencies of the AWS client
 STREAM = Bundle(
     "stream",
     _LOCKS / "guard.lock",
-    (*_COMMON, *_AWS, _METRICS, "agents/stream_reader", "storage/kinesis", "storage/protobuf.py"),
+    (*_COMMON, *_AWS, *_AGENT, "agents/stream_reader", "storage/kinesis", "storage/protobuf.py"),
 )
 WAREHOUSE = Bundle(
     "warehouse",
@@ -111,9 +111,9 @@ WAREHOUSE = Bundle(
 )
 SPARK = Bundle("spark", _LOCKS / "spark.lock", (), builder=_LOCKS / "build.lock")
 # guard.lock has the dependencies of the AWS drivers
-WORKER = Bundle("worker", _LOCKS / "guard.lock", (*_COMMON, *_AWS, _METRICS, "agents/worker", "agents/guard"))
+WORKER = Bundle("worker", _LOCKS / "guard.lock", (*_COMMON, *_AWS, *_AGENT, "agents/worker", "agents/guard"))
 MOTO = Bundle("moto", _LOCKS / "moto.lock", ())
-GUARD = Bundle("guard", _LOCKS / "guard.lock", (*_COMMON, *_AWS, _METRICS, "agents/guard", "agents/shipper", "storage"))
+GUARD = Bundle("guard", _LOCKS / "guard.lock", (*_COMMON, *_AWS, *_AGENT, "agents/guard", "agents/shipper", "storage"))
 
 
 def _target(python: str, architecture: str) -> str:

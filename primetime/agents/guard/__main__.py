@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import logging
-import signal
 import sys
 from pathlib import Path
 from threading import Event
@@ -12,6 +11,7 @@ from threading import Event
 from primetime.agents.guard.agent import Agent, HostPaths
 from primetime.agents.guard.decision import CONNECTION_TAIL_S
 from primetime.agents.guard.member import Member
+from primetime.agents.signals import stop_at_sigterm
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ebs_volumes import VolumesDriver
@@ -52,9 +52,7 @@ def main() -> int:
     )
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
-    stop = Event()
-    for signal_ in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(signal_, lambda *_: stop.set())
+    stop = stop_at_sigterm()
     try:
         metadata = Metadata()
         region = _region(metadata, stop)

@@ -9,7 +9,8 @@ import sys
 from pathlib import Path
 
 from primetime.agents.shipper.config import load
-from primetime.agents.shipper.supervisor import Supervisor, stop_at_sigterm
+from primetime.agents.shipper.supervisor import Supervisor
+from primetime.agents.signals import stop_at_sigterm
 from primetime.core.errors import PrimetimeError
 from primetime.storage.spool.directory import exclusive_lock
 

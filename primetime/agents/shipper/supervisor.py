@@ -8,7 +8,6 @@ from __future__ import annotations
 import logging
 import multiprocessing
 import os
-import signal
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -26,6 +25,7 @@ from primetime.agents.shipper.positioned_sink import PositionedSink
 from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.agents.shipper.sink_kinds import kind, lane_names, sink_of
 from primetime.agents.shipper.sink_worker import Lane, Throttle
+from primetime.agents.signals import stop_at_sigterm
 from primetime.storage.spool.directory import Spool
 
 log = logging.getLogger("shipper")
@@ -49,14 +49,6 @@ class _Child:
     deaths: int = 0
     in_a_row: int = 0
     start_s: float = 0.0
-
-
-def stop_at_sigterm() -> Event:
-    """Return an event that SIGTERM and SIGINT set."""
-    stop = Event()
-    for signal_ in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(signal_, lambda *_: stop.set())
-    return stop
 
 
 def _run_lane(config: Config, sinks: Mapping[str, SinkSettings], name: str, supervisor: int) -> None:

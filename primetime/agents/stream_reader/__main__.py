@@ -9,7 +9,6 @@ import hmac
 import json
 import logging
 import os
-import signal
 import sys
 import threading
 import time
@@ -22,6 +21,7 @@ from threading import Event
 from typing import Any
 
 from primetime.agents.metrics_server import MetricsServer
+from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.stream_reader.checkpoints import Checkpoints
 from primetime.agents.stream_reader.collector import Collector, Stopped
 from primetime.agents.stream_reader.reader import Reader, read
@@ -124,9 +124,7 @@ def main() -> int:
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
     config = tomllib.loads(options.config.read_text())
-    stop = Event()
-    for signal_ in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(signal_, lambda *_: stop.set())
+    stop = stop_at_sigterm()
     flows = {name: _create_flow(name, flow, config, stop) for name, flow in config.items() if isinstance(flow, dict)}
     threads = [threading.Thread(target=_run_flow, args=(name, flow, stop), name=name) for name, flow in flows.items()]
     for thread in threads:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import argparse
 import logging
-import signal
 import sys
 import threading
 from pathlib import Path
 
 from primetime.agents.metrics_server import MetricsServer
+from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.worker import config, timer
 from primetime.agents.worker.consumer import Consumer
 from primetime.agents.worker.member import InstanceLifecycle
@@ -24,9 +24,7 @@ def main() -> int:
     parser.add_argument("--config", type=Path, default=Path("/etc/primetime/app/jobs.toml"))
     options = parser.parse_args()
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
-    stop = threading.Event()
-    for signal_ in (signal.SIGTERM, signal.SIGINT):
-        signal.signal(signal_, lambda *_: stop.set())
+    stop = stop_at_sigterm()
     try:
         run(config.load(options.config), stop)
     except PrimetimeError as error:
