@@ -16,7 +16,7 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import host, state
 
 from primetime.core import http_client
-from primetime.core.waiting import wait_for
+from primetime.core.waiting import load_factor, wait_for, wait_while
 from primetime.storage.hbase import HbaseUnavailable, admin
 from primetime.storage.hbase.thrift_gateway import Gateway
 
@@ -47,7 +47,21 @@ def create_tables(
 def _create(gateway: str, port: int, missing: Mapping[str, Sequence[bytes]]) -> None:
     """Create all tables at the same time, because each one waits for HBase."""
     with ThreadPoolExecutor(max_workers=len(missing)) as pool:
-        list(pool.map(lambda table: admin.create_table(gateway, port, table, missing[table]), missing))
+        list(pool.map(lambda table: create_after_start(gateway, port, table, missing[table]), missing))
+
+
+def create_after_start(gateway: str, port: int, table: str, splits: Sequence[bytes]) -> None:
+    """Create a table. A master lists tables long before it creates one, and a gateway tries for only a minute."""
+
+    def refusal() -> str:
+        try:
+            admin.create_table(gateway, port, table, splits)
+        except HbaseUnavailable as error:
+            return str(error)
+        return ""
+
+    if why := wait_while(refusal, READY_S * load_factor()):
+        raise HbaseUnavailable(why.removesuffix(", exceptions:"), hint="see `logs --unit hbase-master`")
 
 
 def existing(gateway: str, port: int, patience_s: float) -> list[str]:
