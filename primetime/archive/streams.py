@@ -10,6 +10,7 @@ from itertools import islice
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.storage.kinesis.writer import Stream, records
 
 BATCH_EVENTS = 5000
@@ -22,7 +23,7 @@ def send(events: Iterable[bytes], stream: Stream, progress: Progress) -> int:
     number, left_over = 0, iter(events)
     while batch := list(islice(left_over, BATCH_EVENTS)):
         waiting = list(records(batch))
-        until = time.monotonic() + TIMEOUT_S
+        until = deadline(TIMEOUT_S)
         while waiting:
             left = len(waiting)
             try:
@@ -32,9 +33,9 @@ def send(events: Iterable[bytes], stream: Stream, progress: Progress) -> int:
                     raise
                 progress(f"retrying: {error}")
             if len(waiting) < left:
-                until = time.monotonic() + TIMEOUT_S
+                until = deadline(TIMEOUT_S)
             if waiting:
-                time.sleep(random.uniform(0, PAUSE_S))
+                pause(random.uniform(0, PAUSE_S))
         number += len(batch)
         progress(f"{plural(number, 'event')} sent")
     return number

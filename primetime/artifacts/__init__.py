@@ -11,8 +11,7 @@ from pathlib import Path
 
 from primetime.artifacts import bundle, debs, jars
 from primetime.artifacts.debs import DebSet
-from primetime.core import distributions
-from primetime.core.architectures import AMD64
+from primetime.core import architectures, distributions
 from primetime.core.paths import REPO
 from primetime.core.progress import Progress
 from primetime.rolespec.settings import packages
@@ -54,10 +53,13 @@ KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
 
 
 def ensure(
-    groups: Iterable[str], image: str, progress: Progress = lambda _: None, architecture: str = AMD64
+    groups: Iterable[str], image: str, progress: Progress = lambda _: None, architecture: str = ""
 ) -> dict[str, str]:
-    """Return {kind: local path} of the artifacts for hosts of an image in `groups`. Missing ones are built."""
-    here = set(groups)
+    """Return {kind: local path} of the artifacts for hosts of an image in `groups`. Missing ones are built.
+
+    The default architecture is that of local hosts.
+    """
+    here, architecture = set(groups), architecture or architectures.local()
     wanted = {kind: make for kind, (roles, make) in KINDS.items() if set(roles) & here}
     with ThreadPoolExecutor() as pool:
         futures = {kind: pool.submit(make, progress, image, here, architecture) for kind, make in wanted.items()}

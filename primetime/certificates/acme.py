@@ -1,13 +1,15 @@
-"""Gets certificates from an ACME server (RFC 8555), such as Let's Encrypt, with DNS-01 challenges."""
+"""Gets certificates from an ACME server (RFC 8555), such as Let's Encrypt, with DNS-01 or HTTP-01 challenges."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+import ipaddress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 import requests
@@ -25,9 +27,13 @@ from primetime.certificates.pem import Bundle, read
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 
 TIMEOUT_S = 300
 POLL_S = 2
+ADDRESS_PROFILE = "shortlived"  # Let's Encrypt certifies addresses only with it: 160 hours
+
+_Prove = Callable[[client.ClientV2, messages.AuthorizationResource], None]
 
 
 @dataclass(frozen=True)
@@ -47,15 +53,35 @@ class Issuer:
 
         Raises PrimetimeError with the issuer's message if it refuses.
         """
-        key = ec.generate_private_key(ec.SECP256R1())
         self.remove_leftovers(names, records, progress)
+        prove = partial(self._prove, records=records, wait_s=wait_s, progress=progress)
+        return self._order([x509.DNSName(name) for name in names], None, prove, progress)
+
+    def issue_for_address(
+        self, address: str, serving: Callable[[str, str], AbstractContextManager[None]], progress: Progress
+    ) -> Bundle:
+        """Get a certificate for an IP address, at which `serving(path, text)` answers by HTTP during its block."""
+
+        def prove(acme: client.ClientV2, authorization: messages.AuthorizationResource) -> None:
+            challenge = self._offered(authorization, challenges.HTTP01, "HTTP")
+            response, proof = challenge.response_and_validation(acme.net.key)
+            with serving(challenge.chall.path, proof):
+                acme.answer_challenge(challenge, response)
+                self._wait_for_check(acme, authorization, address, POLL_S)
+
+        return self._order([x509.IPAddress(ipaddress.ip_address(address))], ADDRESS_PROFILE, prove, progress)
+
+    def _order(
+        self, names: Sequence[x509.GeneralName], profile: str | None, prove: _Prove, progress: Progress
+    ) -> Bundle:
+        key = ec.generate_private_key(ec.SECP256R1())
         try:
             acme = self._client()
-            order = acme.new_order(_request(names, key))
+            order = acme.new_order(_request(names, key), profile)
             for authorization in order.authorizations:
                 if authorization.body.status != messages.STATUS_VALID:
-                    self._prove(acme, authorization, records, wait_s, progress)
-            progress(f"waiting for the signed certificate for {', '.join(names)}")
+                    prove(acme, authorization)
+            progress(f"waiting for the signed certificate for {', '.join(str(name.value) for name in names)}")
             chain = acme.poll_and_finalize(order, _deadline()).fullchain_pem
         except errors.ValidationError as error:
             raise PrimetimeError(f"{self.directory} refused the certificate: {_why(error.failed_authzrs)}") from error
@@ -109,25 +135,34 @@ class Issuer:
     ) -> None:
         """Prove control of one name. Names go one by one, since a name and its wildcard need the same record."""
         domain = authorization.body.identifier.value
-        offered = [each for each in authorization.body.challenges if isinstance(each.chall, challenges.DNS01)]
-        if not offered:
-            raise PrimetimeError(f"{self.directory} offers no DNS challenge for {domain}")
-        response, value = offered[0].response_and_validation(acme.net.key)
-        record = offered[0].chall.validation_domain_name(domain)
+        challenge = self._offered(authorization, challenges.DNS01, "DNS")
+        response, value = challenge.response_and_validation(acme.net.key)
+        record = challenge.chall.validation_domain_name(domain)
         with self._noted(record, value), records.having(record, value):
             progress(f"created the TXT record {record}; waiting {wait_s:g} s until the issuer can see it")
-            time.sleep(wait_s)
-            acme.answer_challenge(offered[0], response)
-            until = _deadline()
-            while True:
-                authorization, _ = acme.poll(authorization)
-                if authorization.body.status == messages.STATUS_VALID:
-                    return
-                if authorization.body.status != messages.STATUS_PENDING:
-                    raise errors.ValidationError([authorization])
-                if datetime.now() > until:
-                    raise PrimetimeError(f"{self.directory} did not check {record} within {TIMEOUT_S} s")
-                time.sleep(min(POLL_S, wait_s))
+            pause(wait_s)
+            acme.answer_challenge(challenge, response)
+            self._wait_for_check(acme, authorization, record, min(POLL_S, wait_s))
+
+    def _offered(self, authorization: messages.AuthorizationResource, kind: type, title: str) -> Any:
+        for each in authorization.body.challenges:
+            if isinstance(each.chall, kind):
+                return each
+        raise PrimetimeError(f"{self.directory} offers no {title} challenge for {authorization.body.identifier.value}")
+
+    def _wait_for_check(
+        self, acme: client.ClientV2, authorization: messages.AuthorizationResource, what: str, every_s: float
+    ) -> None:
+        until = _deadline()
+        while True:
+            authorization, _ = acme.poll(authorization)
+            if authorization.body.status == messages.STATUS_VALID:
+                return
+            if authorization.body.status != messages.STATUS_PENDING:
+                raise errors.ValidationError([authorization])
+            if datetime.now() > until:
+                raise PrimetimeError(f"{self.directory} did not check {what} within {TIMEOUT_S} s")
+            pause(every_s)
 
     @contextmanager
     def _noted(self, record: str, value: str) -> Iterator[None]:
@@ -151,8 +186,8 @@ def _why(failed: Sequence[messages.AuthorizationResource]) -> str:
     return "; ".join(reasons) or "no reason given"
 
 
-def _request(names: Sequence[str], key: ec.EllipticCurvePrivateKey) -> bytes:
-    shown = x509.SubjectAlternativeName([x509.DNSName(name) for name in names])
+def _request(names: Sequence[x509.GeneralName], key: ec.EllipticCurvePrivateKey) -> bytes:
+    shown = x509.SubjectAlternativeName(names)
     builder = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).add_extension(shown, critical=False)
     return builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM)
 

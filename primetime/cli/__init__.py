@@ -218,11 +218,11 @@ def add_take_over(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_provider(parser: argparse.ArgumentParser) -> None:
+def add_provider(parser: argparse.ArgumentParser, more_help: str = "") -> None:
     """--provider, for commands that create hosts; the others find out by themselves."""
     parser.add_argument(
         "--provider",
         metavar="PROVIDER",
         help="create the hosts with this provider instead of the topology's: nspawn, vagrant:lxc, vagrant:virtualbox, "
-        "vagrant:vmware_desktop or vagrant:libvirt; remembered until down",
+        f"vagrant:vmware_desktop or vagrant:libvirt; remembered until down{more_help}",
     )

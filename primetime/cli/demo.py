@@ -41,6 +41,7 @@ from primetime.topology import Topology, load, optional_groups
 from primetime.topology.abilities import Ability
 from primetime.verify import VerifyReport, verify
 
+ON_EC2 = ("list", "extend", "end")
 NEVER = 0.0  # `--expires never`
 # Seconds per stage of a first run on 2 cores with an empty cache, until this machine has measured its own.
 ESTIMATES = {"install": 20.0, "machines": 57.0, "converge": 45.0, "verify": 10.0, "seed": 3.0, "rehearse": 10.0}
@@ -48,10 +49,14 @@ ESTIMATES = {"install": 20.0, "machines": 57.0, "converge": 45.0, "verify": 10.0
 
 def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "what", nargs="?", choices=["reset"], help="reset: restore the seeded state, without other data or faults"
+        "what",
+        nargs="?",
+        choices=["reset", *ON_EC2],
+        help="reset: restore the seeded state, without other data or faults; list, extend, end: manage demos on EC2",
     )
+    parser.add_argument("name", nargs="?", metavar="NAME", help="for extend and end (default: your only demo)")
     add_topology(parser)
-    add_provider(parser)
+    add_provider(parser, "; or ec2, for the whole demo on one instance")
     add_take_over(parser)
     parser.add_argument(
         "--updates", type=reading(count), default="1e5", help="number of updates in the rehearsal (default: 1e5)"
@@ -74,8 +79,11 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--expires",
         type=reading(_lifetime),
         metavar="TIME",
-        help="delete the demo after this time, for example 2h, or `never`; each run restarts the time",
+        help="delete the demo after this time, for example 2h, or `never`; each run restarts the time (on EC2: 4h)",
     )
+    parser.add_argument("--region", help="on EC2: the region (default: that of your AWS profile)")
+    parser.add_argument("--size", help="on EC2: the instance type (default: m6i.xlarge)")
+    parser.add_argument("--subnet", help="on EC2: the id of a public subnet (default: those of the default VPC)")
 
 
 def _lifetime(text: str) -> float:
@@ -91,6 +99,14 @@ def _seed(text: str) -> int:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    if arguments.name and arguments.what not in ("extend", "end"):
+        raise UsageError(f"demo {arguments.what} takes no name", hint="choose a topology with -t")
+    if arguments.what in ON_EC2 or (arguments.provider == "ec2" and not arguments.what):
+        from primetime.cli import demo_on_ec2  # imported late: other demos need nothing of AWS
+
+        return (demo_on_ec2.manage if arguments.what else demo_on_ec2.start)(arguments, console)
+    if arguments.region or arguments.size or arguments.subnet:
+        raise UsageError("--region, --size and --subnet are for a demo on EC2", hint="add --provider ec2")
     declared = load(arguments.topology)
     declared.require(Ability.CREATE_HOSTS, "demo", hint="run up and converge")
     optional_groups.add(declared.name, declared.optional, arguments.also)

@@ -20,6 +20,7 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 from primetime.inventory import cluster_record
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
@@ -200,7 +201,7 @@ def _clear_counts(inventory: Inventory, hopeless: Hopeless) -> int:
             except redis.ConnectionError:
                 if hopeless():
                     raise
-                time.sleep(RETRY_S)
+                pause(RETRY_S)
 
 
 def _delete_all(client: redis.Redis) -> int:

@@ -26,6 +26,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         "iam-policy", help="IAM policy with the permissions to create and delete the topology, as JSON"
     )
     policy.add_argument("--account", help="AWS account ID (default: from your credentials)")
+    policy.add_argument("--demo", action="store_true", help="instead, for `demo --provider ec2` in your region")
     add_topology(policy, of_action=True)
     for tool, title in LOAD.items():
         plan = actions.add_parser(tool, help=f"load plan for {title}: viewers join a show, answer a question, stay on")
@@ -45,7 +46,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.action in LOAD:
         return _load_plan(arguments, topology, console)
     is_policy = arguments.action == "iam-policy"
-    made = _policy(topology, arguments.account, console) if is_policy else _template(topology, console)
+    made = _policy(topology, arguments, console) if is_policy else _template(topology, console)
     console.print(json.dumps(made, indent=2))
     console.result(made)
     return 0
@@ -61,17 +62,18 @@ def _template(topology: Topology, console: Console) -> dict[str, object]:
     return made
 
 
-def _policy(topology: Topology, account: str | None, console: Console) -> dict[str, object]:
-    """The policy. Without `account`, the account comes from STS, which needs no permission."""
+def _policy(topology: Topology, arguments: argparse.Namespace, console: Console) -> dict[str, object]:
+    """The policy. Without --account, the account comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
     from primetime.drivers.aws.iam import Account, StsDriver
+    from primetime.machines.ec2.demo import policy as of_demos
     from primetime.machines.ec2.operator_policy import notes, policy
     from primetime.topology import cloud_of
 
-    region = cloud_of(topology).region
+    account, region = arguments.account, regions.configured_region() if arguments.demo else cloud_of(topology).region
     whose = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
-    made = policy(topology, whose)
-    for each in notes(made):
+    made = of_demos.policy(region, whose) if arguments.demo else policy(topology, whose)
+    for each in [of_demos.WARNING] if arguments.demo else notes(made):
         console.print_error(f"primetime: {each}")
     return made
 

@@ -32,6 +32,7 @@ README = """\
 | `group_data/` | settings that override primetime's defaults |
 | `roles/`, `templates/`, `deploy.py` | your own roles, if you need any |
 | `drills/` | scenarios with traffic and faults, in plain sentences |
+| `Vagrantfile` | `vagrant up` runs the demo in a VM, on any laptop |
 | `primetime.toml` | the default topology, used without `-t` |
 
 In this folder:
@@ -159,7 +160,8 @@ def _new_project(arguments: argparse.Namespace, console: Console) -> int:
     files |= {f"group_data/{file.format(name=name)}": text.format(name=name) for file, text in GROUP_DATA.items()}
     files |= {f"drills/{file.name}": file.read_text() for file in sorted(DRILLS.glob("*.feature"))}
     files["README.md"] = README.format(name=name)
-    files |= {".pre-commit-config.yaml": PRE_COMMIT, ".gitignore": "__pycache__/\n"}
+    files |= {".pre-commit-config.yaml": PRE_COMMIT, ".gitignore": "__pycache__/\n/.vagrant/\n*.box\n"}
+    files["Vagrantfile"] = _vagrantfile()
     for file, text in files.items():
         if file.endswith(".yml"):
             parse(text, file)
@@ -186,6 +188,15 @@ def _write(file: Path, text: str) -> bool:
     except FileExistsError:
         return False
     return True
+
+
+def _vagrantfile() -> str:
+    """primetime's own, with this version's repository as its source. A repository on this machine is used as it is."""
+    source = pipelines.requirement().partition("git+")[2]
+    if source.startswith("file://"):
+        source = re.sub(r"@[0-9a-f]+$", "", source.removeprefix("file://"))
+    quoted = source.replace("\\", "\\\\").replace("'", "\\'")
+    return (REPO / "Vagrantfile").read_text().replace("source = __dir__\n", f"source = '{quoted}'\n")
 
 
 def _local(name: str) -> str:

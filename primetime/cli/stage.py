@@ -9,6 +9,8 @@ import socket
 from contextlib import ExitStack
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from pathlib import Path
+from urllib.parse import urlsplit
 
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
@@ -32,7 +34,7 @@ from primetime.stage.cue_script import Script, now_ms
 from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Billing, Readers, Watch
-from primetime.stage.server import LOOPBACK, Server, listening, own_address
+from primetime.stage.server import EVERY_ADDRESS, LOOPBACK, Public, Server, listening, own_address
 from primetime.stage.session_state import StateFile, alone
 from primetime.stage.snapshot import Next
 from primetime.topology import Topology, load
@@ -53,6 +55,13 @@ def add(parser: argparse.ArgumentParser) -> None:
         metavar="ADDRESS",
         help="also listen on this machine's network address, or on ADDRESS, so that phones can vote",
     )
+    parser.add_argument(
+        "--public",
+        type=reading(_public),
+        metavar="URL",
+        help="with --share: the address at which phones reach it through a forwarded port; for https://IP-ADDRESS it "
+        "gets a certificate by ACME",
+    )
     parser.add_argument(background.ATTEND, action="store_true", help=argparse.SUPPRESS)  # passed by `demo`
     parser.add_argument(background.PROVED, action="store_true", help=argparse.SUPPRESS)  # from `demo`, after its verify
     parser.add_argument(
@@ -63,6 +72,10 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    if arguments.public and arguments.share is None:
+        raise UsageError("--public needs --share", hint="add it")
+    if arguments.share == EVERY_ADDRESS and not arguments.public:
+        raise UsageError(f"phones cannot open {EVERY_ADDRESS}", hint="name their address with --public")
     topology = load(arguments.topology)
     scale = arguments.scale or SCALES[topology.can(Ability.RUN_HERE)]
     inventory = live(topology)
@@ -71,8 +84,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if not arguments.attend and background.background_process(topology.name).end():
         console.print("stopped the live page that `demo` had started; this one replaces it")
     with alone(topology.name), ExitStack() as block:
-        listens = [block.enter_context(listening(where, arguments.port)) for where in (LOOPBACK, shared) if where]
-        vote_at = f"http://{shared}:{arguments.port}/vote" if shared else ""
+        addresses = [shared] if shared in (LOOPBACK, EVERY_ADDRESS) else [LOOPBACK, shared]
+        listens = [block.enter_context(listening(where, arguments.port)) for where in addresses if where]
+        public = (
+            Public(arguments.public, _certificate(topology, arguments.public, console)) if arguments.public else None
+        )
+        vote_at = f"{arguments.public or f'http://{shared}:{arguments.port}'}/vote" if shared else ""
         name, show = topology.name, topology.shows[0]
         prices = price_of(topology), bill(topology), capacity(topology)
         billing = Billing(name, show, scale, vote_at, *prices, topology.brand)
@@ -82,17 +99,33 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         kept.prove(*proved)
         if arguments.attend:
             block.enter_context(background.attending(topology.name, url(listens)))
-        _serve(inventory, billing, listens, kept, console)
+        _serve(inventory, billing, listens, public, kept, console)
     return 0
 
 
 def url(listens: list[socket.socket]) -> str:
     host, port = listens[0].getsockname()
-    return f"http://{host}:{port}/"
+    return f"http://{LOOPBACK if host == EVERY_ADDRESS else host}:{port}/"
+
+
+def _certificate(topology: Topology, public: str, console: Console) -> Path | None:
+    parts, settings = urlsplit(public), phones.settings(topology)
+    if parts.scheme != "https":
+        return None
+    from primetime.certificates import public_address  # imported late: slow
+
+    return public_address.certificate(
+        str(parts.hostname), settings.acme_directory, settings.acme_email, console.progress
+    )
 
 
 def _serve(
-    inventory: Inventory, billing: Billing, listens: list[socket.socket], kept: StateFile, console: Console
+    inventory: Inventory,
+    billing: Billing,
+    listens: list[socket.socket],
+    public: Public | None,
+    kept: StateFile,
+    console: Console,
 ) -> None:
     read = readers(inventory)
     signed = partial(phones.headers, inventory.topology, billing.show)
@@ -117,15 +150,17 @@ def _serve(
     )
 
     def ready() -> None:
-        address = f"{url(listens)}#{kept.token}"
+        address = f"{f'{public.url}/' if public and public.certificate else url(listens)}#{kept.token}"
         console.print(f"live page: {address}")
-        if billing.vote_at:
+        if public or urlsplit(billing.vote_at).hostname == LOOPBACK:
+            console.print(f"voting page: {billing.vote_at}")
+        elif billing.vote_at:
             console.print(f"phones in this network can vote at {billing.vote_at}, and access nothing else")
         console.print("press Ctrl-C to stop; no traffic is sent until you start a burst")
         console.result({"topology": billing.topology, "url": address, "vote": billing.vote_at})
 
     try:
-        Server(watch, director, listens, kept.token, audience).run(ready)
+        Server(watch, director, listens, kept.token, audience, public).run(ready)
     finally:
         _end(director, watch, kept, console)
 
@@ -167,6 +202,14 @@ def _port(text: str) -> int:
     if not text.isdecimal() or int(text) > 65535:
         raise UsageError(f"{text!r} is not a port", hint=f"use a number up to 65535, for example {PORT}")
     return int(text)
+
+
+def _public(text: str) -> str:
+    """The URL as browsers write it in their requests."""
+    match = re.fullmatch(r"(http://[a-z0-9.-]+|https://(?:\d{1,3}\.){3}\d{1,3})(:\d{1,5})?/?", text.lower())
+    if not match:
+        raise UsageError(f"--public {text}", hint="write it as http://HOST:PORT or https://IP-ADDRESS")
+    return match[0].removesuffix("/").removesuffix(":443" if text.lower().startswith("https") else ":80")
 
 
 def parsed_scale(text: str) -> int:

@@ -20,7 +20,7 @@ GROUPS = {
 
 # Without the program's name; the most common use comes first.
 EXAMPLES = {
-    "demo": ("demo", "demo --expires 2h", "demo reset"),
+    "demo": ("demo", "demo --expires 2h", "demo reset", "demo --provider ec2 --expires 4h"),
     "init": ("init my-show", "init my-show --ec2", "init --role counter", "init --ci github"),
     "doctor": ("doctor", "doctor -t production"),
     "up": ("up", "up -t production --yes"),
@@ -84,7 +84,7 @@ _ALWAYS: Callable[[argparse.Namespace], bool] = lambda _: True  # noqa: E731
 # Command → whether its arguments change something; such a run gets a log. `forget` has none, since a log would keep the
 # viewer's name.
 CHANGES: dict[str, Callable[[argparse.Namespace], bool]] = {
-    "demo": _ALWAYS,
+    "demo": lambda given: given.what != "list",
     "up": lambda given: not given.dry,
     "converge": lambda given: not given.dry,
     "app": lambda given: given.action in ("deploy", "rollback"),

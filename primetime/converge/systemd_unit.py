@@ -6,7 +6,6 @@ role calls `keep`.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -14,14 +13,9 @@ from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import files, systemd
 
 from primetime.converge.restart import UNITS, reload_due, restart_due
+from primetime.core.unit_files import unit_word
 
 __all__ = ["keep", "unit_word"]
-
-
-def unit_word(text: str) -> str:
-    """Quote an argument of a command in a unit, so that `%`, `$` and spaces are literal."""
-    plain = text.replace("\\", "\\\\").replace("%", "%%").replace("$", "$$")
-    return '"' + plain.replace('"', '\\"') + '"' if re.search(r"[\s'\"]", plain) else plain
 
 
 def keep(

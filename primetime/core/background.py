@@ -62,7 +62,7 @@ class BackgroundProcess:
         self.log.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with self.log.open("w") as said:
             subprocess.Popen(
-                [sys.executable, "-P", "-m", module, *words],
+                [*_own_scope(), sys.executable, "-P", "-m", module, *words],
                 cwd="/",
                 env=child_environment(),
                 stdin=subprocess.DEVNULL,
@@ -108,6 +108,16 @@ class BackgroundProcess:
             os.truncate(held, 0)
             os.pwrite(held, json.dumps(everything).encode(), 0)
             yield held
+
+
+def has_systemd() -> bool:
+    """Whether this process can create units on this machine."""
+    return os.geteuid() == 0 and Path("/run/systemd/system").is_dir()
+
+
+def _own_scope() -> list[str]:
+    """The words before a command that must outlive a logout, or the service of a CI agent."""
+    return ["systemd-run", "--scope", "--quiet", "--collect", "--description=primetime"] if has_systemd() else []
 
 
 def is_dismissed(held: int) -> bool:

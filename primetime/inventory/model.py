@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from primetime.core import connections
+from primetime.core import architectures, connections
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.inventory import app_release
 from primetime.inventory.firewall import Flow, flows, out_of
@@ -51,7 +51,8 @@ class HostAccess:
     disk_gb: int = 0
     baking: bool = False  # on EC2: it only exists to become an image
     image_root: str = ""  # folder of its image, if that is on this machine
-    architecture: str = "amd64"  # of the running machine, which may be older than its group's sizes
+    # of the running machine, which may be older than its group's sizes
+    architecture: str = field(default_factory=architectures.local)
     proxy_command: tuple[str, ...] = ()  # carries ssh through a jump host or SSM
     has_only_ssh: bool = False  # its firewall opens no other port to this machine
 

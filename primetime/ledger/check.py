@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -12,6 +11,7 @@ import redis
 
 from primetime.core import program
 from primetime.core.plurals import plural
+from primetime.core.waiting import deadline
 from primetime.ledger import rehearsal_check
 from primetime.ledger.after_restore import ACCEPTED, RESTORED
 from primetime.ledger.report import Report
@@ -38,7 +38,7 @@ def report(
     progress: Callable[[str], None],
 ) -> Report:
     """Check whether events are missing. The last `most_runs` rehearsals of `records` are compared too."""
-    read = partial(with_retries, until=time.monotonic() + TIMEOUT_S, progress=progress)
+    read = partial(with_retries, until=deadline(TIMEOUT_S), progress=progress)
     notes: list[str] = []
     positions, gaps = _redis(client, notes)
     # runs that ended before the spools are read, so that their events are in the spools

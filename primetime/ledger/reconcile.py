@@ -29,6 +29,7 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import BUCKET_BITS
 from primetime.core.visible import visible
+from primetime.core.waiting import deadline, pause
 from primetime.ledger.disk_partitions import Parts
 from primetime.ledger.recount_from_hbase import Counts, recount
 from primetime.ledger.spool_survey import Surveyed
@@ -202,7 +203,7 @@ def _last(spools: Iterable[Surveyed]) -> dict[str, int]:
 
 
 def _wait_for_hbase(hbase: Hbase, positions: Mapping[str, str], progress: Callable[[str], None]) -> None:
-    until = time.monotonic() + BEHIND_S
+    until = deadline(BEHIND_S)
     while behind := _behind(everything(hbase), positions):
         if time.monotonic() > until:
             raise PrimetimeError(
@@ -210,7 +211,7 @@ def _wait_for_hbase(hbase: Hbase, positions: Mapping[str, str], progress: Callab
                 hint=f"check {program.command('ledger')}, then reconcile again",
             )
         progress(f"waiting for HBase to catch up with Redis: {', '.join(behind)}")
-        time.sleep(0.5)
+        pause(0.5)
 
 
 def _behind(rows: Mapping[SegmentId, Row], positions: Mapping[str, str]) -> list[str]:

@@ -17,6 +17,7 @@ from threading import Event, Thread
 from primetime.core.event import DIGEST_LENGTH, ID_LENGTH, SALTS, digest, row_key, row_prefix, salt
 from primetime.core.loops import Texts, cut
 from primetime.core.plurals import plural
+from primetime.core.waiting import pause
 from primetime.rehearsal.ids import event_id, number_of, numbers_of
 from primetime.rehearsal.plan import Burst
 from primetime.storage.hbase import Hbase, HbaseUnavailable, side_by_side
@@ -227,7 +228,7 @@ def _pause(since: float, until: float, most_s: float = MAX_POLL_S) -> bool:
     """Sleep for a tenth of the wait so far, so that the measured time is precise to 10 %. False after `until`."""
     now = time.monotonic()
     if now < until:
-        time.sleep(min(max(MIN_POLL_S, (now - since) / 10), most_s))
+        pause(min(max(MIN_POLL_S, (now - since) / 10), most_s))
     return now < until
 
 

@@ -13,6 +13,7 @@ from primetime.certificates.trust import Trust
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
+from primetime.core.waiting import deadline
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import new_run
@@ -47,7 +48,7 @@ def rehearse(
     """
     hbase = thrift if isinstance(thrift, Hbase) else Hbase(*thrift)
     try:
-        shipped = with_retries(partial(Shipped, hbase, plan.show), time.monotonic() + BEFORE_S, progress)
+        shipped = with_retries(partial(Shipped, hbase, plan.show), deadline(BEFORE_S), progress)
         burst = Burst(new_run(time.time_ns() // 1_000_000), plan)
         found = StoredEvents(burst)
         with shipped.watched():

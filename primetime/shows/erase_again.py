@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager, suppress
 from itertools import groupby
@@ -12,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.event import split_row_key
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import warehouse_of
@@ -59,7 +59,7 @@ def erase_again(inventory: Inventory, erased: Erasures, progress: Progress) -> l
                 failures.append(f"forgotten viewers were not erased in the warehouse: {error}")
         if erased.viewers.hashes and topology.in_group("shipper"):
             progress("waiting until every shipper has the list of forgotten viewers")
-            time.sleep(forgotten.PROPAGATION_S)
+            pause(forgotten.PROPAGATION_S)
         progress("deleting erased events")
         from_hbase(hbase, erased, topology.shows)
     return failures

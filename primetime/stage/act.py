@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.texts import Texts
+from primetime.core.waiting import deadline
 from primetime.stage.session_state import Broken, StateFile
 from primetime.stage.snapshot import Snapshot
 
@@ -150,7 +151,7 @@ class ActionContext:
 
     def wait_for_collector(self) -> None:
         """Wait for a collector, since a burst without any would fail at once. It may be down because of a fault."""
-        until = time.monotonic() + START_TIMEOUT_S
+        until = deadline(START_TIMEOUT_S)
         while not any(map(self.cluster.accepts, self.cluster.nodes("collector"))) and time.monotonic() < until:
             self.print("waiting for a collector")
             self.sleep(POLL_S)
@@ -172,6 +173,6 @@ class ActionContext:
     def wait_for_burst(self) -> None:
         """Wait until a burst that has just started sends updates, since an earlier fault would make it fail."""
         self.print("waiting for the burst")
-        until = time.monotonic() + START_TIMEOUT_S
+        until = deadline(START_TIMEOUT_S)
         while self._director.sends() and not self.snapshot().counter.rate and time.monotonic() < until:
             self.sleep(POLL_S)

@@ -19,6 +19,7 @@ import redis
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import deadline
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
@@ -179,7 +180,7 @@ class Spools:
         self._update_connections(self._inventory)
         for line in self._lines.values():
             line.invoke()
-        until = time.monotonic() + TIMEOUT_S
+        until = deadline(TIMEOUT_S)
         return {node: line.answer(until) for node, line in self._lines.items()}
 
     def _update_connections(self, inventory: Inventory) -> None:

@@ -25,18 +25,22 @@ POLL_S = 0.01
 
 
 @contextmanager
-def serving(app: Callable[[Collection[str], str], ASGIApp], sockets: Sequence[socket.socket]) -> Iterator[str]:
+def serving(
+    app: Callable[[Collection[str], str], ASGIApp], sockets: Sequence[socket.socket], reached_at: str = ""
+) -> Iterator[str]:
     """Serve `app(hosts, token)` beside the shared socket during the block. Yields the voting page's URL, or "".
 
-    Nobody knows the token, so only the paths for phones answer.
+    Nobody knows the token, so only the paths for phones answer. `reached_at` is the address that forwards the ports.
     """
     shared = [name for sock in sockets if not ipaddress.ip_address((name := sock.getsockname())[0]).is_loopback]
-    certificate = _certificate(shared[0][0]) if shared else ""
+    address = reached_at or (shared[0][0] if shared else "")
+    is_needed = shared and address not in ("127.0.0.1", "localhost")  # browsers count these as secure
+    certificate = _certificate(address) if is_needed else ""
     if not certificate:
         yield ""
         return
     with _listening(*shared[0]) as sock:
-        host = "{}:{}".format(*sock.getsockname())
+        host = f"{address}:{sock.getsockname()[1]}"
         with tempfile.NamedTemporaryFile("w") as pem:
             pem.write(certificate)
             pem.flush()
@@ -65,7 +69,8 @@ def serving(app: Callable[[Collection[str], str], ASGIApp], sockets: Sequence[so
 def _certificate(address: str) -> str:
     """A certificate with its key, or "" after a notice. The live page works without one."""
     reason = f"{address} is not a private address"
-    if any(ipaddress.ip_address(address) in ipaddress.ip_network(network) for network in NETWORKS):
+    is_name = not address.replace(".", "").isdecimal()
+    if is_name or any(ipaddress.ip_address(address) in ipaddress.ip_network(network) for network in NETWORKS):
         try:
             return authority().issue([address], VALID_DAYS)
         except PrimetimeError as error:

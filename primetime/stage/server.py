@@ -6,6 +6,9 @@ import asyncio
 import contextlib
 import socket
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
 
 import uvicorn
 
@@ -16,8 +19,16 @@ from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Watch
 
-LOOPBACK = "127.0.0.1"
+LOOPBACK, EVERY_ADDRESS = "127.0.0.1", "0.0.0.0"
 POLL_S = 0.05
+
+
+@dataclass(frozen=True)
+class Public:
+    """The address of the page behind a forwarded port. With a `certificate`, all sockets serve HTTPS."""
+
+    url: str
+    certificate: Path | None = None
 
 
 def listening(address: str, port: int) -> socket.socket:
@@ -47,7 +58,9 @@ def own_address() -> str:
 
 def names(address: str, port: int) -> list[str]:
     """Valid values of the Host header."""
-    return [f"{name}:{port}" for name in ((LOOPBACK, "localhost") if address == LOOPBACK else (address,))]
+    return [
+        f"{name}:{port}" for name in ((LOOPBACK, "localhost") if address in (LOOPBACK, EVERY_ADDRESS) else (address,))
+    ]
 
 
 class Server:
@@ -60,7 +73,9 @@ class Server:
         sockets: Sequence[socket.socket],
         token: str,
         audience: Audience | None = None,
+        public: Public | None = None,
     ) -> None:
+        self._public = public
         self._watch, self._director, self._audience = watch, director, audience
         self._sockets, self._token = list(sockets), token
         self._server: uvicorn.Server | None = None
@@ -68,14 +83,17 @@ class Server:
     def run(self, ready: Callable[[], None] = lambda: None) -> None:
         """Serve until Ctrl-C, SIGTERM or `stop`, and close all streams."""
         stage = Stage(self._watch, self._director, self._audience)
-        secure = secure_voting.serving(stage.app, self._sockets if self._audience else ())
+        is_plain = not (self._public and self._public.certificate)
+        reached_at = str(urlsplit(self._public.url).hostname) if self._public else ""
+        secure = secure_voting.serving(stage.app, self._sockets if self._audience and is_plain else (), reached_at)
         with contextlib.suppress(KeyboardInterrupt), secure as stage.secure_url:
             asyncio.run(self._serve(stage, ready))
 
     async def _serve(self, stage: Stage, ready: Callable[[], None]) -> None:
         hosts = [name for sock in self._sockets for name in names(*sock.getsockname()[:2])]
         config = uvicorn.Config(
-            stage.app(hosts, self._token),
+            stage.app([*hosts, *([urlsplit(self._public.url).netloc] if self._public else [])], self._token),
+            ssl_certfile=self._public.certificate if self._public else None,
             lifespan="off",
             log_level="error",
             access_log=False,

@@ -16,7 +16,7 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import host, state
 
 from primetime.core import http_client
-from primetime.core.waiting import load_factor, wait_for, wait_while
+from primetime.core.waiting import load_factor, stretch, wait_for, wait_while
 from primetime.storage.hbase import HbaseUnavailable, admin
 from primetime.storage.hbase.thrift_gateway import Gateway
 
@@ -66,7 +66,7 @@ def create_after_start(gateway: str, port: int, table: str, splits: Sequence[byt
 
 def existing(gateway: str, port: int, patience_s: float) -> list[str]:
     """Return the existing tables; none if HBase does not answer within `patience_s` or is not installed yet."""
-    deadline = time.monotonic() + patience_s
+    deadline = time.monotonic() + stretch(patience_s)
     while True:
         connection = Gateway(gateway, port, RESPONSE_TIMEOUT_S)
         try:

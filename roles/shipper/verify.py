@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 from primetime.agents.shipper.sink_kinds import ALONE
+from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from primetime.verify.prometheus_text import samples
 from roles.shipper.settings import Shipper, ShipperKinesis
@@ -58,7 +59,7 @@ def test_each_lane_has_a_process(host: Any, node: LiveNode) -> None:
 
 
 def test_the_status_file_is_up_to_date(host: Any) -> None:
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + scale_by_load(10)
     while True:
         now_ms = int(host.check_output("date +%s%3N"))
         if now_ms - _status(host)["at_ms"] < 5000:

@@ -14,6 +14,7 @@ import psycopg
 
 from primetime.core.event import ID_LENGTH, SALTS, rows_of_show, without_copies
 from primetime.core.plurals import plural
+from primetime.core.waiting import deadline, pause
 from primetime.storage.hbase import Hbase, side_by_side
 
 MAX_LISTED_IDS = 20
@@ -129,12 +130,12 @@ def _ids_by_slice(connect: Callable[[], Hbase], show: str) -> Iterator[bytes]:
 def _wait_for_missing(postgres: Connection, show: str, progress: Callable[[str], None]) -> int:
     """Return the number of missing events when no more of them arrive."""
     missing = _query_number(postgres, _sum_query(_MISSING), show)
-    until = time.monotonic() + CATCHES_UP_S
+    until = deadline(CATCHES_UP_S)
     while missing and time.monotonic() < until:
         progress(f"waiting for {plural(missing, 'event')} of {show}")
-        time.sleep(1)
+        pause(1)
         if (now := _query_number(postgres, _sum_query(_MISSING), show)) < missing:
-            missing, until = now, time.monotonic() + CATCHES_UP_S
+            missing, until = now, deadline(CATCHES_UP_S)
     return missing
 
 

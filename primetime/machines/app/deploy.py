@@ -19,6 +19,7 @@ from primetime.artifacts.release import Release
 from primetime.core import distributions
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 from primetime.inventory import app_release
 from primetime.inventory.app_release import Deployed, History
 from primetime.inventory.live import live
@@ -185,7 +186,7 @@ def _watched(every: Sequence[Process], version: str, progress: Progress) -> str:
         if message != reported:
             reported = message
             progress(message)
-        time.sleep(POLL_S)
+        pause(POLL_S)
 
 
 def _back(done: Sequence[Process], before: History, progress: Progress) -> None:

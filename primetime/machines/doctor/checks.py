@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from primetime.core import program
+from primetime.core.architectures import MACHINES
 from primetime.machines.doctor import prerequisites
 from primetime.machines.doctor.facts import NEW_FILES_MB, SHORT_INSTANCES, SHORT_WATCHES, DiskNeed, Facts
 
 OK, WARNING, BROKEN = "ok", "warning", "broken"
-ARCHITECTURE = "x86_64"  # of the wheels in the bundle that hosts get (primetime/artifacts/bundle.py)
 
 
 @dataclass(frozen=True)
@@ -42,11 +42,10 @@ def root(facts: Facts) -> Finding:
 
 
 def architecture(facts: Facts) -> Finding:
-    if facts.architecture == ARCHITECTURE:
+    if facts.architecture in MACHINES.values():
         return Finding("architecture", facts.architecture)
-    return Finding(
-        "architecture", f"{facts.architecture}: the shipper's Python packages exist only for {ARCHITECTURE}", BROKEN
-    )
+    known = " and ".join(MACHINES.values())
+    return Finding("architecture", f"{facts.architecture}: the shipper's packages exist only for {known}", BROKEN)
 
 
 def packages(facts: Facts) -> Finding:

@@ -15,7 +15,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from primetime.artifacts import KINDS, bundle
-from primetime.core import disk_space, distributions, loops, program
+from primetime.core import architectures, disk_space, distributions, loops, program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, STATE, cache, home
 from primetime.drivers.nspawn import cgroup, images, network, packet_probe, resolvers
@@ -158,11 +158,11 @@ def cache_need_mb(topology: Topology) -> int:
     needed = NEW_FILES_MB
     if prerequisites.needs_jars(topology.all_groups()):
         needed += JARS_MB
-    if "shipper" in wanted and not loops.cached().exists():
+    if "shipper" in wanted and not loops.cached(architectures.MACHINES[architectures.local()]).exists():
         needed += COMPILER_MB
     python = distributions.python(topology.image)
     for each in (bundle.SHIPPER, bundle.GUARD, bundle.WORKER, bundle.MOTO):
-        if each.name in wanted and not each.path(python).is_file():
+        if each.name in wanted and not each.path(python, architectures.local()).is_file():
             needed += BUNDLE_MB
     return needed
 

@@ -73,6 +73,11 @@ TEST_ALL = {
     "qemu-aarch64-static": "qemu-user-static",
     "qemu-system-x86_64": "qemu-system-x86",
     "debugfs": "e2fsprogs",
+    "qemu-img": "qemu-utils",
+    "libvirtd": "libvirt-daemon",  # without the system's service and networks
+    "virtlogd": "libvirt-daemon",
+    "dnsmasq": "dnsmasq-base",
+    "iptables": "iptables",
 }
 # files that `test` needs, from packages without a command
 TEST_MODULES = {

@@ -17,7 +17,7 @@ from primetime.machines.ec2.architectures import of_group
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_cluster import CloudGroup
 
-__all__ = ["DEBIAN", "RELEASES", "architecture", "baked", "bases", "tag_value"]
+__all__ = ["DEBIAN", "RELEASES", "architecture", "baked", "bases", "newest", "tag_value"]
 
 DEBIAN = "136693071363"  # the account of Debian's cloud team
 RELEASES = {"bookworm": "12"}  # a bundle's wheels are built for its Python
@@ -27,7 +27,7 @@ def bases(
     services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], pinned: Mapping[str, str] | None = None
 ) -> dict[str, str]:
     """Return {group: image id}. `pinned` has the choices of a saved plan; for others, the newest images are used."""
-    newest: dict[str, str] = {}
+    latest: dict[str, str] = {}
     chosen = {}
     for group in cloud_of(topology).groups:
         if topology.image not in RELEASES:
@@ -36,7 +36,7 @@ def bases(
         held = (pinned or {}).get(group.name) or (_recorded(found, topology, group) if pinned is None else "")
         if not held:
             kind = of_group(group)
-            held = newest[kind] = newest.get(kind) or _newest(services, topology.image, kind)
+            held = latest[kind] = latest.get(kind) or newest(services, topology.image, kind)
         chosen[group.name] = held
     return chosen
 
@@ -54,7 +54,8 @@ def _recorded(found: Mapping[Key, ExistingResource], topology: Topology, group: 
     return image if recorded == tag_value(topology.image, image, group.sizes[0]) else ""
 
 
-def _newest(services: Aws, release: str, kind: str) -> str:
+def newest(services: Aws, release: str, kind: str) -> str:
+    """The id of Debian's newest image of a release and an architecture."""
     named = f"debian-{RELEASES[release]}-{kind}-*"
     filters = ec2_filters({"name": named, "state": "available"})
     answer = services.ec2.connection.invoke("DescribeImages", Owner=[DEBIAN], Filter=filters)

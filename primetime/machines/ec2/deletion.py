@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
 from primetime.drivers.aws.errors import NotFound, PermissionMissing
 
@@ -31,7 +32,7 @@ _LISTS = {  # prefix of an id → the call that lists it, and its parameter
 
 def delete_unless_gone(ec2: Ec2Driver, resource: str, delete: Callable[[], object]) -> None:
     """Call `delete` for the resource with this id. PermissionMissing if it is refused and the resource stays listed."""
-    until = time.monotonic() + AGREED_S
+    until = deadline(AGREED_S)
     while True:
         try:
             delete()
@@ -45,7 +46,7 @@ def delete_unless_gone(ec2: Ec2Driver, resource: str, delete: Callable[[], objec
                 return
             if time.monotonic() > until:
                 raise
-        time.sleep(RETRY_S)
+        pause(RETRY_S)
 
 
 def _is_listed(ec2: Ec2Driver, resource: str) -> bool:

@@ -12,6 +12,7 @@ from libcloud.storage.types import ContainerDoesNotExistError
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 from primetime.drivers.aws.errors import InUse, NotFound
 from primetime.inventory.ec2.resources import SPARE, Aws, ExistingResource, Key
 from primetime.machines.ec2.deletion import delete_unless_gone
@@ -103,7 +104,7 @@ class Remover:
                 f"down stopped after its deadline: {why}", hint="see the AWS console, then run the command again"
             )
         self.progress(f"waiting: {why}")
-        time.sleep(2)
+        pause(2)
 
     def _invoke(self, action: str, **values: Any) -> Any:
         return self.aws.ec2.connection.invoke(action, **values)

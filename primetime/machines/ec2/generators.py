@@ -21,6 +21,7 @@ from typing import Any
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
@@ -114,7 +115,7 @@ def _request(context: StepContext, group: CloudGroup) -> dict[str, Any]:
 def _wait_until_ready(
     services: Aws, topology: Topology, group: CloudGroup, launched: Sequence[str], progress: Progress
 ) -> list[Machine]:
-    until, waiting = time.monotonic() + READY_S, list(launched)
+    until, waiting = deadline(READY_S), list(launched)
     while True:
         waiting = [each for each in waiting if not services.read(topology.name, ec2_names.host_key(group.name, each))]
         found = _instances(services, topology.name)
@@ -128,7 +129,7 @@ def _wait_until_ready(
             hint = f"see `aws ec2 get-console-output --instance-id {late[0]}`, or leave out --generators"
             raise PrimetimeError(f"generator {late[0]} has not started within {READY_S:.0f} s", hint=hint)
         progress(f"waiting: {len(launched) - len(late)} of {plural(len(launched), 'generator')} started")
-        time.sleep(_POLL_S)
+        pause(_POLL_S)
 
 
 def _machine(plain: Mapping[str, Any], group: CloudGroup) -> Machine:
@@ -173,10 +174,10 @@ def terminate(services: Aws, topology: str, progress: Progress, launched: Sequen
 
 def remove(services: Aws, topology: str, progress: Progress) -> None:
     """Terminate the generators and wait until they are gone: their interfaces block the security group's deletion."""
-    until, left = time.monotonic() + GONE_S, terminate(services, topology, progress)
+    until, left = deadline(GONE_S), terminate(services, topology, progress)
     while left and (left := list(existing(services, topology))):
         if time.monotonic() > until:
             hint = "see the AWS console, then run the command again"
             raise PrimetimeError(f"generators {', '.join(left)} still exist after {GONE_S:.0f} s", hint=hint)
         progress(f"waiting: generators {', '.join(left)} still exist")
-        time.sleep(_POLL_S)
+        pause(_POLL_S)

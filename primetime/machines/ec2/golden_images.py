@@ -14,6 +14,7 @@ from functools import partial
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyExists, InUse
 from primetime.drivers.aws.query_protocol import tags
@@ -87,7 +88,7 @@ class _Baker:
 
     def bake(self) -> str:
         """Look at the current state, do the next step, and repeat until the image is available."""
-        until, reported = time.monotonic() + BAKED_S, ""
+        until, reported = deadline(BAKED_S), ""
         while True:
             found = find(self._aws, self._topology.name)
             image = found.get(("image", f"{self._group.name}/{self._version}"))
@@ -103,7 +104,7 @@ class _Baker:
                     f"group {self._group.name} has no image after {BAKED_S:.0f} s ({following})",
                     hint="see the machine's console log, then run the command again, or remove everything with down",
                 )
-            time.sleep(POLL_S)
+            pause(POLL_S)
             self._renew()
 
     def _next(self, found: Mapping[Key, ExistingResource], image: ExistingResource | None) -> str:

@@ -10,6 +10,7 @@ from typing import Any
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
@@ -46,7 +47,7 @@ def wait_until_healthy(
     members of a group have failed meanwhile: then a further one would fail too. `groups_only` ignores fixed nodes.
     """
     within_s = healthy_s(topology) if within_s is None else within_s
-    until, before = time.monotonic() + within_s, None
+    until, before = deadline(within_s), None
     nodes = None if groups_only else NodeChecks(services, topology, healthy_s(topology))
     while problems := list(_problems(services, topology, nodes)):
         failed = {each for one in problems for each in one.given_up}
@@ -56,7 +57,7 @@ def wait_until_healthy(
         if time.monotonic() > until:
             raise PrimetimeError(f"{topology.name} is not healthy after {within_s:.0f} s: {'; '.join(sentences)}")
         progress(f"waiting: {sentences[0]}")
-        time.sleep(_POLL_S)
+        pause(_POLL_S)
     for warning in nodes.warnings.values() if nodes else ():
         progress(f"warning: {warning}")
 
@@ -66,7 +67,7 @@ def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress)
 
     PrimetimeError if a node stays silent for longer than a launch takes: no command can log in to it.
     """
-    until, was_late = time.monotonic() + BEFORE_S, False
+    until, was_late = deadline(BEFORE_S), False
     nodes = [thing for thing in find(services, topology.name).values() if thing.kind == "node"]
     while nodes := [node for node in nodes if not has_host_key(services, topology, node)]:
         sentence = f"node {nodes[0].name} ({nodes[0].id}) has not uploaded its host key"
@@ -78,7 +79,7 @@ def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress)
             raise PrimetimeError(sentence, hint=hint)
         progress(f"waiting: {sentence}")
         was_late = True
-        time.sleep(_POLL_S)
+        pause(_POLL_S)
     if was_late:
         wait_until_healthy(services, topology, progress)
 

@@ -140,23 +140,23 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
     document: dict[str, Any] = {
         "Version": "2012-10-17",
         "Statement": [
-            _allow("Look", looks, ["*"], here),
-            _allow("LookEverywhere", list(_READ_EVERYWHERE), ["*"]),
-            _allow("Make", _actions("ec2", make), ["*"], here),
-            _allow("TagAtCreation", ["ec2:CreateTags"], ["*"], {"StringEquals": {"ec2:CreateAction": tagging}}),
-            _allow("ChangeItsOwn", _actions("ec2", change), ["*"], mine),
-            _allow("Unlock", ["ec2:DeleteLaunchTemplate", "ec2:CreateTags"], ["*"], locked),
-            _allow("Scale", _actions("autoscaling", _SCALE), [groups]),
-            _allow("Balance", _actions("elasticloadbalancing", _BALANCE), balancing),
-            _allow("Roles", _actions("iam", unbounded), [*machines, *_without_path(topology, account)]),
-            _allow("GiveRoles", ["iam:PassRole"], machines[:1], {"StringLike": {"iam:PassedToService": "ec2.*"}}),
-            _allow("FirstUse", ["iam:CreateServiceLinkedRole"], ["*"], _linked()),
-            _allow(
+            allow("Look", looks, ["*"], here),
+            allow("LookEverywhere", list(_READ_EVERYWHERE), ["*"]),
+            allow("Make", _actions("ec2", make), ["*"], here),
+            allow("TagAtCreation", ["ec2:CreateTags"], ["*"], {"StringEquals": {"ec2:CreateAction": tagging}}),
+            allow("ChangeItsOwn", _actions("ec2", change), ["*"], mine),
+            allow("Unlock", ["ec2:DeleteLaunchTemplate", "ec2:CreateTags"], ["*"], locked),
+            allow("Scale", _actions("autoscaling", _SCALE), [groups]),
+            allow("Balance", _actions("elasticloadbalancing", _BALANCE), balancing),
+            allow("Roles", _actions("iam", unbounded), [*machines, *_without_path(topology, account)]),
+            allow("GiveRoles", ["iam:PassRole"], machines[:1], {"StringLike": {"iam:PassedToService": "ec2.*"}}),
+            allow("FirstUse", ["iam:CreateServiceLinkedRole"], ["*"], _linked()),
+            allow(
                 "Secrets", _actions("ssm", _SECRETS), [f"{begin}:ssm:{whose}:parameter{ec2_names.parameters(name)}*"]
             ),
-            _allow("EndGenerators", ["ec2:TerminateInstances"], ["*"], _generators(name)),
-            _allow("Bucket", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), [bucket]),
-            _allow("Objects", _actions("s3", ("GetObject", "PutObject", "DeleteObject")), [f"{bucket}/*"]),
+            allow("EndGenerators", ["ec2:TerminateInstances"], ["*"], _generators(name)),
+            allow("Bucket", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), [bucket]),
+            allow("Objects", _actions("s3", ("GetObject", "PutObject", "DeleteObject")), [f"{bucket}/*"]),
             *_app_statements(topology, account),
             *_dns_statements(topology, account),
             *_company_statements(topology, account),
@@ -188,21 +188,21 @@ def _app_statements(topology: Topology, account: Account) -> Iterator[Statement]
     region, app = cloud_of(topology).region, topology.app
     begin, whose = f"arn:{account.partition}", f"{region}:{account.number}"
     for name, statement in zip(("ListBackups", "Backups"), backup_statements(topology, account), strict=False):
-        yield _allow(name, statement["Action"], statement["Resource"])
+        yield allow(name, statement["Action"], statement["Resource"])
     if app and app.queues:
-        yield _allow("FindQueues", ["sqs:ListQueues"], ["*"], {"StringEquals": {"aws:RequestedRegion": region}})
-        yield _allow("Queues", _actions("sqs", _QUEUES), [f"{begin}:sqs:{whose}:{ec2_names.group(topology.name, '*')}"])
+        yield allow("FindQueues", ["sqs:ListQueues"], ["*"], {"StringEquals": {"aws:RequestedRegion": region}})
+        yield allow("Queues", _actions("sqs", _QUEUES), [f"{begin}:sqs:{whose}:{ec2_names.group(topology.name, '*')}"])
     if app and app.buckets:
         names = [ec2_names.app_bucket(topology.name, name, region, account) for name in app.buckets]
         on = [f"{begin}:s3:::{name}" for name in names]
-        yield _allow("AppBuckets", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), on)
-        yield _allow("AppObjects", ["s3:DeleteObject"], [f"{each}/*" for each in on])
+        yield allow("AppBuckets", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), on)
+        yield allow("AppObjects", ["s3:DeleteObject"], [f"{each}/*" for each in on])
     if any(group.scale_by for group in cloud_of(topology).groups):
         here = {"StringEquals": {"aws:RequestedRegion": region}}
-        yield _allow("LookAtPolicies", ["autoscaling:DescribePolicies", "cloudwatch:DescribeAlarms"], ["*"], here)
+        yield allow("LookAtPolicies", ["autoscaling:DescribePolicies", "cloudwatch:DescribeAlarms"], ["*"], here)
         groups = f"{begin}:autoscaling:{whose}:autoScalingGroup:*:autoScalingGroupName/{topology.name}-*"
-        yield _allow("Follow", _actions("autoscaling", _FOLLOW), [groups])
-        yield _allow("Alarms", _actions("cloudwatch", _ALARMS), [f"{begin}:cloudwatch:{whose}:alarm:{topology.name}-*"])
+        yield allow("Follow", _actions("autoscaling", _FOLLOW), [groups])
+        yield allow("Alarms", _actions("cloudwatch", _ALARMS), [f"{begin}:cloudwatch:{whose}:alarm:{topology.name}-*"])
 
 
 def _dns_statements(topology: Topology, account: Account) -> Iterator[Statement]:
@@ -215,9 +215,9 @@ def _dns_statements(topology: Topology, account: Account) -> Iterator[Statement]
     if names:
         zones = [f"arn:{account.partition}:route53:::hostedzone/*"]
         only = {"ForAllValues:StringEquals": {"route53:ChangeResourceRecordSetsNormalizedRecordNames": names}}
-        yield _allow("FindZones", ["route53:ListHostedZones"], ["*"])
-        yield _allow("ReadRecords", ["route53:ListResourceRecordSets"], zones)
-        yield _allow("KeepRecords", ["route53:ChangeResourceRecordSets"], zones, only)
+        yield allow("FindZones", ["route53:ListHostedZones"], ["*"])
+        yield allow("ReadRecords", ["route53:ListResourceRecordSets"], zones)
+        yield allow("KeepRecords", ["route53:ChangeResourceRecordSets"], zones, only)
 
 
 def _company_statements(topology: Topology, account: Account) -> Iterator[Statement]:
@@ -225,25 +225,25 @@ def _company_statements(topology: Topology, account: Account) -> Iterator[Statem
     cloud, begin = cloud_of(topology), f"arn:{account.partition}"
     whose, here = f"{cloud.region}:{account.number}", {"StringEquals": {"aws:RequestedRegion": cloud.region}}
     if cloud.vpc:
-        yield _allow("LookAtVpc", _actions("ec2", _LOOK_AT_VPC), ["*"], here)
+        yield allow("LookAtVpc", _actions("ec2", _LOOK_AT_VPC), ["*"], here)
     if cloud.tags:  # a call with tags also needs the new rule; its security group must still be the topology's
-        yield _allow(
+        yield allow(
             "TaggedRules", ["ec2:AuthorizeSecurityGroupIngress"], [f"{begin}:ec2:{whose}:security-group-rule/*"]
         )
     if cloud.tags or any(node.address for node in topology.nodes):
-        yield _allow("LookAtInterfaces", ["ec2:DescribeNetworkInterfaces"], ["*"], here)
+        yield allow("LookAtInterfaces", ["ec2:DescribeNetworkInterfaces"], ["*"], here)
     if boundary := cloud.permissions_boundary:
         roles = f"{begin}:iam::{account.number}:role{ec2_names.roles(cloud.region, topology.name)}*"
-        yield _allow("FindBoundary", ["iam:GetPolicy"], [boundary])
+        yield allow("FindBoundary", ["iam:GetPolicy"], [boundary])
         bounded = {"StringEquals": {"iam:PermissionsBoundary": boundary}}
-        yield _allow("BoundedRoles", _actions("iam", _BOUNDED), [roles], bounded)
+        yield allow("BoundedRoles", _actions("iam", _BOUNDED), [roles], bounded)
     if cloud.access.kind == SSM:
         mine = {"StringEquals": {f"ssm:resourceTag/{OWNER}": topology.name}}
-        yield _allow("Sessions", ["ssm:StartSession"], [f"{begin}:ec2:{whose}:instance/*"], mine)
+        yield allow("Sessions", ["ssm:StartSession"], [f"{begin}:ec2:{whose}:instance/*"], mine)
         temporary = {"StringEquals": {f"ssm:resourceTag/{GENERATOR}": topology.name}}
-        yield _allow("GeneratorSessions", ["ssm:StartSession"], [f"{begin}:ec2:{whose}:instance/*"], temporary)
-        yield _allow("SshSessions", ["ssm:StartSession"], [f"{begin}:ssm:{cloud.region}::document/{SSM_DOCUMENT}"])
-        yield _allow("UseSessions", ["ssmmessages:OpenDataChannel", "ssm:TerminateSession"], ["*"], here)
+        yield allow("GeneratorSessions", ["ssm:StartSession"], [f"{begin}:ec2:{whose}:instance/*"], temporary)
+        yield allow("SshSessions", ["ssm:StartSession"], [f"{begin}:ssm:{cloud.region}::document/{SSM_DOCUMENT}"])
+        yield allow("UseSessions", ["ssmmessages:OpenDataChannel", "ssm:TerminateSession"], ["*"], here)
 
 
 def _balancing(topology: Topology, begin: str) -> list[str]:
@@ -276,7 +276,7 @@ def _actions(service: str, actions: tuple[str, ...]) -> list[str]:
     return [f"{service}:{action}" for action in actions]
 
 
-def _allow(sid: str, actions: list[str], resources: list[str], when: Mapping[str, Any] | None = None) -> Statement:
+def allow(sid: str, actions: list[str], resources: list[str], when: Mapping[str, Any] | None = None) -> Statement:
     condition = {"Condition": dict(when)} if when else {}
     return {"Sid": sid, "Effect": "Allow", "Action": actions, "Resource": resources, **condition}
 

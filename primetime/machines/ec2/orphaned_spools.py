@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from primetime.core import program, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED
 from primetime.inventory.ec2 import live
@@ -133,7 +134,7 @@ def adopt(
 
 
 def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: Adoption, within_s: float) -> str:
-    until = time.monotonic() + within_s
+    until = deadline(within_s)
     while True:
         adoption.step(going=False)
         remaining = [each for each in orphans(services, topology.name) if each.id == name]
@@ -147,7 +148,7 @@ def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: 
                 hint="check that the store runs, and journalctl -u 'primetime-shipper@*' on "
                 f"{remaining[0].instance or 'the members of its zone'}; then run the command again",
             )
-        time.sleep(RETRY_S)
+        pause(RETRY_S)
 
 
 def _orphan(services: Aws, topology: Topology, name: str) -> Volume:

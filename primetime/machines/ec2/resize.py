@@ -10,6 +10,7 @@ import time
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.errors import InUse
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import Aws
@@ -52,7 +53,7 @@ def when_stopped(context: StepContext, name: str, action: str, **values: object)
 
 def await_health(services: Aws, topology: Topology, progress: Progress, state: str, hint: str) -> Inventory:
     """The inventory, as soon as all services run. PrimetimeError at the deadline, which begins with `state`."""
-    until = time.monotonic() + HEALTHY_S
+    until = deadline(HEALTHY_S)
     while True:
         try:
             inventory = live.inventory(topology, services)  # each time, since a start changes a public address
@@ -63,4 +64,4 @@ def await_health(services: Aws, topology: Topology, progress: Progress, state: s
         if time.monotonic() > until:
             raise PrimetimeError(f"{state}, and the cluster is degraded: {problem}", hint=hint)
         progress(f"waiting: {problem}")
-        time.sleep(health.RETRY_S)
+        pause(health.RETRY_S)

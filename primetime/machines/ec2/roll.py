@@ -20,6 +20,7 @@ from primetime.core import program
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import pause
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.ec2 import LaunchTemplate
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
@@ -188,7 +189,7 @@ class Roll:
                 return
             if following.move in (Move.AWAIT, Move.DRAIN):
                 self._require_in_time(following, time.monotonic() - since)
-                time.sleep(POLL_S)
+                pause(POLL_S)
                 continue
             go_on()
             self._do(following)

@@ -12,6 +12,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, ImageNotFound, NotFound, PermissionMissing, RoleUnknown, TokenSpent
 from primetime.drivers.aws.tags import OWNER
@@ -146,7 +147,7 @@ def retry_until_visible(
     AWS recommends this for its eventual consistency:
     https://docs.aws.amazon.com/ec2/latest/devguide/eventual-consistency.html
     """
-    until, wait_s = time.monotonic() + (PROPAGATION_S if within_s is None else within_s), FIRST_RETRY_S
+    until, wait_s = deadline(PROPAGATION_S if within_s is None else within_s), FIRST_RETRY_S
     while True:
         try:
             return ask()
@@ -154,7 +155,7 @@ def retry_until_visible(
             if not is_delay(error) or time.monotonic() + wait_s > until:
                 raise
             progress(f"waiting: {what}: {_first_line(error)}")
-        time.sleep(wait_s)
+        pause(wait_s)
         wait_s = min(2 * wait_s, LONGEST_RETRY_S)
 
 

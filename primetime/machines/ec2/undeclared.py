@@ -11,6 +11,7 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
 from primetime.machines.ec2 import change_freeze, dns_record, golden_images, lock, orphaned_spools, plan_text
@@ -199,10 +200,10 @@ def _drain_group(services: Aws, group: ExistingResource, progress: Progress) -> 
     for _, name in services.scaling.ex_list_scheduled_actions(group.id):
         services.scaling.ex_delete_scheduled_action(group.id, name)
     services.scaling.update_auto_scale_group(group.id, MinSize=0, MaxSize=0, DesiredCapacity=0)
-    until = time.monotonic() + DRAINED_S
+    until = deadline(DRAINED_S)
     while members := services.scaling.list_auto_scale_group_members(group.id):
         state = f"group {group.name} still has {plural(len(members), 'member')}"
         if time.monotonic() > until:
             raise PrimetimeError(state, hint="check that the store runs, then run the command again")
         progress(f"waiting: {state}")
-        time.sleep(POLL_S)
+        pause(POLL_S)

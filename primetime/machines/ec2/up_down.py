@@ -8,6 +8,7 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.autoscaling import AutoScaleMember
 from primetime.drivers.aws.errors import Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
@@ -168,7 +169,7 @@ def _require_shipped(
 
 def _drain(groups: Sequence[ExistingResource], services: Aws, progress: Progress) -> None:
     """Wait until all members have stopped through their hooks. PrimetimeError at the deadline, naming the rest."""
-    until = time.monotonic() + DRAINED_S
+    until = deadline(DRAINED_S)
     for group in groups:
         progress(f"drain group {group.name}")
         services.scaling.update_auto_scale_group(group.id, MinSize=0, DesiredCapacity=0)
@@ -180,7 +181,7 @@ def _drain(groups: Sequence[ExistingResource], services: Aws, progress: Progress
                 hint="check that the store runs and run the command again, or add --leave-spools to keep their volumes",
             )
         progress(f"waiting: {states}")
-        time.sleep(_POLL_S)
+        pause(_POLL_S)
 
 
 def _members(services: Aws, group: str) -> list[AutoScaleMember]:

@@ -2,7 +2,7 @@
 
     python -m primetime.machines.local.expiry TOPOLOGY AT
 
-`demo --expires` starts it.
+`demo --expires` starts it. With systemd, a unit starts it again after a reboot.
 """
 
 from __future__ import annotations
@@ -13,10 +13,14 @@ import sys
 import time
 from pathlib import Path
 
-from primetime.core.background import BackgroundProcess, is_dismissed
-from primetime.core.paths import REPO
+from primetime.core.background import BackgroundProcess, has_systemd, is_dismissed
+from primetime.core.files import write_text
+from primetime.core.paths import PROJECT_VARIABLE, REPO, cache, child_environment, home
+from primetime.core.unit_files import unit_word
 from primetime.topology import Topology
 
+MODULE = "primetime.machines.local.expiry"
+UNITS = Path("/etc/systemd/system")
 POLL_S = 0.25
 RETRY_S, TRIES = 15.0, 240  # while another command holds the topology's lock
 SEEN_S = 2.0  # the shortest wait, so that the starting command can see the process
@@ -35,12 +39,34 @@ def expires_at(name: str) -> float | None:
 
 def schedule(topology: Topology, at_s: float) -> None:
     """Schedule the removal of the hosts (epoch seconds). Replaces an earlier schedule."""
-    waiting(topology.name).begin("primetime.machines.local.expiry", [str(Path(topology.file).absolute()), str(at_s)])
+    words = [str(Path(topology.file).absolute()), str(at_s)]
+    waiting(topology.name).begin(MODULE, words)
+    if has_systemd():
+        _start_at_boot(topology.name, words)
+
+
+def _unit_files(name: str) -> tuple[Path, Path]:
+    """The unit, and the link that starts it at boot."""
+    unit = f"primetime-expires-{name}.service"
+    return UNITS / unit, UNITS / "multi-user.target.wants" / unit
+
+
+def _start_at_boot(name: str, words: list[str]) -> None:
+    variables = {key: child_environment()[key] for key in ("PYTHONPATH", PROJECT_VARIABLE)}
+    variables |= {"PRIMETIME_HOME": str(home()), "PRIMETIME_CACHE": str(cache())}
+    command = ["/usr/bin/env", *(f"{key}={value}" for key, value in variables.items()), sys.executable, "-P", "-m"]
+    unit, link = _unit_files(name)
+    write_text(unit, f"[Service]\nUser=root\nExecStart={' '.join(map(unit_word, [*command, MODULE, *words]))}\n")
+    link.parent.mkdir(exist_ok=True)
+    link.unlink(missing_ok=True)
+    link.symlink_to(unit)
 
 
 def end(name: str) -> None:
     """Cancel the scheduled removal. Returns when the background process has ended."""
     waiting(name).end()
+    for path in _unit_files(name) if has_systemd() else ():
+        path.unlink(missing_ok=True)
 
 
 def remaining_text(at_s: float, now_s: float) -> str:

@@ -17,6 +17,7 @@ from primetime.core import ssh
 from primetime.core.errors import UsageError
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.waiting import deadline, pause
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.topology import Topology
@@ -84,9 +85,9 @@ def _copy(topology: str, collector: Collector, bundle: Bundle, progress: Progres
 
 
 def _wait_until_served(collector: Collector, bundle: Bundle) -> str | None:
-    until = time.monotonic() + RELOAD_S
+    until = deadline(RELOAD_S)
     while serving.served(collector.address, collector.port) != bundle.certificates[0]:
         if time.monotonic() > until:
             return f"it does not serve the certificate {RELOAD_S:.0f} s after its reload"
-        time.sleep(0.2)
+        pause(0.2)
     return None

@@ -14,6 +14,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.core.waiting import deadline, pause
 from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
@@ -155,12 +156,12 @@ def _report_blocks(inventory: Inventory) -> None:
         if where := inventory.located.get(node.name):
             report = f"{DATANODE_ADMIN} -triggerBlockReport {where.address}:{ports[where.address]}"
             ssh.run(where.ssh_config, node.name, report)
-    time.sleep(REPORTED_S)
+    pause(REPORTED_S)
 
 
 def _await_copies(inventory: Inventory) -> None:
     """Wait until HDFS has replicated the lost blocks. It starts only when it considers the DataNode dead."""
-    ends, datanodes = time.monotonic() + COPIED_S, len(inventory.topology.in_group("hdfs_datanode"))
+    ends, datanodes = deadline(COPIED_S), len(inventory.topology.in_group("hdfs_datanode"))
     complete_since = None
     while True:
         state = _active_file_system(inventory)
@@ -173,7 +174,7 @@ def _await_copies(inventory: Inventory) -> None:
             raise PrimetimeError(
                 f"HDFS still has blocks with too few copies after {COPIED_S:.0f} s", hint=f"see {runbook}"
             )
-        time.sleep(POLL_S)
+        pause(POLL_S)
 
 
 def _active_file_system(inventory: Inventory) -> dict[str, Any]:

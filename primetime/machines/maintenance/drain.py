@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from primetime.converge.removal.drains import DRAINING
 from primetime.core.plurals import plural
+from primetime.core.waiting import pause
 
 POLL_S = 0.25
 
@@ -30,7 +31,7 @@ def drain(run: Run, spool: str, deadline_s: float, say: Callable[[str], None]) -
             f"it accepts no new events; {plural(left, 'segment of its spool is', 'segments of its spool are')} "
             "still to be stored"
         )
-        time.sleep(POLL_S)
+        pause(POLL_S)
     return ""
 
 

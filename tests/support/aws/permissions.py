@@ -92,7 +92,7 @@ def _ec2_tags(resource: str, region: str) -> dict[str, str]:
 
 
 def _template_tags(template: Any) -> list[Any]:
-    return list(template.latest_version().data["TagSpecifications"])
+    return list(template.latest_version().data.get("TagSpecifications", ()))
 
 
 def _ec2_ids(values: Mapping[str, Any], region: str) -> Iterator[str]:
@@ -117,7 +117,8 @@ def _launch(values: Mapping[str, Any], region: str) -> Iterator[Need]:
     for name, value in values.items():
         if name.endswith(".LaunchTemplateId") and (template := _backend(region).launch_templates.get(value)):
             data = template.latest_version().data
-            yield Need("iam:PassRole", _iam_arn("role", data["IamInstanceProfile"]["Name"]), _PASSED)
+            if profile := data.get("IamInstanceProfile"):
+                yield Need("iam:PassRole", _iam_arn("role", profile["Name"]), _PASSED)
             for each in _template_tags(template):
                 yield from _created("ec2:RunInstances", _arn("ec2", region, f"{each['ResourceType']}/*"), {})
 

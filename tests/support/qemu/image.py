@@ -77,6 +77,20 @@ class Image:
         return path
 
 
+def changed(image: Image, folder: Path, script: str, tar: Path | None = None) -> Image:
+    """A copy of an image in a new folder, with the files of a tar. `script` then runs in it, without emulation."""
+    (mounted := folder / "mounted").mkdir(parents=True)
+    for each in (image.kernel, image.initrd):
+        (folder / each.name).symlink_to(each)
+    disk = image.copy_disk(folder / "disk.raw", {})
+    steps = (
+        'mount -o loop "$1" "$2"; [ -z "$3" ] || tar -C "$2" --numeric-owner --xattrs --xattrs-include="*" -xpf "$3"'
+    )
+    steps += '; chroot "$2" env -i PATH=/usr/sbin:/usr/bin HOME=/root sh -ec "$4"; umount "$2"'
+    _run(*_ALONE, "sh", "-ec", steps, "change", disk, mounted, tar or "", script)
+    return Image(folder)
+
+
 def ensure(contents: Contents) -> Image:
     """The image with these contents, from the cache if it was built before."""
     version = hashlib.sha256(repr((contents, _REPOSITORY)).encode()).hexdigest()[:12]

@@ -1,18 +1,20 @@
 """An ACME server on loopback (RFC 8555) that accepts a name if its TXT record is right, and signs for 90 days.
 
 Like a real one, it refuses signatures of another account, a nonce that is used twice, a proof that is not in the DNS,
-and names that were not ordered. `records` is its DNS: a folder with a file for each name.
+and names that were not ordered. `records` is its DNS: a folder with a file for each name. Like Let's Encrypt, it signs
+an IP address only with the profile `shortlived`, after a proof by HTTP.
 """
 
 from __future__ import annotations
 
 import base64
 import hashlib
+import http.client
 import itertools
 import json
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -71,6 +73,7 @@ class Issuer:
     orders: dict[str, dict[str, Any]] = field(default_factory=dict)
     issued: int = 0
     lookup: Callable[[str], list[str]] | None = None  # the TXT values of a name in another DNS than `records`
+    http_port: int = 80
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
 
     @property
@@ -115,7 +118,11 @@ class Issuer:
         if not number:
             number = str(next(self.numbers))
             names = [each["value"] for each in said["identifiers"]]
-            self.orders[number] = {"names": names, "proved": set(), "pem": "", "failed": ""}
+            is_address = any(each["type"] == "ip" for each in said["identifiers"])
+            if is_address and said.get("profile") != "shortlived":
+                raise Refused("rejectedIdentifier", "this profile does not permit IP addresses")
+            kinds = {"type": "ip", "challenge": "http-01"} if is_address else {"type": "dns", "challenge": "dns-01"}
+            self.orders[number] = {**kinds, "names": names, "proved": set(), "pem": "", "failed": ""}
             return 201, self._told(number), f"{self.url}/order/{number}"
         return 200, self._told(number), ""
 
@@ -124,7 +131,7 @@ class Issuer:
         ready = order["proved"] == set(order["names"])
         return {
             "status": "valid" if order["pem"] else "ready" if ready else "pending",
-            "identifiers": [{"type": "dns", "value": name} for name in order["names"]],
+            "identifiers": [{"type": order["type"], "value": name} for name in order["names"]],
             "authorizations": [f"{self.url}/authz/{number}/{at}" for at in range(len(order["names"]))],
             "finalize": f"{self.url}/finalize/{number}",
             "certificate": f"{self.url}/certificate/{number}",
@@ -134,10 +141,15 @@ class Issuer:
         order, at = number.split("/")
         name, found = self.orders[order]["names"][int(at)], self.orders[order]
         status = "valid" if name in found["proved"] else "invalid" if found["failed"] else "pending"
-        challenge = {"type": "dns-01", "status": status, "url": f"{self.url}/challenge/{number}", "token": "A" * 43}
+        challenge = {
+            "type": found["challenge"],
+            "status": status,
+            "url": f"{self.url}/challenge/{number}",
+            "token": "A" * 43,
+        }
         if found["failed"]:
             challenge["error"] = {"type": "urn:ietf:params:acme:error:dns", "detail": found["failed"]}
-        identifier = {"type": "dns", "value": name.removeprefix("*.")}
+        identifier = {"type": found["type"], "value": name.removeprefix("*.")}
         return 200, {"status": status, "identifier": identifier, "challenges": [challenge]}, ""
 
     def _challenge(self, number: str, said: dict[str, Any], key: JWK) -> tuple[int, Any, str]:
@@ -147,26 +159,34 @@ class Issuer:
         thumbprint = base64.urlsafe_b64encode(key.thumbprint()).rstrip(b"=")
         digest = hashlib.sha256(b"A" * 43 + b"." + thumbprint).digest()
         values = self.lookup(record.name) if self.lookup else [record.read_text()] if record.is_file() else []
-        if base64.urlsafe_b64encode(digest).rstrip(b"=").decode() in values:
+        if self.orders[order]["type"] == "ip":
+            if self._fetch(name, f"/.well-known/acme-challenge/{'A' * 43}") == b"A" * 43 + b"." + thumbprint:
+                self.orders[order]["proved"].add(name)
+            else:
+                self.orders[order]["failed"] = f"{name} does not serve the proof"
+        elif base64.urlsafe_b64encode(digest).rstrip(b"=").decode() in values:
             self.orders[order]["proved"].add(name)
         else:
             self.orders[order]["failed"] = f"no TXT record at {record.name} proves it"
         challenge = {
-            "type": "dns-01",
+            "type": self.orders[order]["challenge"],
             "status": "processing",
             "url": f"{self.url}/challenge/{number}",
             "token": "A" * 43,
         }
         return 200, challenge, ""
 
+    def _fetch(self, address: str, path: str) -> bytes:
+        with suppress(OSError), closing(http.client.HTTPConnection(address, self.http_port, timeout=60)) as connection:
+            connection.request("GET", path)
+            return connection.getresponse().read()
+        return b""
+
     def _finalize(self, number: str, said: dict[str, Any], key: JWK) -> tuple[int, Any, str]:
         order = self.orders[number]
         csr = x509.load_der_x509_csr(base64.urlsafe_b64decode(said["csr"] + "=="))
         names = csr.extensions.get_extension_for_class(x509.SubjectAlternativeName)
-        if (
-            order["proved"] != set(order["names"])
-            or set(names.value.get_values_for_type(x509.DNSName)) != order["proved"]
-        ):
+        if order["proved"] != set(order["names"]) or {str(name.value) for name in names.value} != order["proved"]:
             raise Refused("badCSR", "it is not for the names that were proved")
         self.issued += 1
         order["pem"] = self._sign(csr, names.value) + self.signer.pem

@@ -17,7 +17,7 @@ from primetime.stage.cluster_readers import Counted
 from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Billing, Readers, Watch
-from primetime.stage.server import LOOPBACK, Server, listening
+from primetime.stage.server import LOOPBACK, Public, Server, listening
 from primetime.stage.session_state import StateFile
 from primetime.stage.snapshot import Clients, Node, Poll, Proof
 from tests.support.waiting import TIMEOUT_S, wait_for
@@ -235,7 +235,11 @@ class Running:
 
 @contextmanager
 def stage(
-    told: FakeReadings | None = None, port: int = 0, audience: Audience | None = None, brand: Brand | None = None
+    told: FakeReadings | None = None,
+    port: int = 0,
+    audience: Audience | None = None,
+    brand: Brand | None = None,
+    public: Public | None = None,
 ) -> Iterator[Running]:
     """A live page on a free port, or on `port`. Its token is stored in PRIMETIME_HOME, like a real one."""
     told, cluster = told or FakeReadings(), FakeCluster()
@@ -249,7 +253,7 @@ def stage(
             director.states,
             lambda: kept.proved,
         )
-        server = Server(watch, director, [sock], kept.token, audience)
+        server = Server(watch, director, [sock], kept.token, audience, public)
         ready = threading.Event()
         serving = threading.Thread(target=server.run, args=(ready.set,), daemon=True)
         serving.start()

@@ -33,6 +33,7 @@ from moto.ec2.models.launch_templates import LaunchTemplate
 from moto.ec2.responses.launch_templates import LaunchTemplates
 from moto.ec2.utils import parse_user_data
 
+from primetime.machines.ec2.demo.resources import DEMO
 from tests.support.aws.moto_server import REGION
 
 LAUNCHING, SERVING, ENDING = "Pending:Wait", "InService", "Terminating:Wait"
@@ -81,6 +82,8 @@ class Hooks:
         """Launch the missing members, as groups do."""
         with _CHANGING:
             for group in autoscaling_backends[DEFAULT_ACCOUNT_ID][REGION].autoscaling_groups.values():
+                if not _has_hooks(group):
+                    group.instance_states = [each for each in group.instance_states if each.instance.state == "running"]
                 if len(_active(group)) < (group.desired_capacity or 0) and "Launch" not in group._suspended_processes:
                     group.set_desired_capacity(group.desired_capacity)
 
@@ -111,6 +114,11 @@ class Hooks:
 def _start(action: Any) -> datetime:
     told: datetime = action.start_time
     return told if told.tzinfo else told.replace(tzinfo=UTC)
+
+
+def _has_hooks(group: Any) -> bool:
+    """moto does not record the hooks that are created with a group. Only the group of a demo has none."""
+    return not any(tag["Key"] == DEMO for tag in group.tags)
 
 
 def _active(group: Any) -> list[Any]:
@@ -172,10 +180,12 @@ def acting() -> Iterator[Hooks]:
     register = AutoScalingBackend.update_attached_target_groups
 
     def launching(group: Any, count_needed: int, propagated_tags: dict[str, str]) -> None:
+        if "Launch" in group._suspended_processes:
+            return
         before = list(group.instance_states)
         launch(group, count_needed, propagated_tags)
         for state in group.instance_states:
-            if state not in before:
+            if state not in before and _has_hooks(group):
                 state.lifecycle_state = LAUNCHING
                 versions[state.instance_id] = group.ec2_launch_template.latest_version_number
                 hooks.begun(group.name, state.instance_id)
@@ -186,6 +196,9 @@ def acting() -> Iterator[Hooks]:
             free = [each for each in _active(group) if not each.protected_from_scale_in]
             for state in free[: max(0, len(_active(group)) - wanted)]:
                 state.lifecycle_state = ENDING
+                if not _has_hooks(group):
+                    group.instance_states.remove(state)
+                    group.autoscaling_backend.ec2_backend.terminate_instances([state.instance_id])
             if len(_active(group)) > wanted:
                 group.desired_capacity = wanted
             else:

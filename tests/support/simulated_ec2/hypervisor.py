@@ -23,7 +23,7 @@ def init_pid(node: Node) -> int | None:
         process = Path("/proc", str(pid))
         with contextlib.suppress(OSError):  # it has just ended
             status = dict(line.partition(":\t")[::2] for line in (process / "status").read_text().splitlines())
-            is_init = status["Name"] == "systemd" and status["NSpid"].endswith("\t1")
+            is_init = status["Name"] == "systemd" and status["NSpid"].split("\t")[1:] == ["1"]  # not of a nested host
             if is_init and (process / "root/run/systemd/private").exists():
                 return pid
     return None

@@ -150,6 +150,9 @@ class SimulatedEc2:
         runs = {each.name for each in self.driver.list_nodes() if each.state == NodeState.RUNNING}
         for instance in there.values():
             self._follow_state(instance, instance.id in runs)
+            if instance.shows_tags:
+                tags = tags_of(instance).items()
+                self.metadata.of[instance.private_ip] |= {f"tags/instance/{key}": value for key, value in tags}
         for instance in self.reached & there.keys():
             self._plug(there[instance])
         for group in list(autoscaling_backends[DEFAULT_ACCOUNT_ID][REGION].autoscaling_groups.values()):

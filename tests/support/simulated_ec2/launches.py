@@ -41,6 +41,7 @@ def _apply(backend: Any, instance: Any, data: dict[str, Any], named: dict[str, A
             continue  # moto drops the template's devices if the request has its own
         made.delete_on_termination = str(block["Ebs"].get("DeleteOnTermination")).lower() == "true"
         backend.create_tags([made.volume_id], {tag["Key"]: tag["Value"] for each in tags for tag in each})
+    instance.shows_tags = data.get("MetadataOptions", {}).get("InstanceMetadataTags") == "enabled"
     # last: the simulation boots only instances that have this attribute
     instance.profile_name = data.get("IamInstanceProfile", {}).get("Name", "")
 

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from primetime.core import waiting
 from primetime.core.errors import UsageError
 from primetime.machines.maintenance import decommission as leaving
 from primetime.machines.maintenance import health
@@ -56,7 +57,8 @@ def test_only_the_active_namenode_knows_how_many_copies_are_missing(monkeypatch:
         return {"NumLiveDataNodes": 2, "UnderReplicatedBlocks": next(missing) if is_active else 0}
 
     monkeypatch.setattr(health, "bean", bean)
-    monkeypatch.setattr(leaving, "time", SimpleNamespace(monotonic=lambda: next(seconds), sleep=lambda _: None))
+    for module in (leaving, waiting):
+        monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: next(seconds), sleep=lambda _: None))
     leaving._await_copies(SimpleNamespace(topology=topology, located={node.name for node in topology.nodes}))
     assert next(missing) == 0
     assert next(seconds) > 10

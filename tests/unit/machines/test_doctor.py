@@ -56,7 +56,7 @@ READ_ONLY = {"sysctls_writable": False, "ip_forward": True}
 # what is wrong → (the fact, check that says so, part of the command that mends it)
 WRONG: dict[str, tuple[dict[str, Any], str, str]] = {
     "no root": ({"root": False}, "root", "sudo bin/primetime"),
-    "an ARM machine": ({"architecture": "aarch64"}, "architecture", ""),
+    "a RISC-V machine": ({"architecture": "riscv64"}, "architecture", ""),
     "a package": ({"missing_packages": ["maven"]}, "packages", "apt-get install -y maven"),
     "an apt that was killed": ({"cut_short": True}, "packages", "dpkg --configure -a"),
     "memory": ({"memory_available_mb": 3071}, "memory", "memory_mb in inventories/demo.yml"),

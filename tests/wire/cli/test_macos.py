@@ -48,7 +48,7 @@ def test_every_command_can_be_imported(mac: Mac) -> None:
 def test_local_hosts_are_refused_with_the_way_to_a_linux_machine(mac: Mac, line: str) -> None:
     error = json.loads(mac.primetime(*line.split(), "--json", code=1).stdout)["error"]
     assert "local hosts, which need Linux" in error["message"]
-    assert "Linux VM" in error["hint"]
+    assert "`vagrant up`" in error["hint"]
 
 
 def test_doctor_passes_for_ec2_without_root(mac: Mac) -> None:

@@ -86,7 +86,7 @@ def test_up_stops_after_two_failed_members(services: Aws, tmp_path: Path, monkey
 
     fails(0)  # before anybody waits: it does not count
     before = failed.pop()
-    monkeypatch.setattr("primetime.machines.ec2.up_down.time.sleep", fails)
+    monkeypatch.setattr("time.sleep", fails)
     with pytest.raises(
         PrimetimeError, match=r"2 new members of group collector failed.*bundle 1 is not signed"
     ) as told:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import random
-import time
 from collections.abc import Callable, Iterator
-from types import SimpleNamespace
 
 import boto3
 import pytest
@@ -35,7 +33,7 @@ def world(aws: Proxy, moto: Moto, monkeypatch: pytest.MonkeyPatch) -> Iterator[S
         world = SimulatedGroup(
             up_down.services(EVENING), boto3.client("autoscaling", region_name=REGION, endpoint_url=moto.url)
         )
-        monkeypatch.setattr(roll, "time", SimpleNamespace(sleep=world.turn, monotonic=time.monotonic, time=time.time))
+        monkeypatch.setattr(roll, "pause", world.turn)
         yield world
 
 

@@ -68,7 +68,7 @@ class World:
 def world(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
     with acting(), imaging():
         world = World(up_down.services(EVENING), moto)
-        monkeypatch.setattr("primetime.machines.ec2.golden_images.time.sleep", world.turn)
+        monkeypatch.setattr("time.sleep", world.turn)
         up_down.up(world.services, EVENING, quiet, wait=False)
         yield world
 

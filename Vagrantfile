@@ -1,0 +1,126 @@
+# The whole demo in one Debian VM, on macOS, Windows or Linux: `vagrant up`. The manual's page is laptop.md.
+#
+#   PRIMETIME_TOPOLOGY  a name in inventories/ (default: the project's, or demo)
+#   PRIMETIME_PORT      the port of the live page (default: 8300)
+#   PRIMETIME_SHARE     1, or an address of this machine: phones in its network can vote
+#   PRIMETIME_SOURCE    a clone of primetime, or URL@REVISION of its repository
+#   PRIMETIME_BOX       another Debian box
+
+require "fileutils"
+require "rubygems/package"
+require "shellwords"
+require "socket"
+require "tmpdir"
+
+source = __dir__
+source = ENV["PRIMETIME_SOURCE"] unless ENV["PRIMETIME_SOURCE"].to_s.empty?
+project = __dir__ if File.file?(File.join(__dir__, "primetime.toml"))
+is_in_box = File.basename(__FILE__) == "_Vagrantfile" # by `vagrant package`: the VM has all files
+memory_mb, cpus = 6144, 2
+installed = "/opt/primetime-demo/primetime/vm/provision.sh"
+
+port = Integer(ENV.fetch("PRIMETIME_PORT", "8300"), exception: false) or abort "PRIMETIME_PORT is no number"
+address = ENV["PRIMETIME_SHARE"].to_s
+address = "127.0.0.1" if ["", "0"].include?(address)
+# This only looks up the route, and sends nothing.
+address = UDPSocket.open { |probe| probe.connect("192.0.2.1", 9) && probe.addr.last } if address == "1"
+is_shared = address != "127.0.0.1"
+variables = ENV.slice("PRIMETIME_TOPOLOGY", "PRIMETIME_DEMO_OPTIONS", "PRIMETIME_TIME_FACTOR").map { |pair| pair.join("=") }
+options = ["--port", port.to_s, "--share", "0.0.0.0", "--public", "http://#{address}:#{port}"]
+provision = ->(script) { ["env", *variables, "sh", script, *options].shelljoin }
+
+# Adds a folder to a tar, without hidden files: they are a repository, Vagrant's state or secrets.
+pack = lambda do |tar, folder, inside|
+  Dir.children(folder).sort.each do |name|
+    path = File.join(folder, name)
+    next if name.start_with?(".") || name.end_with?(".box") || %w[__pycache__ node_modules venv].include?(name)
+    next if inside == "primetime" && name == "tests"
+
+    if File.directory?(path)
+      pack.call(tar, path, "#{inside}/#{name}")
+    elsif File.file?(path)
+      content = File.binread(path)
+      mode = content.start_with?("#!") ? 0o755 : 0o644 # Windows has no modes
+      tar.add_file_simple("#{inside}/#{name}", mode, content.bytesize) { |file| file.write(content) }
+    end
+  end
+end
+
+run = lambda do |machine, script|
+  machine.communicate.sudo("sh -ec #{script.shellescape} 2>&1", error_check: false) do |_, text|
+    machine.ui.detail(text.chomp, prefix: false) unless text.strip.empty?
+  end.zero? or abort "primetime: this failed in the VM: see above, then run the command again"
+end
+
+# Keeps the repository in the VM, so that later starts need no network.
+fetch = lambda do
+  url, _, revision = source.match?(%r{@[^/:@]+\z}) ? source.rpartition("@") : [source, "", "HEAD"]
+  <<~SCRIPT
+    clone=/var/cache/primetime-source
+    if [ "$(cat $clone.name 2>/dev/null)" != #{source.shellescape} ]; then
+      command -v git >/dev/null || { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install git; }
+      rm -rf $clone $clone.name
+      GIT_TERMINAL_PROMPT=0 git clone -q #{url.shellescape} $clone || {
+        echo "primetime: the VM cannot read this repository: set PRIMETIME_SOURCE to a clone on your laptop"
+        exit 1
+      }
+      git -C $clone checkout -q #{revision.shellescape}
+      echo #{source.shellescape} >$clone.name
+    fi
+    mkdir primetime && git -C $clone archive HEAD | tar -x -C primetime --exclude ./tests --exclude tests
+  SCRIPT
+end
+
+start = lambda do |machine|
+  is_folder = File.directory?(source)
+  Dir.mktmpdir do |scratch|
+    File.open(archive = File.join(scratch, "files.tar"), "wb") do |file|
+      Gem::Package::TarWriter.new(file) do |tar|
+        pack.call(tar, source, "primetime") if is_folder
+        pack.call(tar, project, "project") if project
+      end
+    end
+    machine.communicate.upload(archive, "/tmp/primetime-files.tar")
+  end
+  run.call(machine, <<~SCRIPT)
+    files=$(mktemp -d) && trap 'rm -rf $files /tmp/primetime-files.tar' EXIT && cd $files
+    tar -xmf /tmp/primetime-files.tar
+    #{fetch.call unless is_folder}
+    sed -i 's/\\r$//' primetime/vm/provision.sh
+    mkdir -p project && cd project
+    #{provision.call("../primetime/vm/provision.sh")}
+  SCRIPT
+end
+
+Vagrant.configure("2") do |config|
+  own_box = ENV["PRIMETIME_BOX"]
+  config.vm.box = own_box || "bento/debian-12" unless is_in_box # for amd64 and arm64
+  config.vm.box_check_update = false
+  config.vm.synced_folder ".", "/vagrant", disabled: true
+  config.ssh.insert_key = false # a packaged box would contain the key. Only this machine reaches the VM's ssh
+
+  listen = is_shared ? "0.0.0.0" : "127.0.0.1"
+  config.vm.network "forwarded_port", id: "page", guest: port, host: port, host_ip: listen
+  config.vm.network "forwarded_port", id: "https", guest: port + 1, host: port + 1, host_ip: listen if is_shared
+
+  %w[virtualbox parallels].each do |name|
+    config.vm.provider(name) { |provider| provider.memory, provider.cpus = memory_mb, cpus }
+  end
+  config.vm.provider("vmware_desktop") { |vmware| vmware.vmx.update("memsize" => memory_mb.to_s, "numvcpus" => cpus.to_s) }
+  config.vm.provider "libvirt" do |libvirt, override|
+    override.vm.box = own_box || "debian/bookworm64" unless is_in_box
+    libvirt.memory, libvirt.cpus = memory_mb, cpus
+  end
+
+  if is_in_box
+    config.vm.provision "shell", run: "always", inline: provision.call(installed)
+  else
+    config.trigger.after(:up, :reload, :provision) { |trigger| trigger.ruby { |_, machine| start.call(machine) } }
+    config.trigger.before(:package) do |trigger|
+      trigger.ruby do |_, machine|
+        machine.state.id == :running or abort "primetime: run `vagrant up` first, so that the VM can delete its secrets"
+        run.call(machine, "sh #{installed} --clean")
+      end
+    end
+  end
+end

@@ -1,0 +1,9 @@
+"""The syntax of systemd's unit files."""
+
+import re
+
+
+def unit_word(text: str) -> str:
+    """Quote an argument of a command in a unit, so that `%`, `$` and spaces are literal."""
+    plain = text.replace("\\", "\\\\").replace("%", "%%").replace("$", "$$")
+    return '"' + plain.replace('"', '\\"') + '"' if re.search(r"[\s'\"]", plain) else plain

@@ -1,0 +1,1 @@
+"""A demo on one EC2 instance, which ends by itself."""

@@ -1,0 +1,76 @@
+"""A demo without a JVM, for control machines that are emulated or nested, and the cache that it needs."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+from pathlib import Path
+
+from primetime.artifacts import bundle, debs
+from primetime.core import distributions
+from primetime.core.paths import REPO, cache
+from primetime.drivers.nspawn import images, prepared
+from primetime.rolespec.settings import packages
+from primetime.topology import parse
+from roles.balancer.settings import Balancer
+from tests.support.servers.collector_server import SHOW, event
+
+NAME, NETWORK, COLLECTOR, REDIS = "small", "10.47.190.0/24", "10.47.190.21", "10.47.190.22"
+TOPOLOGY = f"""\
+name: {NAME}
+provider: nspawn
+image: bookworm
+network: {NETWORK}
+shows: [{SHOW}]
+partial: true
+groups:
+  edge: {{roles: [collector], count: 1, memory_mb: 384, addresses: [{COLLECTOR}]}}
+  cache: {{roles: [redis, balancer], count: 1, memory_mb: 384, addresses: [{REDIS}]}}
+"""
+CACHE = "/root/.cache/primetime"
+LOCK = REPO / "requirements" / "run.lock"
+# The environment that bin/primetime would make, from the packages in the tar.
+MAKE_ENVIRONMENT = f"""
+name=$({{ /usr/bin/python3 -V && cat {CACHE}/run.lock; }} | sha256sum | cut -c1-12)
+/usr/bin/python3 -m venv {CACHE}/venv/$name
+site=$(echo {CACHE}/venv/$name/lib/python3*/site-packages)
+cp -a {CACHE}/site/. $site && rm -r {CACHE}/site && touch {CACHE}/venv/$name/ready
+"""
+COMPILE = f"PYTHONPYCACHEPREFIX={CACHE}/pycache /usr/bin/python3 -m compileall -qq -j0 $site /usr/lib/python3.* || true"
+
+
+def project(folder: Path, more: str = "") -> Path:
+    """Write a project folder with this topology. `more` are further keys."""
+    (folder / "inventories").mkdir(parents=True, exist_ok=True)
+    (folder / "primetime.toml").write_text(f'topology = "{NAME}"\n')
+    (folder / "inventories" / f"{NAME}.yml").write_text(TOPOLOGY + more)
+    return folder
+
+
+def pack_cache(tar: Path, release: str = distributions.DEFAULT) -> Path:
+    """Write the cache for a control machine of a release to a tar, with paths from the root."""
+    image, paths = images.ensure("bookworm").folder, list[Path]()
+    for node in parse(TOPOLOGY, f"{NAME}.yml").nodes:
+        wanted = packages(node.groups, "bookworm")
+        paths += [Path(layer).parent for layer in prepared.ensure(image, wanted, (), (), print)]
+        debs.ensure(debset := debs.DebSet.of(wanted, image / "root"), print, check=True)
+        paths += debset.tar.parent.glob(f"{debset.tar.stem}*")
+    wheels = bundle.wheels(LOCK, distributions.python(release)).relative_to(cache())
+    names = [str(path.relative_to(cache())) for path in dict.fromkeys([image, *paths])]
+    renames = [f"--transform=flags=rh;s,^{wheels},site,", f"--transform=flags=rh;s,^,{CACHE[1:]}/,"]
+    words = ["tar", "--format=posix", "--numeric-owner", "--xattrs", *renames, "-cf", tar]
+    subprocess.run([*words, "-C", cache(), *names, wheels, "-C", LOCK.parent, LOCK.name], check=True)
+    return tar
+
+
+def sending_an_event() -> str:
+    """A command for the control machine. It fails unless the collector acknowledges an event through the other host."""
+    request = f"u.Request('http://{REDIS}:{Balancer.port}/events', {json.dumps([event()]).encode()!r})"
+    return shlex.join(["python3", "-c", f"import urllib.request as u; assert u.urlopen({request}).status == 204"])
+
+
+def connecting(address: str, port: int) -> list[str]:
+    """Words after `primetime`: the collector's host sends a line to a port, and prints the first line of the answer."""
+    script = f"exec 3<>/dev/tcp/{address}/{port} && echo PING >&3 && head -1 <&3"
+    return ["ssh", "edge-1", "--", f"timeout 120 bash -c {shlex.quote(script)}"]

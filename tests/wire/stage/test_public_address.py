@@ -1,0 +1,60 @@
+"""The live page behind a forwarded port, and with a certificate for its address."""
+
+from __future__ import annotations
+
+import http.client
+import ssl
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from bench.ports import free_port
+from primetime.certificates import public_address
+from primetime.core.errors import PrimetimeError
+from primetime.stage.phone_votes import Audience
+from primetime.stage.server import LOOPBACK, Public
+from tests.support.servers.acme_server import Issuer, acme_server
+from tests.support.servers.stage import stage
+from tests.support.waiting import TIMEOUT_S
+
+
+@pytest.fixture
+def issuer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Issuer]:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    with acme_server(tmp_path) as made:
+        made.http_port = free_port()
+        monkeypatch.setattr(public_address, "PORT", made.http_port)
+        yield made
+
+
+def status(connection: http.client.HTTPConnection, path: str, host: str) -> int:
+    with closing(connection):
+        connection.request("GET", path, headers={"Host": host})
+        return connection.getresponse().status
+
+
+def test_the_page_answers_under_its_public_address_and_no_other(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    with stage(audience=Audience("quiz", []), public=Public("http://192.168.1.5:9000")) as running:
+        connection = http.client.HTTPConnection(LOOPBACK, running.port, timeout=TIMEOUT_S)
+        assert [status(connection, "/vote", host) for host in ("192.168.1.5:9000", "192.168.1.6:9000")] == [200, 421]
+        assert status(connection, "/snapshot", "192.168.1.5:9000") == 401
+
+
+def test_a_certificate_for_the_address_is_issued_once_and_served(issuer: Issuer) -> None:
+    files = [public_address.certificate(LOOPBACK, issuer.directory, "", print) for _ in range(2)]
+    assert (issuer.issued, files[0].stat().st_mode & 0o777) == (1, 0o600)
+    with stage(audience=Audience("quiz", []), public=Public(f"https://{LOOPBACK}", files[1])) as running:
+        context = ssl.create_default_context(cadata=issuer.signer.pem)
+        connection = http.client.HTTPSConnection(LOOPBACK, running.port, timeout=TIMEOUT_S, context=context)
+        assert status(connection, "/vote", LOOPBACK) == 200
+
+
+def test_an_issuer_that_cannot_reach_the_address_is_named_with_its_reason(issuer: Issuer) -> None:
+    issuer.http_port = free_port()
+    with pytest.raises(PrimetimeError, match=f"refused the certificate: {LOOPBACK}: .* does not serve the proof"):
+        public_address.certificate(LOOPBACK, issuer.directory, "", print)
