@@ -125,10 +125,9 @@ class Site:
         serial, old = records.get(name, (0, None))
         if text != old:  # the time decides if the servers with the last change do not answer now
             records[name] = (max(serial + 1, int(time.time())), text)
-        path = f"{on_server.STATE}/records"
-        replace_file = f"cat >{path}.$$ && sync {path}.$$ && mv {path}.$$ {path} && sync {on_server.STATE}"
+        content = f"{json.dumps(records)}\n"
         behind = [each for each in keepers if each.records != records]
-        in_parallel(lambda each: each.run(replace_file, f"{json.dumps(records)}\n"), behind)
+        in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
 
     def record_servers(self, servers: Iterable[Server]) -> None:
         """Replace the list of claimed servers."""
@@ -203,6 +202,15 @@ def _attempt(command: list[str], content: str, within_s: float) -> tuple[int, st
         return 1, "", f"timed out after {within_s:.0f} s"
     refused = [line for line in done.stderr.splitlines() if "open failed" in line]  # by the jump host
     return done.returncode, done.stdout, reason("\n".join(refused) or done.stderr) or f"exit code {done.returncode}"
+
+
+def _replacing_records(size: int) -> str:
+    """The command that takes the records from its input. A connection that breaks looks like the input's end."""
+    return (
+        f"cd {on_server.STATE} && find . -maxdepth 1 -name 'records.*' -mmin +60 -delete && "
+        f"trap 'rm -f records.$$' EXIT && cat >records.$$ && test $(wc -c <records.$$) = {size} && "
+        "sync records.$$ && mv records.$$ records && sync ."
+    )
 
 
 @cache

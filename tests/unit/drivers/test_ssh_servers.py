@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import json
+import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 from primetime.core import ssh
-from primetime.core.errors import UsageError
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.login import Login, Server, config_for
 from primetime.drivers.ssh.on_server import conflict, with_block
-from primetime.drivers.ssh.site import OURS, Found, newest
+from primetime.drivers.ssh.site import OURS, Found, Site, newest
 
 SERVER = Server("store-1", "10.0.1.5", "s1")
 OWN = "Host s1\n HostName 10.0.9.5\n User ann\n Port 2200\n RemoteCommand tmux\n StrictHostKeyChecking no\n"
@@ -86,3 +90,35 @@ def test_the_block_in_etc_hosts_is_replaced_and_removed_without_a_trace(others: 
     changed = with_block(with_block(others, ["10.0.1.5 store-1"]), ["10.0.1.6 store-2"])
     assert "store-1" not in changed and changed.splitlines()[1] == "10.0.1.6 store-2"
     assert with_block(f"# later\n{changed}", ()) == f"# later\n{others}"
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Site:
+    """One server, whose state is in `tmp_path` and whose commands run here."""
+
+    def survey(_):
+        return [Found(SERVER, "", OURS, records=json.loads((tmp_path / "records").read_text()))]
+
+    (tmp_path / "records").write_text("{}")
+    monkeypatch.setattr(on_server, "STATE", tmp_path)
+    monkeypatch.setattr(ssh, "command", lambda _config, _name, line: ["sh", "-c", line])
+    monkeypatch.setattr(Site, "survey", survey)
+    return Site("racks", Login(), [SERVER])
+
+
+def test_records_that_are_written_at_the_same_time_are_all_kept(site: Site) -> None:
+    names = [f"record-{number}" for number in range(8)]
+    site.write("first", "")  # creates the lock
+    with ThreadPoolExecutor(len(names)) as pool:
+        list(pool.map(site.write, names, names))
+    assert [site.read(name) for name in names] == names
+
+
+def test_a_write_that_is_cut_off_changes_nothing(site: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    site.write("hdfs", "CID-1")
+    (killed := tmp_path / "records.123").touch()
+    os.utime(killed, (0, 0))
+    monkeypatch.setattr(ssh, "command", lambda _config, _name, line: ["sh", "-c", f"head -c 9 | ({line})"])
+    with pytest.raises(PrimetimeError):
+        site.write("hdfs", "CID-2")
+    assert (site.read("hdfs"), [file.name for file in tmp_path.iterdir()]) == ("CID-1", ["records"])

@@ -65,3 +65,12 @@ def test_the_roles_own_ports_are_not_used_by_others() -> None:
 )
 def test_each_problem_has_one_finding(changes: dict[str, Any], check: str, verdict: str) -> None:
     assert problems(**changes) == {check: verdict}
+
+
+@pytest.mark.parametrize(("role", "cause"), [("collector", "Lua module"), ("collectd/receiver", "not packaged")])
+def test_ubuntu_22_04_refuses_roles_whose_packages_it_lacks(role: str, cause: str) -> None:
+    text = (TOPOLOGY % "jammy").replace("[redis]", f"[{role}]").replace("shows:", "partial: true, shows:")
+    topology = parse(text, "t.yml")
+    found = Found(topology.servers.site.servers[0], "", FREE, connection=WELL["connection"])
+    subject = Subject(topology, topology.nodes[0], found, WELL | {"release": "jammy"}, asked_s=100.0, answered_s=160.0)
+    assert any(each.verdict == "broken" and cause in str(each) for each in judge(subject))
