@@ -13,6 +13,7 @@ import redis
 from primetime.core import http_client, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.plurals import plural
+from primetime.core.waiting import scale_by_load
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of
@@ -166,9 +167,9 @@ class ClusterControl:
     def _drain(self, node: str, say: Callable[[str], None]) -> None:
         spool = self._spool()
         if self._run(node, f"test -d {spool} && echo yes || true"):  # missing if it was never converged
-            left = drain.drain(
-                functools.partial(self._run, node), spool, DRAINED_S, lambda line: say(f"{node}: {line}")
-            )
+            kept_s = float(value("shipper", "redis_keep_s", self._declared.topology.settings))
+            run, limit_s = functools.partial(self._run, node), scale_by_load(DRAINED_S) + kept_s
+            left = drain.drain(run, spool, limit_s, lambda line: say(f"{node}: {line}"))
             if left:
                 raise PrimetimeError(f"{node} was not removed: {left}")
 

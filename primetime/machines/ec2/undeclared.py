@@ -11,7 +11,7 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.core.waiting import deadline, pause
+from primetime.core.waiting import deadline, pause, stretch
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
 from primetime.machines.ec2 import change_freeze, dns_record, golden_images, lock, orphaned_spools, plan_text
@@ -159,7 +159,8 @@ def _remove_node(
     if node in running and "collector" in node.groups:
         run = partial(ssh.run, live.inventory(with_node, services).located[node.name].ssh_config, node.name)
         spool = str(value("collector", "spool_path", overrides(node.groups, topology.settings)))
-        if reason := drain(run, spool, DRAINED_S, lambda text: progress(f"{node.name}: {text}")):
+        limit_s = stretch(DRAINED_S) + float(value("shipper", "redis_keep_s", topology.settings))
+        if reason := drain(run, spool, limit_s, lambda text: progress(f"{node.name}: {text}")):
             raise PrimetimeError(f"{state}: {reason}", hint="check that the store runs, then run the command again")
     Remover(services, progress).all({key: found[key] for key in [("node", node.name)] if key in found})
     if "hdfs_datanode" in node.groups:
