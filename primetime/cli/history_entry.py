@@ -67,7 +67,7 @@ class Recorder:
         )
         try:
             topology = load(self._arguments.topology)
-        except Exception:  # somebody is editing the file
+        except Exception:  # the file is being edited
             history.queue(name_in(self._arguments.topology), entry)
             raise
         history.queue(topology.name, replace(entry, command=command_line(topology, self._arguments, self._words)))

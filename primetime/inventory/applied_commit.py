@@ -1,4 +1,4 @@
-"""The commit that was last applied to a cluster. A checkout that lacks it would undo somebody's change."""
+"""The commit that was last applied to a cluster. A checkout that lacks it would undo a colleague's change."""
 
 from __future__ import annotations
 

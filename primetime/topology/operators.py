@@ -24,7 +24,7 @@ def read(data: dict[str, Any]) -> dict[str, tuple[str, ...]]:
 def look(source: Source, value: Any) -> Iterator[str]:
     """Problems of the key's value. They never quote a key, which may be a private one."""
     if not isinstance(value, dict) or not value:
-        yield with_hint(f"{source.key(KEY)}: operators names nobody", "write NAME: KEY for each person, or remove it")
+        yield with_hint(f"{source.key(KEY)}: operators is empty", "write NAME: KEY for each person, or remove it")
         return
     login = source.data.get("ssh")
     if source.data.get("provider") == "ssh" and not (isinstance(login, dict) and "user" in login):

@@ -55,7 +55,7 @@ def keys_in(text: str) -> set[str]:
 
 @operation()
 def authorize(user: str, operators: Mapping[str, Sequence[str]]) -> Generator[StringCommand | FunctionCommand]:
-    """Write the keys. One is only removed if a new login passes without it, so that somebody keeps access."""
+    """Write the keys. One is only removed if a new login passes without it, so that one operator keeps access."""
     before = _text(user)
     after = wanted(before, operators, host.data.get("shared_key", ""))
     if after == before:
@@ -79,7 +79,7 @@ def authorize(user: str, operators: Mapping[str, Sequence[str]]) -> Generator[St
 
 
 def _not_revoked(before: str, after: str, operators: Mapping[str, Sequence[str]]) -> list[str]:
-    """The names of removed keys that somebody else has also written into the file."""
+    """The names of removed keys that are also in the file outside of primetime's lines."""
     block = before.partition(BEGIN)[2].partition(END)[0]
     others = keys_in(after) - {key.split()[1] for keys in operators.values() for key in keys}
     return [line.split()[-1] for line in block.splitlines() if keys_in(line) & others]
@@ -104,7 +104,7 @@ def _try(user: str, write: str) -> None:
     if problem:
         raise PrimetimeError(
             f"your new login failed with the new keys ({problem}), so the earlier ones stay",
-            hint="keep your own key in operators: only somebody who stays can remove it",
+            hint="keep your own key in operators: only an operator who stays can remove it",
         )
 
 

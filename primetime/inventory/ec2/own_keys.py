@@ -35,7 +35,7 @@ def identity_files(topology: Topology) -> list[str]:
 
 
 def require(topology: Topology) -> None:
-    """UsageError unless this person has a key of `operators`. New instances would accept nobody who is here."""
+    """UsageError unless this person has a key of `operators`. Otherwise new instances refuse their login."""
     if topology.operators and _declared(topology).isdisjoint(_held(Path.home())):
         raise UsageError(
             f"you have none of the keys in operators of {topology.name}, so its hosts would refuse you",

@@ -35,8 +35,8 @@ def test_a_person_has_the_lines_of_one_or_more_pub_files() -> None:
 @pytest.mark.parametrize(
     ("operators", "cause"),
     [
-        (None, "operators names nobody"),
-        ({}, "operators names nobody"),
+        (None, "operators is empty"),
+        ({}, "operators is empty"),
         ({"first": []}, "not a complete public key"),
         ({"first": FIRST[:-6]}, "not a complete public key"),
         ({"first": FIRST + SECOND}, "not a complete public key"),
