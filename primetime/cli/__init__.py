@@ -46,7 +46,7 @@ COMMANDS = {
     "patch": "install package updates and reboot, one host at a time, while the others serve",
     "spool": "list the spools of terminated EC2 instances, and recover their events",
     "down": "delete everything of a topology, and check that nothing is left",
-    "export": "write a CloudFormation template, an IAM policy, or a load plan for tsung, JMeter or wrk",
+    "export": "write a CloudFormation template, an IAM policy, or a load plan for k6, tsung, JMeter or wrk",
     "rehearse": "send a burst of numbered updates, and prove that every one was stored",
     "drill": "run scenarios in plain sentences: traffic, faults, and the limits that must hold",
     "ledger": "find missing events, replay dead letters, correct live counts",

@@ -14,7 +14,7 @@ from primetime.core.errors import UsageError
 from primetime.core.quantities import count, seconds
 from primetime.topology import Topology, load
 
-LOAD = {"tsung": "tsung", "jmeter": "Apache JMeter", "wrk": "wrk"}
+LOAD = {"tsung": "tsung", "jmeter": "Apache JMeter", "wrk": "wrk", "k6": "k6"}
 
 
 def add(parser: argparse.ArgumentParser) -> None:

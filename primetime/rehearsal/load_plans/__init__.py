@@ -1,4 +1,4 @@
-"""Load plans for tsung, JMeter and wrk: viewers join a show, answer a question, and send one more event.
+"""Load plans for tsung, JMeter, wrk and k6: viewers join a show, answer a question, and send one more event.
 
 Each viewer sends one event per step. Its id consists of the plan's name (12 characters), the number of the step, and 13
 random characters for the viewer. So ids are unique, and the plan's name identifies all of its events.
@@ -16,7 +16,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from primetime.core.errors import UsageError
 from primetime.core.event import CROCKFORD, MAX_POS_MS, SHOW, crockford
 
-FORMATS = {"tsung": "tsung.xml.j2", "jmeter": "jmeter.jmx.j2", "wrk": "wrk.lua.j2"}
+FORMATS = {"tsung": "tsung.xml.j2", "jmeter": "jmeter.jmx.j2", "wrk": "wrk.lua.j2", "k6": "k6.js.j2"}
 DRAWN = 13  # random characters of an id, 65 bits, which makes collisions unlikely
 
 
@@ -101,6 +101,6 @@ def plan(tool: str, crowd: Load) -> str:
         keep_trailing_newline=True,
         trim_blocks=True,
         lstrip_blocks=True,
-        autoescape=lambda name: name is not None and not name.endswith(".lua.j2"),
+        autoescape=lambda name: name is not None and not name.endswith((".lua.j2", ".js.j2")),
     )
     return environment.get_template(FORMATS[tool]).render(crowd=crowd, characters=CROCKFORD, drawn=DRAWN)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -13,12 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import boto3
-import pytest
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from primetime.core.build_once import build_once
-from primetime.core.paths import cache
+from tests.support import conda_forge
 from tests.support.waiting import CLUSTER_S, wait_for
 
 VERSION = "4.18"
@@ -43,14 +40,7 @@ class S3Server:
 
 
 def program() -> Path:
-    def install(scratch: Path) -> Path:
-        if not shutil.which("micromamba"):
-            pytest.skip("micromamba is needed to install SeaweedFS")
-        prefix = ["--prefix", str(scratch / "env"), "--override-channels", "--channel", "conda-forge"]
-        subprocess.run(["micromamba", "create", "--yes", "--quiet", *prefix, f"seaweedfs={VERSION}"], check=True)
-        return Path(shutil.copy(scratch / "env" / "bin" / "weed", scratch / "weed"))
-
-    return build_once(cache() / "seaweedfs" / f"weed-{VERSION}", install)
+    return conda_forge.program("seaweedfs", VERSION, "weed")
 
 
 @contextmanager

@@ -30,6 +30,8 @@ def bodies(tool: str) -> list[str]:
         found = [each.text or "" for each in root.iter("stringProp") if each.attrib["name"] == "Argument.value"]
         found = [re.sub(r"\$\{__RandomString\(13,\w+,viewer\)}|\$\{viewer}", "X" * 13, each) for each in found]
         return [re.sub(r"\$\{__Random\((\d+),\d+\)}", r"\1", each) for each in found]
+    if tool == "k6":
+        return [re.sub(r"\$\{\w+}", "X" * 13, each.replace("${posMs}", "7")) for each in re.findall("`(.*)`", text)]
     return [each.replace("%d", "7").replace("%s", "X" * 13) for each in re.findall(r"body = '(.*)'", text)]
 
 

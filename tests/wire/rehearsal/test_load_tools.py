@@ -15,9 +15,10 @@ import pytest
 from bench import accept
 from bench.ports import free_port
 from primetime.core.paths import REPO, cache
+from tests.support import conda_forge
 from tests.support.servers.collector_server import Server, collector, compact, event
 
-pytestmark = pytest.mark.long  # needs tsung, ApacheBench, and JMeter, which Maven fetches once
+pytestmark = pytest.mark.long  # needs k6, tsung, ApacheBench, and JMeter, which Maven fetches once
 
 PEOPLE, EVENTS = 40, 120
 JMETER = REPO / "tests" / "wire" / "jmeter" / "pom.xml"
@@ -81,6 +82,24 @@ def test_wrk_counts_what_is_stored(server: Server, tmp_path: Path) -> None:
     said = run("wrk", "-t1", "-c64", "-d14s", "--timeout", "30s", "-s", plan, address)
     assert said.splitlines()[-1] == f"{EVENTS} of {EVENTS} events acknowledged"
     assert stored(server, name) == ALL
+
+
+def k6(plan: Path, summary: Path) -> tuple[int, int]:
+    """Its exit code, and its count of acknowledged events."""
+    options = ["--no-usage-report", "--address", "127.0.0.1:0", "--summary-export", summary]
+    code = subprocess.run([conda_forge.program("k6", "1.2.3"), "run", *options, plan], timeout=300).returncode
+    return code, json.loads(summary.read_text())["metrics"]["acknowledged"]["count"]
+
+
+def test_k6_counts_what_is_stored(server: Server, tmp_path: Path) -> None:
+    plan, name = export(server, "k6", tmp_path)
+    assert (k6(plan, tmp_path / "summary.json"), stored(server, name)) == ((0, EVENTS), ALL)
+
+
+def test_k6_fails_if_events_are_refused(server: Server, tmp_path: Path) -> None:
+    plan, _ = export(server, "k6", tmp_path)
+    plan.write_text(plan.read_text().replace('"type":"share"', '"type":7'))
+    assert k6(plan, tmp_path / "summary.json") == (99, EVENTS - PEOPLE)
 
 
 def test_apachebench_counts_what_is_stored(server: Server, tmp_path: Path) -> None:

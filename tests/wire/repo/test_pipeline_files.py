@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -14,6 +13,7 @@ from primetime.cli.scaffolds import pipelines
 from primetime.core.build_once import build_once
 from primetime.core.paths import REPO, cache
 from primetime.topology import load
+from tests.support import conda_forge
 
 pytestmark = pytest.mark.long  # the first run installs both programs
 
@@ -22,14 +22,7 @@ TOPOLOGIES = ("production", "demo")  # with and without credentials for AWS
 
 
 def actionlint(*files: Path) -> subprocess.CompletedProcess[str]:
-    def install(scratch: Path) -> Path:
-        if not shutil.which("micromamba"):
-            pytest.skip("micromamba is needed to install actionlint")
-        prefix = ["--prefix", str(scratch / "env"), "--override-channels", "--channel", "conda-forge"]
-        subprocess.run(["micromamba", "create", "--yes", "--quiet", *prefix, f"actionlint={ACTIONLINT}"], check=True)
-        return Path(shutil.copy(scratch / "env" / "bin" / "actionlint", scratch / "actionlint"))
-
-    program = build_once(cache() / "linters" / f"actionlint-{ACTIONLINT}", install)
+    program = conda_forge.program("actionlint", ACTIONLINT)
     return subprocess.run([program, *files], cwd=REPO, capture_output=True, text=True)
 
 

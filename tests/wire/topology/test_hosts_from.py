@@ -18,6 +18,7 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import cache
 from primetime.topology import hosts_from, load
+from tests.support import conda_forge
 
 TOOLS = ("opentofu=1.11.5", "ansible-core=2.19")
 TOPOLOGY = {"name": "racks", "provider": "ssh", "network": "10.0.0.0/22", "controllers": ["10.0.3.7/32"]}
@@ -61,11 +62,8 @@ def servers(folder: Path, source: Any, *, up: bool = False) -> list[tuple[str, .
 def tools(monkeypatch: pytest.MonkeyPatch) -> None:
     prefix = cache() / "host-sources" / "-".join(TOOLS).replace("=", "-")
     if not (prefix / "ready").exists():
-        if not shutil.which("micromamba"):
-            pytest.skip("micromamba is needed to install OpenTofu and Ansible")
         shutil.rmtree(prefix, ignore_errors=True)
-        place = ["--prefix", str(prefix), "--override-channels", "--channel", "conda-forge"]
-        subprocess.run(["micromamba", "create", "--yes", "--quiet", *place, *TOOLS], check=True)
+        conda_forge.install(prefix, *TOOLS)
         (prefix / "ready").touch()
     monkeypatch.setenv("PATH", f"{prefix / 'bin'}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("LC_ALL", "C.UTF-8")

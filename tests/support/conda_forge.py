@@ -1,0 +1,31 @@
+"""Programs from conda-forge, for tests that need the real one."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from primetime.core.build_once import build_once
+from primetime.core.paths import cache
+
+
+def install(prefix: Path, *packages: str) -> None:
+    """Create an environment. Skips the test without micromamba."""
+    if not shutil.which("micromamba"):
+        pytest.skip(f"micromamba is needed to install {', '.join(packages)}")
+    place = ["--prefix", str(prefix), "--override-channels", "--channel", "conda-forge"]
+    subprocess.run(["micromamba", "create", "--yes", "--quiet", *place, *packages], check=True)
+
+
+def program(package: str, version: str, name: str = "") -> Path:
+    """A program that needs no other file of its package, from the cache."""
+    name = name or package
+
+    def build(scratch: Path) -> Path:
+        install(scratch / "env", f"{package}={version}")
+        return Path(shutil.copy(scratch / "env" / "bin" / name, scratch / name))
+
+    return build_once(cache() / package / f"{name}-{version}", build)
