@@ -15,7 +15,7 @@ shows:
     overrun: 30m
     updates: 1e6
     within: 5s
-    phones: 80000  # connected at once: 20,000 for each collector, and one zone may fail. A million need max: 75
+    phones: 1e6  # connected at once, each with one vote
     repeat: weekly
 groups:
   # the first available size is used; above min, up to half of the members are spot instances
@@ -25,7 +25,7 @@ groups:
     cores: 2
     memory_mb: 4096
     min: 2
-    max: 12
+    max: 75  # 50 hold 20,000 phones each, and one of three zones may fail
     spot_share: 0.5
     spool_gb: 20
   master:

@@ -8,7 +8,7 @@ from pathlib import Path
 from primetime.cli import add_topology, markdown, plan_against
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
-from primetime.topology import Topology, load
+from primetime.topology import Topology, load, real_viewers
 from primetime.topology.abilities import Ability
 from primetime.topology.shared_hosts import app_warnings
 from primetime.topology.weak_spots import warning, weak_spots
@@ -104,6 +104,9 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
     for sentence in entrances.text_lines(entrances.entrances(topology, planned.found.values())):
         console.print(sentence)
     _print_weak_spots(topology, console)
+    viewers = real_viewers.of_shows(topology)
+    for show, found in viewers.items():
+        console.print(real_viewers.sentence(show, found))
     for sentence in planned.text_lines(steps, foreseen):
         console.print(sentence)
     if arguments.save:
@@ -121,6 +124,7 @@ def _on_ec2(topology: Topology, arguments: argparse.Namespace, console: Console)
             "warnings": list(foreseen.warned) if foreseen else [],
             "balancers": planned.addresses,
             "weak": list(weak_spots(topology)),
+            "real_viewers": {show: vars(found) for show, found in viewers.items()},
             "calls": len(services.calls),
         }
     )

@@ -17,7 +17,7 @@ from primetime.core.files import write_bytes
 from primetime.core.paths import home
 from primetime.core.quantities import count, seconds
 from primetime.machines.ec2.prices import cost
-from primetime.topology import Topology, cloud_of, load
+from primetime.topology import Topology, cloud_of, load, real_viewers
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.ec2_schedule import calendar
@@ -304,8 +304,13 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
     found = capacity(crowd, FIGURES)
     for number, sentence in enumerate(found.steps, 1):
         console.print(f"{number:2}. {sentence}")
+    viewers = real_viewers.compare(crowd, int(found.needs["collectors"]))
+    console.print(f"\n{viewers}")
+    if viewers.is_short:
+        console.print(f"warning: the steps above ignore open connections: add --phones {viewers.phones}")
     console.print("\nbased on these measurements:")
     rows = [(name, f"{f.value:,.0f} {f.unit}", f.date, f.machine, f.command) for name, f in FIGURES.items()]
     console.print(table(rows, ("figure", "value", "date", "machine", "command")))
-    console.result(found.as_json() | {"figures": {name: vars(figure) for name, figure in FIGURES.items()}})
+    figures = {name: vars(figure) for name, figure in FIGURES.items()}
+    console.result(found.as_json() | {"figures": figures, "real_viewers": vars(viewers)})
     return 0

@@ -38,7 +38,7 @@ def test_each_show_has_an_action_to_scale_out_and_one_to_scale_in() -> None:
     assert cloud
     found = actions(cloud, cloud.groups[0], NOW)
     assert [(each.name, each.min_size, each.desired) for each in found[:2]] == [
-        ("show-20261128T1905Z", 6, 6),
+        ("show-20261128T1905Z", 75, 75),
         ("show-20261128T2135Z", 2, 2),
     ]
     assert len(found) == 8
@@ -59,7 +59,7 @@ def test_shows_that_differ_only_in_their_phones_get_different_numbers_of_collect
     )
     cloud = parse(PRODUCTION.replace("groups:", f"  - {larger}\ngroups:"), "t.yml").cloud
     assert cloud
-    assert [each.desired for each in actions(cloud, cloud.groups[0], NOW)[:4]] == [6, 2, 12, 2]
+    assert [each.desired for each in actions(cloud, cloud.groups[0], NOW)[:4]] == [75, 2, 12, 2]
 
 
 def test_another_day_s_actions_are_not_due_yet() -> None:
@@ -78,18 +78,18 @@ def test_groups_of_fixed_size_have_no_actions() -> None:
 
 def test_the_calendar_says_when_how_many_and_what_it_costs(capsys: pytest.CaptureFixture[str]) -> None:
     [found] = calendar(capsys, "production")["shows"]
-    assert (found["show"], found["collectors"], found["short"]) == ("quiz-20261128", 6, False)
+    assert (found["show"], found["collectors"], found["short"]) == ("quiz-20261128", 75, False)
     each = price("c6i.large", "eu-central-1").per_hour
-    assert each and found["cost"] == round(6 * each * 2.5, 2)  # half an hour ahead, 90 minutes, half an hour after
+    assert each and found["cost"] == round(75 * each * 2.5, 2)  # half an hour ahead, 90 minutes, half an hour after
 
 
 def test_the_calendar_warns_of_a_show_with_too_few_collectors(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     path = tmp_path / "t.yml"
-    path.write_text(PRODUCTION.replace("max: 12", "max: 4"))
+    path.write_text(PRODUCTION.replace("max: 75", "max: 4"))
     [found] = calendar(capsys, path)["shows"]
-    assert (found["collectors"], found["needed"], found["short"]) == (4, 6, True)
+    assert (found["collectors"], found["needed"], found["short"]) == (4, 75, True)
 
 
 def test_the_calendar_of_local_hosts_explains_itself() -> None:

@@ -413,6 +413,8 @@ def test_the_production_topology_can_be_created_and_removed(production: Cli) -> 
     assert (refused.returncode, "then add --yes" in refused.stderr) == (2, True)
     assert load("production").cloud
     assert production.json("up", "--yes", "--during-show", "--no-wait")["changed"] > 30
-    assert production.run("plan").stdout.splitlines()[-1] == "no changes"
+    lines = production.run("plan").stdout.splitlines()
+    assert lines[-1] == "no changes"
+    assert any(line.startswith("show quiz gets 75 collectors; real viewers need 75") for line in lines)
     down = production.run("down", "--yes", "--json")
     assert json.loads(down.stdout.splitlines()[-1])["left"] == []

@@ -1,0 +1,54 @@
+"""Compares the collectors of a show with those that real viewers need: each has a connection, and sends one vote."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from primetime.core.plurals import plural
+from primetime.topology import Topology, cloud_of
+from primetime.topology.capacity import Load, capacity
+from primetime.topology.capacity_data import FIGURES
+from primetime.topology.schedule import collectors
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """`planned` and `needed` are collectors. `is_short`: the viewers need more, and the plan ignores connections."""
+
+    phones: int
+    planned: int
+    needed: int
+    is_short: bool
+
+    def __str__(self) -> str:
+        return (
+            f"real viewers need {plural(self.needed, 'collector')}: {plural(self.phones, 'phone')}, "
+            "each with its own connection and single votes"
+        )
+
+
+def compare(crowd: Load, planned: int) -> Comparison:
+    """Without declared phones, each update comes from another one."""
+    viewers = replace(crowd, batch=1, per_connection=1, phones=crowd.phones or crowd.updates)
+    needed = int(capacity(viewers, FIGURES).needs["collectors"])
+    return Comparison(viewers.phones, planned, needed, not crowd.phones and planned < needed)
+
+
+def of_shows(topology: Topology) -> dict[str, Comparison]:
+    """A comparison for each show with a time, if the collectors follow the calendar."""
+    group = topology.scaling_collectors
+    if group is None:
+        return {}
+    assert group.least is not None and group.most is not None
+    zones, found = len(cloud_of(topology).zones), {}
+    for show in topology.timed:
+        planned = max(group.least, min(group.most, collectors(show, zones, group.cores, FIGURES)))
+        crowd = Load(show.updates, show.within_s, zones=zones, cores=group.cores, phones=show.phones)
+        found[show.name] = compare(crowd, planned)
+    return found
+
+
+def sentence(show: str, found: Comparison) -> str:
+    """What `plan` says about a show."""
+    text = f"show {show} gets {plural(found.planned, 'collector')}; {found}"
+    return f"warning: {text}: declare its `phones`" if found.is_short else text
