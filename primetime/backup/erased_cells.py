@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from itertools import groupby
-from operator import itemgetter
 
-from primetime.backup.cells import StoredCell
+from primetime.backup.cells import StoredCell, rows
 from primetime.storage.tables.erasures import Erasures
 
 
@@ -25,7 +23,3 @@ def without(erased: Erasures, table: str, show: str, cells: Iterable[StoredCell]
         yield from (cell for cell in cells if not any(erased.has_viewer(name.decode()) for name in cell[:2]))
     else:  # rundown
         yield from (cell for cell in cells if cell[3] > erased.shows.get(cell[0].decode(), -1))
-
-
-def rows(cells: Iterable[StoredCell]) -> Iterator[list[StoredCell]]:
-    return (list(row) for _, row in groupby(cells, itemgetter(0)))

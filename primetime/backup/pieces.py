@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
 
-from primetime.backup.cells import Digest, StoredCell, unpacked
+from primetime.backup.cells import Digest, StoredCell, rows, unpacked
 from primetime.backup.manifest import Part
 from primetime.backup.vault import Damaged, Vault
 
 PIECE_BYTES = 16 << 20  # of uncompressed cells
 CHECK_RUNS = 7  # a run reads one part in so many of the old pieces, those that were read longest ago
 CHECK_BYTES = 256 << 20  # but at least this much, which takes some seconds
+THREADS = 2  # that hash, compress and encrypt while HBase is read
+
+_Prepared = tuple[str, bytes, bytes]  # name, content, and the file if the place lacks it
 
 
 class Pieces:
@@ -54,23 +59,24 @@ class Pieces:
 
     def store(self, cells: Iterable[StoredCell], state: str = "") -> Part:
         """Store cells as a part. No row is split between pieces, so a damaged one leaves no half rows."""
-        digest, names, piece, row = Digest(), list[str](), bytearray(), b""
-        for cell in cells:
-            if len(piece) >= PIECE_BYTES and cell[0] != row:
-                names.append(self._put(bytes(piece)))
-                piece.clear()
-            piece += digest.add(cell)
-            row = cell[0]
-        if piece:
-            names.append(self._put(bytes(piece)))
+        digest, names, waiting = Digest(), list[str](), deque[Future[_Prepared]]()
+        with ThreadPoolExecutor(THREADS) as pool:
+            for content in _cut(map(digest.add, rows(cells))):
+                waiting.append(pool.submit(self._prepare, content))
+                if len(waiting) > THREADS:
+                    names.append(self._put(*waiting.popleft().result()))
+            names += [self._put(*each.result()) for each in waiting]
         self._beat()
         return Part(digest.cells, digest.text(), tuple(names), state)
 
-    def _put(self, content: bytes) -> str:
-        self._beat()
+    def _prepare(self, content: bytes) -> _Prepared:
         name = self._vault.name_of(self._topology, content)
+        return name, content, b"" if name in self._sizes else self._vault.seal(content)
+
+    def _put(self, name: str, content: bytes, sealed: bytes) -> str:
+        self._beat()
         if name not in self._whole and (name not in self._sizes or self._read(name) is None):
-            self._note_whole(name, self._vault.write(name, content))
+            self._note_whole(name, self._vault.write_sealed(name, sealed or self._vault.seal(content)))
             if name in self.damaged:
                 self.damaged.remove(name)
                 self.repaired.add(name)
@@ -91,3 +97,15 @@ class Pieces:
         self._whole.add(name)
         self._sizes[name] = size
         self.checked[name] = (size, self._now_ms)
+
+
+def _cut(packed_rows: Iterable[bytes]) -> Iterator[bytes]:
+    piece, size = list[bytes](), 0
+    for row in packed_rows:
+        piece.append(row)
+        size += len(row)
+        if size >= PIECE_BYTES:
+            yield b"".join(piece)
+            piece, size = [], 0
+    if piece:
+        yield b"".join(piece)

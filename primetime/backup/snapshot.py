@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from primetime.backup import erasure_log, lock, manifest
-from primetime.backup.cells import Digest, StoredCell, by_row, scanned, unpacked
+from primetime.backup.cells import Digest, StoredCell, batches, by_row, scanned, unpacked
 from primetime.backup.erased_cells import without
 from primetime.backup.manifest import Backup, Part, names, read
 from primetime.backup.pruning import Retention, prune
@@ -17,6 +17,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.storage.hbase import Hbase
+from primetime.storage.hbase.bulk_writer import put_all
 from primetime.storage.tables import erasures
 from primetime.storage.tables.erasures import Erasures
 
@@ -101,12 +102,15 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
     def put(table: str, show: str, part: Part) -> Part:
         progress(f"restoring {show or table}: {plural(part.cells, 'cell')}")
         digest = Digest()
-        for rows in by_row(without(erased, table, show, cells_of(vault, part, damage)), PUT_CELLS):
-            hbase.put(table, rows)
-            for row, cells in rows.items():
-                for cell in cells:
-                    digest.add((row, *cell))
-        return replace(part, cells=digest.cells, digest=digest.text())
+
+        def counted(cells: list[StoredCell]) -> list[StoredCell]:
+            if erased:  # otherwise the part has the digest
+                digest.add(cells)
+            return cells
+
+        kept = batches(without(erased, table, show, cells_of(vault, part, damage)), PUT_CELLS)
+        put_all(hbase, table, map(by_row, map(counted, kept)))
+        return replace(part, cells=digest.cells, digest=digest.text()) if erased else part
 
     shows = {show: put("events", show, part) for show, part in backup.shows.items()}
     tables = {}
@@ -138,8 +142,8 @@ def compare(hbase: Hbase, backup: Backup, progress: Progress) -> list[str]:
     for table, show, part in parts + [(table, "", part) for table, part in backup.tables.items()]:
         progress(f"comparing {show or table}")
         digest = Digest()
-        for cell in scanned(hbase, table, show):
-            digest.add(cell)
+        for cells in batches(scanned(hbase, table, show), PUT_CELLS):
+            digest.add(cells)
         if digest.text() != part.digest:
             numbers = f"{plural(digest.cells, 'cell')} in the store, {part.cells:,} in the backup"
             differences.append(f"{show or table} differs: {numbers}")

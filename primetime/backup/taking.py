@@ -12,8 +12,8 @@ from hashlib import sha256
 from itertools import chain
 
 from primetime.backup import erasure_log, imported, manifest
-from primetime.backup.cells import StoredCell, scanned
-from primetime.backup.erased_cells import rows, without
+from primetime.backup.cells import StoredCell, rows, scanned
+from primetime.backup.erased_cells import without
 from primetime.backup.lock import Lock
 from primetime.backup.manifest import Backup, Part
 from primetime.backup.pieces import Pieces

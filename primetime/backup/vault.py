@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from primetime.archive.places import Destination
 from primetime.core.errors import PrimetimeError, UsageError
 
-LEVEL = 6  # of zlib's compression
+LEVEL = 1  # of zlib's compression
 KEY_BYTES, NONCE_BYTES, TAG_BYTES = 32, 12, 16
 PIECES = "pieces/"
 
@@ -64,8 +64,15 @@ class Vault:
 
     def write(self, name: str, content: bytes) -> int:
         """Encrypt and write a file, read it back, and return its size."""
+        return self.write_sealed(name, self.seal(content))
+
+    def seal(self, content: bytes) -> bytes:
+        """Compress and encrypt. Any thread may call this."""
         nonce = os.urandom(NONCE_BYTES)
-        sealed = nonce + AESGCM(self._key).encrypt(nonce, zlib.compress(content, LEVEL), None)
+        return nonce + AESGCM(self._key).encrypt(nonce, zlib.compress(content, LEVEL), None)
+
+    def write_sealed(self, name: str, sealed: bytes) -> int:
+        """Write the result of `seal`, read it back, and return its size."""
         self.place.write(name, sealed)
         if self.place.read(name) != sealed:
             raise PrimetimeError(f"{name} differs from what was just written", hint="check the disk or the server")

@@ -41,6 +41,10 @@ class Hbase:
         """Return a client of the same gateways with its own connection."""
         return Hbase(*self._arguments)
 
+    def direct(self) -> Hbase | None:
+        """Return a new client whose puts avoid the gateway, if this one knows the RegionServers' addresses."""
+        return None
+
     def put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> None:
         """Store cells (qualifier, value, timestamp_ms), ideally 5,000 to 10,000 at once.
 

@@ -16,6 +16,7 @@ from primetime.storage.hbase.key_values import KeyValues, ScannedCell, in_pages
 from primetime.storage.hbase.paging import Paging
 from primetime.storage.hbase.region_servers import RegionServers
 from primetime.storage.hbase.regions import Server, not_open
+from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.storage.hbase.rpc import ProtocolError, RemoteError
 from primetime.storage.hbase.scan_request import Page
 from primetime.storage.hbase.thrift_gateway import Address, HbaseUnavailable
@@ -44,6 +45,11 @@ class ReadingHbase(Hbase):
         other = ReadingHbase(*self._arguments, self._addresses)
         other._servers.share_regions(self._servers)
         return other
+
+    def direct(self) -> Hbase | None:
+        """See Hbase.direct."""
+        host, port, timeout_s, others = self._arguments
+        return DirectHbase(host, port, timeout_s, others=others, addresses=self._addresses) if self._is_direct else None
 
     def scan(
         self,

@@ -9,7 +9,7 @@ from primetime.storage.hbase.regions import Regions, Server
 from primetime.storage.hbase.rpc import CONNECT_S, Connection
 from primetime.storage.hbase.thrift_gateway import Gateway
 
-_NO_ADDRESSES: Mapping[str, str] = MappingProxyType({})
+NO_ADDRESSES: Mapping[str, str] = MappingProxyType({})
 
 
 class RegionServers:
@@ -20,7 +20,7 @@ class RegionServers:
         gateway: Gateway,
         timeout_s: float,
         user: str,
-        addresses: Mapping[str, str] = _NO_ADDRESSES,
+        addresses: Mapping[str, str] = NO_ADDRESSES,
         connect_s: float = CONNECT_S,
     ) -> None:
         self.timeout_s = timeout_s

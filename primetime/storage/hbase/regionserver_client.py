@@ -1,4 +1,4 @@
-"""Puts directly to the RegionServers, for the shipper.
+"""Puts directly to the RegionServers, for the shipper and for restores.
 
 The gateway decodes every cell and encodes it again, which costs as much CPU time as the RegionServer's own work. Gets,
 scans, deletes and the look-up of regions still go through the gateway.
@@ -17,7 +17,7 @@ from primetime.storage.hbase.cell_blocks import CellBlocks
 from primetime.storage.hbase.client import Hbase
 from primetime.storage.hbase.encoding import Cell, ConditionalPut, split_into_calls, split_into_puts
 from primetime.storage.hbase.multi_request import EncodedPut, RegionAction, encoded
-from primetime.storage.hbase.region_servers import RegionServers
+from primetime.storage.hbase.region_servers import NO_ADDRESSES, RegionServers
 from primetime.storage.hbase.regions import Regions, Server, not_open
 from primetime.storage.hbase.rpc import Connection, ProtocolError, RemoteError
 from primetime.storage.hbase.thrift_gateway import Address, HbaseUnavailable
@@ -50,7 +50,7 @@ class _Write:
 
 
 class DirectHbase(Hbase):
-    """An Hbase that sends puts to the RegionServers, as `user`. Their host names must resolve on this machine."""
+    """An Hbase that sends puts to the RegionServers, as `user`. `addresses` maps their host names to addresses."""
 
     def __init__(
         self,
@@ -59,22 +59,23 @@ class DirectHbase(Hbase):
         timeout_s: float = 60,
         user: str = "primetime",
         others: Iterable[Address] = (),
+        addresses: Mapping[str, str] = NO_ADDRESSES,
     ) -> None:
         super().__init__(host, port, timeout_s, others)
-        self._servers = RegionServers(self._gateway, timeout_s, user)
-        self._user = user
+        self._servers = RegionServers(self._gateway, timeout_s, user, addresses)
+        self._user, self._addresses = user, addresses
 
     def another(self) -> DirectHbase:
         """See Hbase.another."""
         host, port, timeout_s, others = self._arguments
-        return DirectHbase(host, port, timeout_s, self._user, others)
+        return DirectHbase(host, port, timeout_s, self._user, others, self._addresses)
 
     def put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> None:
         """See Hbase.put. If some regions fail, the rows of all others are stored before the error is raised."""
         self.start_put(table, rows)()
 
     def start_put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> Callable[[], None]:
-        """See Hbase.begin_put. On return, the last call has been sent and all earlier ones have their responses."""
+        """See Hbase.start_put. On return, the last call has been sent and all earlier ones have their responses."""
         puts = rows.encoded() if isinstance(rows, CellBlocks) else (encoded(*put) for put in split_into_puts(rows))
         write = None
         with self._reset_after_errors():
