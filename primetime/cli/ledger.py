@@ -28,7 +28,7 @@ from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import Ledger, Row, everything
 from primetime.topology import load
 
-RUNS = 5  # rehearsals to compare; a million ids take some seconds
+RUNS = 5  # rehearsals to compare
 NAMED = 20
 
 
@@ -38,7 +38,10 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--runs",
         type=reading(_runs),
         default=RUNS,
-        help=f"number of recent rehearsals to compare id by id (default: {RUNS})",
+        help=f"number of recent rehearsals to compare by id (default: {RUNS})",
+    )
+    parser.add_argument(
+        "--every-id", action="store_true", help="also read all ids of large rehearsals that were complete at their end"
     )
     actions = parser.add_subparsers(dest="action", metavar="ACTION")
     dead = actions.add_parser("deadletters", help="list, show or replay events that could not be stored")
@@ -76,7 +79,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
                 return _ship_again(inventory, hbase, arguments.segment, console)
             if arguments.action == "accept":
                 return _accept(inventory, hbase, arguments, console)
-            return _ledger(inventory, hbase, arguments.runs, console)
+            return _ledger(inventory, hbase, arguments, console)
     finally:
         hbase.close()
 
@@ -87,11 +90,13 @@ def _other_groups_used(arguments: argparse.Namespace) -> tuple[str, ...]:
     return ("shipper",) if arguments.action == "again" else ("shipper", "redis")
 
 
-def _ledger(inventory: Inventory, hbase: Hbase, most_runs: int, console: Console) -> int:
+def _ledger(inventory: Inventory, hbase: Hbase, arguments: argparse.Namespace, console: Console) -> int:
     name, survey = inventory.topology.name, partial(spool_survey.survey, inventory)
     with console.stage("ledger"):
         client, records = client_of(inventory), runs(inventory.topology)
-        found = check.report(name, hbase, client, survey, records, most_runs, console.progress)
+        found = check.report(
+            name, hbase, client, survey, records, arguments.runs, console.progress, every_id=arguments.every_id
+        )
     for sentence in report.text_lines(found):
         console.print(sentence)
     console.result(found.to_json())

@@ -36,8 +36,13 @@ def report(
     records: Path,
     most_runs: int,
     progress: Callable[[str], None],
+    *,
+    every_id: bool = False,
 ) -> Report:
-    """Check whether events are missing. The last `most_runs` rehearsals of `records` are compared too."""
+    """Check whether events are missing. The last `most_runs` rehearsals of `records` are compared too.
+
+    Without `every_id`, large runs that were complete before get only a spot check.
+    """
     read = partial(with_retries, until=deadline(TIMEOUT_S), progress=progress)
     notes: list[str] = []
     positions, gaps = _redis(client, notes)
@@ -52,9 +57,15 @@ def report(
     found = [*accounts.problems, *_positions(positions, spools), *gaps]
     sources = {account.segment.source for account in accounts.segments} | {s for spool in spools for s in spool.last}
     folders = [f for f in rehearsal_check.of_this_cluster(records, sources, most_runs) if f / "run.json" in finished]
-    certificates = read(lambda: rehearsal_check.compare(folders, hbase, progress))
+    certificates, sampled = [], []
+    for folder in folders:
+        if first := None if every_id else read(partial(rehearsal_check.spot_checked, folder, hbase)):
+            certificates.append(first)
+            sampled.append(first.run)
+        else:
+            certificates += read(partial(rehearsal_check.compare, [folder], hbase, progress))
     found += _missing(certificates, accounts, notes)
-    return Report(topology, accounts.segments, certificates, found, notes)
+    return Report(topology, accounts.segments, certificates, found, notes, sampled)
 
 
 def _counted(positions: dict[str, str]) -> dict[str, int]:

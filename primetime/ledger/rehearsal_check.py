@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import json
+import random
 import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.core.event import CROCKFORD, ULID
+from primetime.core.event import CROCKFORD, SALTS, ULID, salt
 from primetime.ledger.segment_status import Problem
 from primetime.rehearsal.certificate import Certificate, certify
-from primetime.rehearsal.ids import RUN_LENGTH, started_ms
+from primetime.rehearsal.ids import RUN_LENGTH, event_id, started_ms
 from primetime.rehearsal.read_back import StoredEvents
 from primetime.rehearsal.record import Record
+from primetime.rehearsal.worker_messages import ACKED
 from primetime.storage.hbase import Hbase
 
+READ_WHOLE = 100_000  # events of a run; they take a fraction of a second
+DRAWS = 2000  # nearly always enough for each salt
 _RUN = re.compile(rf"[0-7][{CROCKFORD}]{{{RUN_LENGTH - 1}}}")
 
 
@@ -47,6 +52,31 @@ def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], Non
         found.read(hbase)
         certificates.append(certify(record, found))
     return certificates
+
+
+def spot_checked(folder: Path, hbase: Hbase) -> Certificate | None:
+    """The first certificate of a large run, if it found all events and HBase still has a drawn one of each salt.
+
+    This notices the loss of a region, a table or a show. None: the whole run must be read.
+    """
+    try:
+        record, first = Record.load(folder), Certificate(**json.loads((folder / "certificate.json").read_text()))
+    except (PrimetimeError, OSError, ValueError, TypeError):
+        return None
+    if first.missing or first.acked <= READ_WHOLE:
+        return None
+    found, numbers = StoredEvents(record.burst), _one_of_each_salt(record)
+    found.look_up(hbase, numbers)
+    return first if len(numbers) == SALTS and not found.missing(numbers) else None
+
+
+def _one_of_each_salt(record: Record) -> list[int]:
+    """Random acknowledged events; fewer than SALTS if nearly no request was acknowledged."""
+    burst, drawn = record.burst, dict[int, int]()
+    for number in random.choices(range(burst.plan.updates), k=DRAWS):
+        if record.outcomes[number // burst.plan.batch] == ACKED:
+            drawn[salt(event_id(burst.run_bytes, number))] = number
+    return list(drawn.values())
 
 
 def problems(certificates: Iterable[Certificate]) -> list[Problem]:

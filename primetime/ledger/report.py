@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import Any
 
 from primetime.core.console import table
+from primetime.core.event import SALTS
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.ledger.segment_status import Account, Problem
@@ -29,6 +30,7 @@ class Report:
     runs: Sequence[Certificate] = ()
     problems: Sequence[Problem] = ()
     notes: Sequence[str] = field(default_factory=list)
+    sampled: Sequence[str] = ()  # runs that had only a spot check
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -39,6 +41,7 @@ class Report:
             "runs": [
                 {"run": run.run, "acked": run.acked, "stored": run.stored, "missing": run.missing} for run in self.runs
             ],
+            "sampled": list(self.sampled),
             "problems": [vars(problem) for problem in self.problems],
             "notes": list(self.notes),
         }
@@ -86,7 +89,10 @@ def text_lines(report: Report) -> Iterator[str]:
             )
     for run in report.runs:
         found = f"{run.acked - run.missing:,} of {run.acked:,}"
-        yield f"run {run.run}: {found} acknowledged events are stored or a dead letter"
+        if run.run in report.sampled:
+            yield f"run {run.run}: {found} were found at its end, and {SALTS} drawn ones now; --every-id reads all"
+        else:
+            yield f"run {run.run}: {found} acknowledged events are stored or a dead letter"
     yield from report.notes
     yield from map(str, report.problems)
     if report.problems:

@@ -83,7 +83,7 @@ class ClusterControl:
 
     def ledger(self, say: Callable[[str], None]) -> dict[str, Any]:
         """The result of `ledger --json`, which compares all ids of recent rehearsals."""
-        report = self._command(["ledger", "--runs", str(MAX_COMPARED)], say)
+        report = self._command(["ledger", "--every-id", "--runs", str(MAX_COMPARED)], say)
         self._compared({run["run"]: run["missing"] for run in report["runs"]})
         return report
 

@@ -135,14 +135,14 @@ def test_a_collector_is_added_gets_traffic_and_is_removed_without_a_loss(demo: D
     assert "0 missing." in removed["line"]
     assert [node["name"] for node in demo.json("status")["nodes"]] == declared(demo)
     assert demo.json("verify")["failed"] == []
-    assert demo.json("ledger")["problems"] == []
+    assert demo.json("ledger", "--every-id")["problems"] == []
 
 
 def test_a_collector_s_disk_is_full_under_a_burst_and_nothing_is_missing(demo: Demo, url: str) -> None:
     filled = played(url, "fill", beside="burst")
     assert "phones got 503 for 8 s, and retried" in filled["line"]
     assert demo.json("verify")["failed"] == []
-    assert demo.json("ledger")["problems"] == []
+    assert demo.json("ledger", "--every-id")["problems"] == []
 
 
 def test_the_next_live_page_repairs_what_a_killed_one_left_broken(demo: Demo) -> None:

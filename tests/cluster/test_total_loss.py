@@ -124,7 +124,7 @@ def test_the_page_brings_back_all_but_what_was_erased(
 
     assert cluster.run("events", SHOW).stdout.splitlines() == [events[0], events[2]]
     assert cluster.run("events", "news", check=False).stdout == ""
-    assert cluster.json("ledger")["problems"] == []
+    assert cluster.json("ledger", "--every-id")["problems"] == []
     assert cluster.json("ledger", "reconcile")["different"] == 0
     with warehouse_of(live(load(shell.topology))) as postgres:
         assert ("ben", "cleo") in (friends := postgres.execute("SELECT viewer, friend FROM friends").fetchall())

@@ -181,7 +181,7 @@ class Cluster:
 
     def problems(self) -> dict[str, str]:
         """What the ledger complains of: segment or id → in which word."""
-        done = self.demo.run("ledger", "--runs", "1", "--json", check=False)
+        done = self.demo.run("ledger", "--every-id", "--runs", "1", "--json", check=False)
         assert done.returncode in (0, 3), done.stderr[-2000:]
         return {problem["name"]: problem["what"] for problem in json.loads(done.stdout.splitlines()[-1])["problems"]}
 

@@ -146,7 +146,7 @@ def ledger(cluster: Cluster, phones: Phones) -> dict[str, Any]:
     """What `ledger` says when nothing waits any more: nothing is missing of what these phones have sent."""
 
     def told() -> dict[str, Any]:
-        return cluster.cli.json("ledger", "--runs", str(len(phones.records)), check=False)
+        return cluster.cli.json("ledger", "--every-id", "--runs", str(len(phones.records)), check=False)
 
     cluster.wait_until(lambda: told()["totals"]["waiting"] == 0, lambda: f"still waiting: {told()['waiting']}")
     said = told()
