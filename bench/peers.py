@@ -33,6 +33,7 @@ from primetime.machines.doctor import prerequisites
 SOURCES = REPO / "bench" / "servers"
 THREADS = 64  # of puma, so 64 requests can wait for one fdatasync
 JAVA_MB = 512
+GO_SETTINGS = {"GOGC": "off", "GOMEMLIMIT": "256MiB"}  # it collects garbage only near this limit
 WARM_S = 2.0  # load before the measurement, for servers with a just-in-time compiler
 COLUMNS = (
     "server",
@@ -153,7 +154,7 @@ def _go() -> Iterator[Server]:
         )
         if done.returncode:
             raise Unavailable(f"go build: {done.stderr[-300:]}")
-        with _writing(lambda port, file: [str(binary), str(port), str(file)]) as server:
+        with _writing(lambda port, file: [str(binary), str(port), str(file)], **GO_SETTINGS) as server:
             yield server
 
 

@@ -26,7 +26,6 @@ function commit() {
 }
 
 function accept(body, answer) {
-  let text = "";
   try {
     const events = JSON.parse(body);
     if (!Array.isArray(events) || events.length === 0 || events.length > 100) throw new Error("not 1 to 100 events");
@@ -34,13 +33,12 @@ function accept(body, answer) {
       if (typeof event.id !== "string" || typeof event.show !== "string" || !Number.isInteger(event.pos_ms)) {
         throw new Error("an event needs id, show and pos_ms");
       }
-      text += JSON.stringify(event) + "\n";
     }
   } catch (error) {
     answer.writeHead(400).end(`${error.message}\n`);
     return;
   }
-  lines.push(text);
+  lines.push(body + "\n");
   waiting.push(answer);
   commit();
 }

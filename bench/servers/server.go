@@ -8,6 +8,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"runtime"
 	"syscall"
 )
 
@@ -24,9 +25,12 @@ type request struct {
 
 // commit writes the requests that have arrived while the last group was written.
 func commit(file *os.File, queue <-chan request) {
+	var group []request
+	var lines []byte
 	for first := range queue {
-		group := []request{first}
-		lines := append([]byte(nil), first.lines...)
+		runtime.Gosched() // on one core, the handlers that are ready would otherwise each get a sync of their own
+		group = append(group[:0], first)
+		lines = append(lines[:0], first.lines...)
 	gather:
 		for {
 			select {
@@ -47,20 +51,17 @@ func commit(file *os.File, queue <-chan request) {
 	}
 }
 
-func check(body []byte) ([]byte, bool) {
-	var raw []json.RawMessage
-	if json.Unmarshal(body, &raw) != nil || len(raw) == 0 || len(raw) > 100 {
-		return nil, false
+func valid(body []byte) bool {
+	var events []event
+	if json.Unmarshal(body, &events) != nil || len(events) == 0 || len(events) > 100 {
+		return false
 	}
-	lines := make([]byte, 0, len(body)+1)
-	for _, bytes := range raw {
-		var one event
-		if json.Unmarshal(bytes, &one) != nil || one.ID == "" || one.Show == "" || one.PosMs == nil {
-			return nil, false
+	for _, one := range events {
+		if one.ID == "" || one.Show == "" || one.PosMs == nil {
+			return false
 		}
-		lines = append(append(lines, bytes...), '\n')
 	}
-	return lines, true
+	return true
 }
 
 func main() {
@@ -71,13 +72,16 @@ func main() {
 	queue := make(chan request, 4096)
 	go commit(file, queue)
 	http.HandleFunc("/events", func(answer http.ResponseWriter, asked *http.Request) {
-		body, err := io.ReadAll(http.MaxBytesReader(answer, asked.Body, 256<<10))
-		lines, valid := check(body)
-		if err != nil || !valid {
+		if asked.ContentLength < 0 || asked.ContentLength > 256<<10 {
+			answer.WriteHeader(http.StatusRequestEntityTooLarge)
+			return
+		}
+		body := make([]byte, asked.ContentLength, asked.ContentLength+1)
+		if _, err := io.ReadFull(asked.Body, body); err != nil || !valid(body) {
 			http.Error(answer, "not 1 to 100 events with id, show and pos_ms", http.StatusBadRequest)
 			return
 		}
-		waiting := request{lines, make(chan error, 1)}
+		waiting := request{append(body, '\n'), make(chan error, 1)}
 		queue <- waiting
 		if <-waiting.done != nil {
 			answer.WriteHeader(http.StatusServiceUnavailable)
