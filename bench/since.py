@@ -1,4 +1,4 @@
-"""Compares waiting times of commands with an earlier revision in the same run: `bench since 57ea3e3`.
+"""Compares waiting times of commands with an earlier revision in the same run: `bench since cbf971f`.
 
 Each revision creates its own hosts of the demo with its own code. The commands alternate, so that other load slows down
 both. CPU seconds include the command and its hosts. Caches are filled first.
@@ -8,43 +8,41 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
-import resource
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from functools import cached_property, partial
+from functools import partial
 from operator import sub
 from pathlib import Path
-from threading import Timer
 from typing import Any
 
-import yaml
-
+from bench.revisions import COMMAND_S, HOUR, Side, revision
+from primetime.cli.ledger import RUNS
 from primetime.core.console import table
-from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.paths import REPO, child_environment
 from primetime.core.quantities import count
-from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
+from primetime.inventory.hbase_client import gateway_of
 from primetime.inventory.live import live
 from primetime.machines.doctor import prerequisites
 from primetime.rehearsal.environment import machine
 from primetime.rehearsal.seeding.send import send
+from primetime.storage.hbase import admin
 from primetime.topology import load
 
-HOUR = "hour-1"  # a show with events over an hour
+PARTS = ("demo", "commands", "million", "https", "stored", "hosts")
+DEMO = ("demo", "--no-stage")
+MANY = 40
+STORED_PER_S = 50_000
 STOCK = "unchanged converge, beside stock pyinfra instead"
 PATH, SHIPPER = ("collector-1", "store-1"), "primetime-shipper.service"  # of the demo
-COMMAND_S = 3600
-QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
 FLUSHED_S = 30  # after a burst, until HBase has written it to files and Redis has counted it
 UNITS = ("s", "CPU s")
 Took = dict[str, tuple[float | None, float | None]]  # measurement → (seconds, CPU seconds), if measured
@@ -52,148 +50,118 @@ Took = dict[str, tuple[float | None, float | None]]  # measurement → (seconds,
 Found = dict[str, dict[str, list[Any]]]  # measurement → side → results, one per round
 
 
-def _is_quiet() -> bool:
-    """Whether all local hosts together use little CPU, for a moment."""
-    before = cgroup.cpu_s("primetime")
-    time.sleep(QUIET_S)
-    return cgroup.cpu_s("primetime") - before < QUIET_CORES * QUIET_S
+def _path_cpu_s(side: Side) -> tuple[float, float]:
+    """CPU seconds so far of the hosts that accept and store events, and of the shipper alone."""
+    hosts = f"primetime/{side.network}"
+    [shipper] = {each.relative_to(top) for top in cgroup.folders(hosts) for each in top.rglob(SHIPPER)}
+    return sum(cgroup.cpu_s(f"{hosts}/{host}") for host in PATH), cgroup.cpu_s(f"{hosts}/{shipper}")
 
 
-class Side:
-    """A revision: its code, and its own demo."""
-
-    def __init__(self, name: str, code: Path, scratch: Path) -> None:
-        self.name, self.code = name, code
-        self.network = f"since-{name}"
-        declared = yaml.safe_load((code / "inventories/demo.yml").read_text())
-        declared |= {"name": self.network, "shows": [*declared["shows"], HOUR]}
-        self.file = scratch / f"{self.network}.yml"
-        self.file.write_text(yaml.safe_dump(declared, sort_keys=False))
-        self.progress: list[tuple[float, str]] = []  # of the last command: seconds before its end, line
-
-    @cached_property
-    def _plain(self) -> list[str]:
-        """The option for plain HTTP, unless the revision has nothing else."""
-        return ["--plain"] if "--plain" in self.command("rehearse", "--help")[2] else []
-
-    def command(self, *words: str) -> tuple[float, float, str]:
-        """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
-        environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
-        wait_for(_is_quiet, QUIET_WITHIN_S)  # hosts still count, flush and compile after the command before
-        before, began = self._cpu_s(), time.monotonic()
-        with (
-            subprocess.Popen(
-                [self.code / "bin/primetime", *words, "-t", self.file],
-                env=environment,
-                cwd=self.code,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE,
-            ) as process,
-            ThreadPoolExecutor(1) as pool,
-        ):
-            assert process.stdout is not None
-            assert process.stderr is not None
-            stuck = Timer(COMMAND_S, process.kill)
-            stuck.start()
-            try:
-                output = pool.submit(process.stdout.read)
-                lines = [(time.monotonic(), line.decode()) for line in process.stderr]
-                process.wait()
-                ended = time.monotonic()
-            finally:  # also after Ctrl-C
-                stuck.cancel()
-                process.kill()
-        if process.returncode:
-            raise PrimetimeError(
-                f"{self.name}: {' '.join(words)}: exit {process.returncode}: {''.join(line for _, line in lines[-20:])}"
-            )
-        self.progress = [(ended - when, line) for when, line in lines]
-        return ended - began, self._cpu_s() - before, output.result().decode()
-
-    def _cpu_s(self) -> float:
-        used = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return used.ru_utime + used.ru_stime + cgroup.cpu_s(f"primetime/{self.network}")
-
-    def _path_cpu_s(self) -> tuple[float, float]:
-        """CPU seconds so far of the hosts that accept and store events, and of the shipper alone."""
-        hosts = f"primetime/{self.network}"
-        [shipper] = {each.relative_to(top) for top in cgroup.folders(hosts) for each in top.rglob(SHIPPER)}
-        return sum(cgroup.cpu_s(f"{hosts}/{host}") for host in PATH), cgroup.cpu_s(f"{hosts}/{shipper}")
-
-    def demo(self) -> Took:
-        """Measure the demo from no hosts to its certificate, and remove it, so that the next one is alone too."""
-        try:
-            seconds, cpu_s, said = self.command("demo", "--no-stage", "--json")
-        finally:
-            self.command("down", "--yes")
-        result = json.loads(said.splitlines()[-1])
-        stages = {stage["name"]: stage["seconds"] for stage in result["stages"]}
-        return {"demo, everything cached": (seconds, cpu_s), "of it the first converge": (stages["converge"], None)}
-
-    def look(self) -> Took:
-        """Measure everyday commands on hosts without changes."""
-        converge, converge_cpu, _ = self.command("converge")
-        verify, verify_cpu, _ = self.command("verify")
-        self.command("rehearse", *self._plain, "--json")
-        waited_s = next(before_end_s for before_end_s, line in self.progress if "reading back" in line)
-        events, events_cpu, _ = self.command("events", HOUR)
-        return {
-            "unchanged converge": (converge, converge_cpu),
-            "verify": (verify, verify_cpu),
-            "rehearsal, after the last event is stored": (waited_s, None),
-            "events of an hour": (events, events_cpu),
-        }
-
-    def beside_stock(self, found: Found) -> None:
-        """Measure an unchanged converge by pyinfra's own command and by ours, with this revision's roles."""
-        inventory = self.file.with_suffix(".py")
-        inventory.write_text((REPO / "inventories/demo.py").read_text().replace('"demo"', repr(str(self.file))))
-        command = [sys.executable, "-m", "pyinfra", "-y", str(inventory), "deploy.py"]
-        began = time.monotonic()
-        subprocess.run(command, cwd=REPO, env=child_environment(), check=True, capture_output=True, timeout=COMMAND_S)
-        found[STOCK]["then"].append((time.monotonic() - began, None))
-        found[STOCK]["now"].append((self.command("converge")[0], None))
-
-    def million(self) -> Took:
-        """Measure a burst of a million over plain HTTP."""
-        size = ["--updates", "1e6", "--in", "5s", "--batch", "10"]
-        plain, before = self._plain, self._path_cpu_s()
-        _, cpu_s, said = self.command("rehearse", *size, *plain, "--json")
-        certificate = json.loads(said.splitlines()[-1])
-        time.sleep(FLUSHED_S)  # otherwise that work falls into the next burst, of either revision
-        path_s, shipper_s = map(sub, self._path_cpu_s(), before)
-        accepted = certificate["accept_seconds"]
-        return {
-            "a million, accepted": (accepted, cpu_s),
-            "a million, from the last 204 until readable": (certificate["stored_seconds"] - accepted, None),
-            "a million, from the collector's socket to HBase's disk": (None, path_s),
-            "of it the shipper": (None, shipper_s),
-        }
-
-    def fill_hour(self, number: int) -> None:
-        """Send events over an hour of a show."""
-        gap_ms, now_ms = 3_600_000 // number, time.time_ns() // 1_000_000
-        events = [
-            json.dumps({"id": ulid(now_ms, n), "show": HOUR, "pos_ms": n * gap_ms, "user": f"u{n}", "type": "join"})
-            for n in range(number)
-        ]
-        deadline = time.monotonic() + 120
-        entrance = live(load(str(self.file))).entrance()
-        send([event.encode() for event in events], entrance, lambda line: None, lambda: time.monotonic() > deadline)
-
-
-@contextmanager
-def revision(name: str, scratch: Path) -> Iterator[Path]:
-    """Check out a revision into a temporary worktree."""
-    folder = scratch / "code"
-    git = ["git", "-C", str(REPO), "worktree"]
-    added = subprocess.run([*git, "add", "--quiet", "--detach", str(folder), name], capture_output=True, text=True)
-    if added.returncode:
-        raise UsageError(f"{name} cannot be checked out ({added.stderr.strip()})", "choose a revision of `git log`")
+def demo(side: Side) -> Took:
+    """Measure the demo from no hosts to its certificate, and remove it, so that the next one is alone too."""
     try:
-        yield folder
+        seconds, cpu_s, said = side.command("demo", "--no-stage", "--json")
     finally:
-        subprocess.run([*git, "remove", "--force", str(folder)], check=True)
+        side.command("down", "--yes")
+    result = json.loads(said.splitlines()[-1])
+    stages = {stage["name"]: stage["seconds"] for stage in result["stages"]}
+    return {"demo, everything cached": (seconds, cpu_s), "of it the first converge": (stages["converge"], None)}
+
+
+def look(side: Side) -> Took:
+    """Measure everyday commands on hosts without changes."""
+    converge, converge_cpu, _ = side.command("converge")
+    verify, verify_cpu, _ = side.command("verify")
+    side.command("rehearse", *side.plain, "--json")
+    waited_s = next(before_end_s for before_end_s, line in side.progress if "reading back" in line)
+    events, events_cpu, _ = side.command("events", HOUR)
+    return {
+        "unchanged converge": (converge, converge_cpu),
+        "verify": (verify, verify_cpu),
+        "rehearsal, after the last event is stored": (waited_s, None),
+        "events of an hour": (events, events_cpu),
+    }
+
+
+def beside_stock(side: Side, found: Found) -> None:
+    """Measure an unchanged converge by pyinfra's own command and by ours, with this revision's roles."""
+    inventory = side.file.with_suffix(".py")
+    inventory.write_text((REPO / "inventories/demo.py").read_text().replace('"demo"', repr(str(side.file))))
+    command = [sys.executable, "-m", "pyinfra", "-y", str(inventory), "deploy.py"]
+    began = time.monotonic()
+    subprocess.run(command, cwd=REPO, env=child_environment(), check=True, capture_output=True, timeout=COMMAND_S)
+    found[STOCK]["then"].append((time.monotonic() - began, None))
+    found[STOCK]["now"].append((side.command("converge")[0], None))
+
+
+def million(side: Side) -> Took:
+    """Measure a burst of a million over plain HTTP."""
+    size = ["--updates", "1e6", "--in", "5s", "--batch", "10"]
+    plain, before = side.plain, _path_cpu_s(side)
+    _, cpu_s, said = side.command("rehearse", *size, *plain, "--json")
+    certificate = json.loads(said.splitlines()[-1])
+    time.sleep(FLUSHED_S)  # otherwise that work falls into the next burst, of either revision
+    path_s, shipper_s = map(sub, _path_cpu_s(side), before)
+    accepted = certificate["accept_seconds"]
+    return {
+        "a million, accepted": (accepted, cpu_s),
+        "a million, from the last 204 until readable": (certificate["stored_seconds"] - accepted, None),
+        "a million, from the collector's socket to HBase's disk": (None, path_s),
+        "of it the shipper": (None, shipper_s),
+    }
+
+
+def million_over_https(side: Side) -> Took:
+    """Measure a burst of a million that is sent as fast as possible."""
+    hosts_s = cgroup.cpu_s(f"primetime/{side.network}")
+    _, cpu_s, said = side.command("rehearse", "--updates", "1e6", "--in", "1s", "--batch", "10", "--json")
+    hosts_s = cgroup.cpu_s(f"primetime/{side.network}") - hosts_s
+    certificate = json.loads(said.splitlines()[-1])
+    if not certificate.get("https"):
+        raise PrimetimeError(f"{side.name}: the rehearsal did not use HTTPS")
+    time.sleep(FLUSHED_S)
+    accepted = certificate["accept_seconds"]
+    return {
+        "a million over HTTPS, accepted": (accepted, cpu_s),
+        "of it the generator, and reading back": (None, cpu_s - hosts_s),
+        "over HTTPS, from the last 204 until readable": (certificate["stored_seconds"] - accepted, None),
+    }
+
+
+def rehearse_all(side: Side, events: int) -> None:
+    """Store events in as many rehearsals as `ledger` compares."""
+    each = events // RUNS
+    for _ in range(RUNS):
+        side.command("rehearse", "--updates", str(each), "--in", f"{each / STORED_PER_S:g}s", *side.plain)
+    time.sleep(FLUSHED_S)
+
+
+def stored(side: Side) -> Took:
+    """Measure the commands that read or write all events. The restore goes into an empty table."""
+    with tempfile.TemporaryDirectory(dir=side.file.parent) as place:
+        took: Took = {"ledger": side.command("ledger")[:2], "backup": side.command("backup", "--to", place)[:2]}
+        size_mb = sum(file.stat().st_size for file in Path(place).rglob("*")) / 1e6
+        print(f"{side.name}: the backup has {size_mb:.0f} MB", file=sys.stderr)
+        admin.truncate_table(*gateway_of(live(load(str(side.file)))), "events")
+        took["restore"] = side.command("restore", "--from", place)[:2]
+    time.sleep(FLUSHED_S)
+    return took
+
+
+def verify_many(side: Side) -> Took:
+    return {f"verify of {MANY} hosts": side.command("verify")[:2]}
+
+
+def fill_hour(side: Side, number: int) -> None:
+    """Send events over an hour of a show."""
+    gap_ms, now_ms = 3_600_000 // number, time.time_ns() // 1_000_000
+    events = [
+        json.dumps({"id": ulid(now_ms, n), "show": HOUR, "pos_ms": n * gap_ms, "user": f"u{n}", "type": "join"})
+        for n in range(number)
+    ]
+    deadline = time.monotonic() + 120
+    entrance = live(load(str(side.file))).entrance()
+    send([event.encode() for event in events], entrance, lambda line: None, lambda: time.monotonic() > deadline)
 
 
 def measure(sides: list[Side], what: Callable[[Side], Took], rounds: int, found: Found) -> int:
@@ -222,37 +190,71 @@ def rows(found: Found) -> Iterator[tuple[str, ...]]:
                 yield name, unit, f"{before:.1f}", f"{after:.1f}", f"{after / before:.2f}"
 
 
+@contextmanager
+def running(sides: list[Side], *commands: Sequence[str]) -> Iterator[list[Side]]:
+    """Run commands on each side before the block, and remove its hosts after it."""
+    try:
+        for side in sides:
+            for words in commands:
+                side.command(*words)
+        yield sides
+    finally:
+        for side in sides:
+            try:
+                side.command("down", "--yes")
+            except PrimetimeError as error:  # remove the other one anyway
+                print(error, file=sys.stderr)
+
+
+def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Path, found: Found) -> int:
+    """Measure the chosen parts. Returns the number of failures."""
+    parts, rounds, failures = arguments.only or PARTS, arguments.rounds, 0
+
+    def sides(**changes: Any) -> list[Side]:
+        return [Side(name, code, scratch, **changes) for name, code in codes.items()]
+
+    if "demo" in parts:
+        with running(sides(), ["up", "--yes"], ["down", "--yes"]) as both:  # this fills the caches
+            failures += measure(both, demo, arguments.demos, found)
+    if {"commands", "million", "https"} & set(parts):
+        with running(sides(), DEMO) as both:
+            if "commands" in parts:
+                for side in both:
+                    fill_hour(side, count(arguments.events))
+                failures += measure(both, look, rounds, found)
+                beside_stock(both[-1], found)
+            for part, what in (("million", million), ("https", million_over_https)):
+                failures += measure(both, what, rounds if part in parts else 0, found)
+    if "stored" in parts:
+        with running(sides(), DEMO) as both:
+            for side in both:
+                rehearse_all(side, count(arguments.stored))
+            failures += measure(both, stored, rounds, found)
+    if "hosts" in parts:
+        groups = {"many": {"roles": ["base"], "count": MANY, "memory_mb": 128}}
+        with running(sides(groups=groups, settings={}, seeded=[], partial=True), ["up", "--yes"], ["converge"]) as both:
+            failures += measure(both, verify_many, rounds, found)
+    return failures
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/since", description=(__doc__ or "").partition("\n")[0])
     parser.add_argument("revision", help="the earlier revision, for example 57ea3e3")
     parser.add_argument("--demos", type=int, default=2, help="number of demos of each revision (default: 2)")
     parser.add_argument("--rounds", type=int, default=3, help="rounds of all other measurements (default: 3)")
     parser.add_argument("--events", default="1e5", help="events in the show of an hour (default: 1e5)")
+    parser.add_argument("--stored", default="1e7", help="events for ledger, backup and restore (default: 1e7)")
+    parser.add_argument("--only", action="append", choices=PARTS, help="only this part (repeatable)")
     arguments = parser.parse_args()
     prerequisites.require_root("bench since")
     prerequisites.install(prerequisites.missing_for("nspawn"), partial(print, file=sys.stderr))
     found: Found = defaultdict(partial(defaultdict, list))
     with tempfile.TemporaryDirectory() as folder, revision(arguments.revision, Path(folder)) as code:
-        sides = [Side("then", code, Path(folder)), Side("now", REPO, Path(folder))]
         try:
-            for side in sides:
-                side.command("up", "--yes")  # fills the caches
-                side.command("down", "--yes")
-            failures = measure(sides, Side.demo, arguments.demos, found)
-            for side in sides:
-                side.command("demo", "--no-stage")
-                side.fill_hour(count(arguments.events))
-            failures += measure(sides, Side.look, arguments.rounds, found)
-            sides[-1].beside_stock(found)
-            failures += measure(sides, Side.million, arguments.rounds, found)
+            failures = run_parts(arguments, {"then": code, "now": REPO}, Path(folder), found)
         finally:
             print(", ".join(f"{name}: {value}" for name, value in machine().items()))
             print(table(list(rows(found)), ("what", "unit", arguments.revision, "now", "ratio")))
-            for side in sides:
-                try:
-                    side.command("down", "--yes")
-                except PrimetimeError as error:  # remove the other one anyway
-                    print(error, file=sys.stderr)
     if failures:
         raise PrimetimeError(f"{failures} measurements failed and are not in the table", hint="see above")
 

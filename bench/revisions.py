@@ -1,0 +1,103 @@
+"""Runs commands of this or an earlier revision on its own local hosts, and measures seconds and CPU seconds."""
+
+from __future__ import annotations
+
+import os
+import resource
+import subprocess
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import cached_property
+from pathlib import Path
+from threading import Timer
+from typing import Any
+
+import yaml
+
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.paths import REPO
+from primetime.core.waiting import wait_for
+from primetime.drivers.nspawn import cgroup
+
+HOUR = "hour-1"  # a show with events over an hour
+COMMAND_S = 3600
+QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
+
+
+def _is_quiet() -> bool:
+    """Whether all local hosts together use little CPU, for a moment."""
+    before = cgroup.cpu_s("primetime")
+    time.sleep(QUIET_S)
+    return cgroup.cpu_s("primetime") - before < QUIET_CORES * QUIET_S
+
+
+class Side:
+    """A revision: its code, and its own hosts. They are those of its demo, with `changes` of the topology's keys."""
+
+    def __init__(self, name: str, code: Path, scratch: Path, **changes: Any) -> None:
+        self.name, self.code = name, code
+        self.network = f"since-{name}"
+        declared = yaml.safe_load((code / "inventories/demo.yml").read_text())
+        declared |= {"name": self.network, "shows": [*declared["shows"], HOUR], **changes}
+        self.file = scratch / f"{self.network}.yml"
+        self.file.write_text(yaml.safe_dump(declared, sort_keys=False))
+        self.progress: list[tuple[float, str]] = []  # of the last command: seconds before its end, line
+
+    @cached_property
+    def plain(self) -> list[str]:
+        """The option for plain HTTP, unless the revision has nothing else."""
+        return ["--plain"] if "--plain" in self.command("rehearse", "--help")[2] else []
+
+    def command(self, *words: str) -> tuple[float, float, str]:
+        """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
+        environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
+        wait_for(_is_quiet, QUIET_WITHIN_S)  # hosts still count, flush and compile after the command before
+        before, began = self._cpu_s(), time.monotonic()
+        with (
+            subprocess.Popen(
+                [self.code / "bin/primetime", *words, "-t", self.file],
+                env=environment,
+                cwd=self.code,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+            ) as process,
+            ThreadPoolExecutor(1) as pool,
+        ):
+            assert process.stdout is not None
+            assert process.stderr is not None
+            stuck = Timer(COMMAND_S, process.kill)
+            stuck.start()
+            try:
+                output = pool.submit(process.stdout.read)
+                lines = [(time.monotonic(), line.decode()) for line in process.stderr]
+                process.wait()
+                ended = time.monotonic()
+            finally:  # also after Ctrl-C
+                stuck.cancel()
+                process.kill()
+        if process.returncode:
+            raise PrimetimeError(
+                f"{self.name}: {' '.join(words)}: exit {process.returncode}: {''.join(line for _, line in lines[-20:])}"
+            )
+        self.progress = [(ended - when, line) for when, line in lines]
+        return ended - began, self._cpu_s() - before, output.result().decode()
+
+    def _cpu_s(self) -> float:
+        used = resource.getrusage(resource.RUSAGE_CHILDREN)
+        return used.ru_utime + used.ru_stime + cgroup.cpu_s(f"primetime/{self.network}")
+
+
+@contextmanager
+def revision(name: str, scratch: Path) -> Iterator[Path]:
+    """Check out a revision into a temporary worktree."""
+    folder = scratch / "code"
+    git = ["git", "-C", str(REPO), "worktree"]
+    added = subprocess.run([*git, "add", "--quiet", "--detach", str(folder), name], capture_output=True, text=True)
+    if added.returncode:
+        raise UsageError(f"{name} cannot be checked out ({added.stderr.strip()})", "choose a revision of `git log`")
+    try:
+        yield folder
+    finally:
+        subprocess.run([*git, "remove", "--force", str(folder)], check=True)
