@@ -121,6 +121,7 @@ def test_commands_work_with_the_hosts_that_answer(
 ) -> None:
     outage, before = Outage(cluster, down, how, tmp_path), stored(cluster)
     assert before
+    wait_for(lambda: not cluster.json("ledger")["totals"]["open"], "an archive would be complete", RECOVERY_S)
     (cluster.topology.parent / "app" / "version").write_text(str(next(versions)))  # to deploy, and to roll back
     in_table = [shlex.split(row.line) for row in (*READING, *ONE_AT_A_TIME)]
     page = [words for words in commands("console") if words not in in_table] if down == (STORE,) else []
