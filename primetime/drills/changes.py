@@ -13,6 +13,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.drills import ssh_faults
 from primetime.drills.cluster import RECOVERY_S
+from primetime.inventory.answering import using
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
@@ -140,7 +141,7 @@ class Changes:
 
 @contextmanager
 def changing(topology: Topology, progress: Progress, say: Callable[[str], None]) -> Iterator[Changes]:
-    """Allow one drill at a time, on a cluster whose hosts all run. Faults are repaired before and after the block."""
+    """Allow one drill at a time, if all hosts answer. Faults are repaired before and after the block."""
     with session_state.alone(topology.name, session_state.DRILL):
         state = StateFile(topology.name, session_state.DRILL)
         try:
@@ -148,7 +149,9 @@ def changing(topology: Topology, progress: Progress, say: Callable[[str], None])
                 _start_killed_hosts(topology, state)
                 for repair in Changes(live(topology), state, progress).repair_all():
                     say(f"an earlier drill was not finished: {repair}")
-            inventory = live(topology)
+                inventory = live(topology)  # a host that was just repaired may not answer yet
+            else:
+                inventory = using(live(topology), "base")
             inventory.require("base")
             changes = Changes(inventory, state, progress)
             if other := changes.control.at_work():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from primetime.core.paths import REPO
 from tests.support.servers.collector_server import SHOW
 
 STORE, COLLECTOR, REDIS, WATCH, WAREHOUSE, WEB = "store-1", "collector-1", "redis-1", "watch-1", "warehouse-1", "web-1"
@@ -75,7 +76,7 @@ ONE_AT_A_TIME = [
     Row("roll --yes", EVERY_HOST),
     Row("patch --yes", EVERY_HOST),
     Row(f"show ready {SHOW} --output {{folder}}/ready.html --wait 10m", EVERY_HOST),
-    Row("drill primetime/cli/scaffolds/drills/burst.feature", EVERY_HOST),
+    Row(f"drill {REPO}/primetime/cli/scaffolds/drills/burst.feature", EVERY_HOST),
     Row("verify", EVERY_HOST),
     Row("verify --role app", (WEB,)),
     Row("converge", EVERY_HOST),
