@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable, Iterator, Sequence
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.waiting import stretch
 
 WITHIN_S = 600.0  # Hadoop's shell starts within two seconds; the rest is for the file
 Shell = Callable[[Sequence[str], bytes], "subprocess.CompletedProcess[bytes]"]
@@ -32,7 +33,7 @@ def through(command: Sequence[str], quoted: Callable[[Sequence[str]], str]) -> S
 
 def _run(command: list[str], content: bytes) -> subprocess.CompletedProcess[bytes]:
     try:
-        return subprocess.run(command, input=content, capture_output=True, timeout=WITHIN_S, check=False)
+        return subprocess.run(command, input=content, capture_output=True, timeout=stretch(WITHIN_S), check=False)
     except subprocess.TimeoutExpired:
         raise PrimetimeError(
             f"HDFS did not answer within {WITHIN_S:.0f} s. The command was: {' '.join(command)[:200]}"

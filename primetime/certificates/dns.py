@@ -14,6 +14,7 @@ from libcloud.dns.providers import DRIVERS, get_driver
 from libcloud.dns.types import RecordType
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.waiting import stretch
 from primetime.drivers.aws.route53 import Route53Driver, text_record
 
 TTL_S = 60
@@ -49,7 +50,7 @@ class ByProgram:
 
     def _run(self, *words: str) -> None:
         try:
-            done = subprocess.run([self._program, *words], capture_output=True, text=True, timeout=PROGRAM_S)
+            done = subprocess.run([self._program, *words], capture_output=True, text=True, timeout=stretch(PROGRAM_S))
         except (OSError, subprocess.TimeoutExpired) as error:
             raise PrimetimeError(f"{self._program} {words[0]}: {error}") from error
         if done.returncode:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 
 NAME = "primetime demos"
 SYSTEM = Path("/usr/local/share/ca-certificates/primetime-demos.crt")
@@ -70,7 +71,7 @@ def _browsers() -> Iterator[Path]:
 
 def _run(*command: str, text: str = "") -> None:
     try:
-        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=60)
+        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=stretch(60))
     except (OSError, subprocess.TimeoutExpired) as error:
         raise PrimetimeError(f"{command[0]}: {error}") from error
     if done.returncode:

@@ -15,6 +15,7 @@ from primetime.core import ssh
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
+from primetime.core.waiting import stretch
 from primetime.inventory.answering import answering
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
@@ -106,7 +107,7 @@ def hadoop_of(inventory: Inventory) -> Shell:
     def quoted(words: Sequence[str]) -> str:
         return ssh.as_root(inventory.located[node].ssh_config, f"{FS_SHELL} {shlex.join(words)}")
 
-    return through(ssh.command(inventory.located[node].ssh_config, node, connect_s=CONNECT_S), quoted)
+    return through(ssh.command(inventory.located[node].ssh_config, node, connect_s=round(stretch(CONNECT_S))), quoted)
 
 
 def _send(arguments: argparse.Namespace, stream: str, console: Console) -> int:

@@ -6,7 +6,7 @@ import shlex
 import subprocess
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.waiting import scale_by_load
+from primetime.core.waiting import scale_by_load, stretch
 
 CONNECT_S, SCRIPT_S = 5, 60.0
 SUDO_ENDING = ".sudo"  # of an ssh configuration whose user is not root
@@ -29,6 +29,7 @@ def as_root(config: str, remote: str) -> str:
 def run(config: str, node: str, script: str, within_s: float = SCRIPT_S) -> str:
     """Run a script on a host and return its output. Raises PrimetimeError if one of its commands fails."""
     words = command(config, node, f"sh -ec {shlex.quote(script)}", connect_s=round(scale_by_load(CONNECT_S)))
+    within_s = stretch(within_s)
     try:
         done = subprocess.run(words, capture_output=True, text=True, timeout=within_s, check=False)
     except subprocess.TimeoutExpired:

@@ -11,6 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from primetime.core.files import write_text
+from primetime.core.waiting import stretch
 
 
 class Host(NamedTuple):
@@ -44,7 +45,7 @@ def write_config(config: Path, known_hosts: Path, key: Path, hosts: Sequence[Hos
     for_all = (
         *("User root", f"IdentityFile {key}", "IdentitiesOnly yes"),
         *(f"UserKnownHostsFile {known_hosts}", "StrictHostKeyChecking yes", "BatchMode yes"),
-        *("ConnectTimeout 10", "ServerAliveInterval 5", "LogLevel ERROR"),
+        *(f"ConnectTimeout {stretch(10):.0f}", f"ServerAliveInterval {stretch(5):.0f}", "LogLevel ERROR"),
         *more,
     )
     write_text(config, "\n".join([*lines, "Host *", *(f"  {line}" for line in for_all)]) + "\n")

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from primetime.core import notices, ssh
+from primetime.core.waiting import stretch
 from primetime.inventory.model import SILENT, Inventory
 from primetime.topology import NodeSpec
 
@@ -42,8 +43,8 @@ def announce(down: dict[str, str]) -> None:
 
 
 def _answers(config: str, node: str) -> bool:
-    program, *words = ssh.command(config, node, "true", connect_s=CONNECT_S)
-    for options, within_s in (([], SHARED_S), (["-o", "ControlPath=none"], LOGIN_S)):
+    program, *words = ssh.command(config, node, "true", connect_s=round(stretch(CONNECT_S)))
+    for options, within_s in (([], stretch(SHARED_S)), (["-o", "ControlPath=none"], stretch(LOGIN_S))):
         with suppress(subprocess.TimeoutExpired):
             done = subprocess.run(
                 [program, *options, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=within_s

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.core import connections, program, ssh
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.waiting import stretch
 from primetime.inventory.answering import answering, using
 from primetime.inventory.model import Inventory
 from primetime.topology.secrets import topology as secrets
@@ -81,4 +82,6 @@ def job(inventory: Inventory, *words: str) -> list[str]:
     """Command line that runs the warehouse's `audience` program on its host over SSH (primetime/agents/audience)."""
     _endpoint(inventory)
     node = answering(inventory, "warehouse")[0].name
-    return ssh.command(inventory.located[node].ssh_config, node, shlex.join([PROGRAM, *words]), connect_s=CONNECT_S)
+    return ssh.command(
+        inventory.located[node].ssh_config, node, shlex.join([PROGRAM, *words]), connect_s=round(stretch(CONNECT_S))
+    )

@@ -11,6 +11,7 @@ from typing import Any
 
 from primetime.core import program, ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.inventory.model import HostsDown, Inventory
 
 # This module name works with every released shipper (primetime/released_names.py). The unit's environment has the path
@@ -69,7 +70,7 @@ def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str) -> s
         raise HostsDown(inventory.topology, {node: inventory.down[node]}, "its spool cannot be read")
     words = ssh.command(inventory.located[node].ssh_config, node, command)
     try:
-        done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=TIMEOUT_S)
+        done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=stretch(TIMEOUT_S))
     except subprocess.TimeoutExpired as error:
         raise PrimetimeError(f"{node}: reading its spool took longer than {TIMEOUT_S} s") from error
     if done.returncode:

@@ -12,6 +12,7 @@ from queue import SimpleQueue
 
 from primetime.core import ssh
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.waiting import stretch
 from primetime.logs.line import Line, parse
 from primetime.logs.query import Query
 
@@ -34,7 +35,7 @@ class Journals:
         self._query = query
         self._processes = {
             node: subprocess.Popen(
-                dies_with_parent(ssh.command(config, node, query.command(), connect_s=CONNECT_S)),
+                dies_with_parent(ssh.command(config, node, query.command(), connect_s=round(stretch(CONNECT_S)))),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,

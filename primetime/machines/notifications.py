@@ -19,7 +19,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.masking import masked
 from primetime.core.paths import page
 from primetime.core.visible import visible
-from primetime.core.waiting import scale_by_load, wait_for
+from primetime.core.waiting import scale_by_load, stretch, wait_for
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.rolespec.group_data import overrides
@@ -98,7 +98,9 @@ class Alertmanager:
         """Hand alerts over. PrimetimeError if Alertmanager does not answer."""
         with self._answering() as (address, port):
             url, headers = f"http://{address}:{port}/api/v2/alerts", {"Content-Type": "application/json"}
-            http_client.urlopen(urllib.request.Request(url, json.dumps(alerts).encode(), headers), timeout=10).close()
+            http_client.urlopen(
+                urllib.request.Request(url, json.dumps(alerts).encode(), headers), timeout=stretch(10)
+            ).close()
 
     def _try(self, channels: list[str], alerts: list[dict[str, Any]]) -> list[Trial]:
         before, states = self._counters(), dict[str, str]()

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import primetime
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.rehearsal.worker_pool import Sender
 
 CODE = "primetime-generator.zip"  # in the folder in which a login starts
@@ -70,7 +71,7 @@ def _install(archive: bytes, name: str, shell: Shell) -> int:
 
 def _run(name: str, command: Sequence[str], standard_input: bytes = b"") -> bytes:
     try:
-        done = subprocess.run(command, input=standard_input, capture_output=True, timeout=COMMAND_S)
+        done = subprocess.run(command, input=standard_input, capture_output=True, timeout=stretch(COMMAND_S))
     except subprocess.TimeoutExpired:
         raise _unreachable(name, f"no answer within {COMMAND_S:.0f} s") from None
     if done.returncode:

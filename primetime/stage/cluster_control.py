@@ -13,7 +13,7 @@ import redis
 from primetime.core import http_client, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.plurals import plural
-from primetime.core.waiting import scale_by_load
+from primetime.core.waiting import scale_by_load, stretch
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of
@@ -212,7 +212,7 @@ class ClusterControl:
         """Whether a collector is ready."""
         address = self.inventory.located[node].address
         port = next(p for a, p in self.inventory.every_endpoint("collector", "http") if a == address)
-        connection = http_client.Connection(address, port, timeout=RESPONSE_TIMEOUT_S)
+        connection = http_client.Connection(address, port, timeout=stretch(RESPONSE_TIMEOUT_S))
         try:
             connection.request("GET", "/ready")
             return connection.getresponse().status == 200

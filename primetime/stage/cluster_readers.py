@@ -19,7 +19,7 @@ import redis
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.waiting import deadline
+from primetime.core.waiting import deadline, stretch
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
@@ -202,7 +202,7 @@ class _Line:
     SCRIPT = "while read -r _; do cat /run/primetime-shipper/status.json || echo {}; echo; done"
 
     def __init__(self, ssh_config: str, node: str) -> None:
-        self._command = ssh.command(ssh_config, node, self.SCRIPT, connect_s=2)
+        self._command = ssh.command(ssh_config, node, self.SCRIPT, connect_s=round(stretch(2)))
         self._process: subprocess.Popen[bytes] | None = None
 
     def invoke(self) -> None:

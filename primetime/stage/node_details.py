@@ -10,6 +10,7 @@ from typing import Any
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.logs.line import parse
 from primetime.logs.query import in_log_store
 
@@ -27,9 +28,9 @@ _INSPECT = (
 
 def read_details(node: str, ssh_config: str, local: bool) -> dict[str, Any]:
     """Details of a node: services, log, load, memory and disk."""
-    command = ssh.command(ssh_config, node, f"sh -c {shlex.quote(_INSPECT)}", connect_s=3)
+    command = ssh.command(ssh_config, node, f"sh -c {shlex.quote(_INSPECT)}", connect_s=round(stretch(3)))
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=10)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=stretch(10))
     except subprocess.TimeoutExpired:
         return {"trouble": f"{node} is unreachable"}
     parts = done.stdout.split("==\n")

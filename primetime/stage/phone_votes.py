@@ -18,6 +18,7 @@ import orjson
 
 from primetime.core import http_client
 from primetime.core.event import MAX_POS_MS, ULID
+from primetime.core.waiting import stretch
 from primetime.stage import clip
 
 POLL, CHOICES = "room", ("a", "b", "c", "d")  # rehearsals never use this poll, so each phone is visible
@@ -89,7 +90,7 @@ class Audience:
         first, collectors = next(self._turn), self.collectors
         for attempt in range(len(collectors)):
             host, port = collectors[(first + attempt) % len(collectors)]
-            connection = http_client.Connection(host, port, timeout=RESPONSE_TIMEOUT_S)
+            connection = http_client.Connection(host, port, timeout=stretch(RESPONSE_TIMEOUT_S))
             try:
                 connection.request(
                     "POST", "/events", b"[" + event + b"]", {"Content-Type": "application/json", **self._headers()}

@@ -22,6 +22,7 @@ from primetime.core import files
 from primetime.core.errors import UsageError, with_hint
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
+from primetime.core.waiting import stretch
 from primetime.drivers.ssh.login import Server
 from primetime.topology.validate_values import unknown_keys
 from primetime.topology.yaml_source import Source
@@ -206,7 +207,12 @@ def _within(candidates: Sequence[str], network: IPv4Network) -> str:
 def _json_of(command: list[str], more: dict[str, str]) -> dict[str, Any]:
     try:
         done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PROGRAM_S, env=os.environ | more
+            command,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=stretch(PROGRAM_S),
+            env=os.environ | more,
         )
     except FileNotFoundError:
         raise UsageError(f"{command[0]} is not installed", hint="install it, or list the servers under hosts") from None

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from primetime.core import identity, ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.drivers.ssh.site import Found, in_parallel
 
 PATH = "/run/primetime-server.lock"
@@ -78,7 +79,7 @@ def _holding(found: Found, holder: str) -> Iterator[subprocess.Popen[bytes]]:
     finally:
         has_ended.set()
         try:
-            process.communicate(timeout=END_S)
+            process.communicate(timeout=stretch(END_S))
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()

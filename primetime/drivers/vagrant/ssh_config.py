@@ -17,6 +17,7 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError
 from primetime.core.ssh import command as ssh_command
 from primetime.core.ssh_config import Host
+from primetime.core.waiting import stretch
 from primetime.drivers.nspawn import ssh
 from primetime.drivers.vagrant import containers
 from primetime.drivers.vagrant.boxes import first_key
@@ -93,7 +94,7 @@ def _admit(config: Path, name: str, public: str) -> str:
     command = ssh_command(str(config), name, remote)
     try:
         done = subprocess.run(
-            command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=RESPONSE_TIMEOUT_S
+            command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=stretch(RESPONSE_TIMEOUT_S)
         )
     except subprocess.TimeoutExpired as error:
         raise PrimetimeError(

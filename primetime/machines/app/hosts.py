@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.waiting import stretch
 from primetime.inventory import maintenance
 from primetime.inventory.availability import probed
 from primetime.inventory.model import HostsDown, Inventory
@@ -35,7 +36,9 @@ class Process:
 
     def command(self, *words: str) -> list[str]:
         """Command line that runs app-slots on the host."""
-        return ssh.command(self.ssh_config, self.node, shlex.join([TOOL, self.name, *words]), connect_s=10)
+        return ssh.command(
+            self.ssh_config, self.node, shlex.join([TOOL, self.name, *words]), connect_s=round(stretch(10))
+        )
 
     def tell(self, *words: str, say: Callable[[str], None] = lambda _: None, tar: Path | None = None) -> str:
         """Run app-slots, pass its lines to `say`, and return the last one. PrimetimeError with its stderr."""

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from primetime.core import program, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
-from primetime.core.waiting import deadline, pause
+from primetime.core.waiting import deadline, pause, stretch
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED
 from primetime.inventory.ec2 import live
@@ -94,7 +94,7 @@ class RemoteAdopter:
 
     def _run(self, command: str) -> str:
         words = ssh.command(self.ssh_config, self.node, command)
-        done = subprocess.run(words, capture_output=True, text=True, timeout=60)
+        done = subprocess.run(words, capture_output=True, text=True, timeout=stretch(60))
         if done.returncode:
             raise PrimetimeError(f"{self.node} cannot take over a spool ({done.stderr.strip()})", hint="converge it")
         return done.stdout

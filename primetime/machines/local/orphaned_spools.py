@@ -14,6 +14,7 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ID_LENGTH
 from primetime.core.progress import Progress
+from primetime.core.waiting import stretch
 from primetime.drivers.base import KeepsSpools
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
@@ -80,7 +81,7 @@ def _give(config: str, heir: str, spool: str, segment: Path, sources: set[str]) 
     content = segment.read_bytes().rstrip(b"\0")  # preallocated space that was never written
     command = ssh.command(config, heir, f"sh -ec {shlex.quote(script)}")
     try:
-        done = subprocess.run(command, input=content, capture_output=True, timeout=TIMEOUT_S, check=False)
+        done = subprocess.run(command, input=content, capture_output=True, timeout=stretch(TIMEOUT_S), check=False)
     except subprocess.TimeoutExpired:
         raise PrimetimeError(
             f"{heir} has not shipped a foreign segment for {TIMEOUT_S:.0f} s", hint="see its shipper's log"

@@ -17,7 +17,7 @@ from primetime.core import ssh
 from primetime.core.errors import UsageError
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
-from primetime.core.waiting import deadline, pause
+from primetime.core.waiting import deadline, pause, stretch
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.topology import Topology
@@ -74,7 +74,7 @@ def _copy(topology: str, collector: Collector, bundle: Bundle, progress: Progres
     command = ssh.command(collector.ssh_config, collector.name, f"sh -c {shlex.quote(serving.INSTALL)}", CONNECT_S)
     try:
         done = subprocess.run(
-            dies_with_parent(command), input=bundle.text, capture_output=True, text=True, timeout=RELOAD_S
+            dies_with_parent(command), input=bundle.text, capture_output=True, text=True, timeout=stretch(RELOAD_S)
         )
     except subprocess.TimeoutExpired:
         return f"no answer in {RELOAD_S:.0f} s"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -64,6 +65,19 @@ def test_a_host_that_hangs_is_down_and_one_that_refuses_is_not(tmp_path: Path, m
         hosts = replace(inventory("ha"), located=dict.fromkeys(ports, HostAccess("127.0.0.1", "", "", str(config))))
         assert availability.probed(hosts, hosts.topology.in_group("hdfs_namenode")).down == {"store-1": SILENT}
         assert [node.name for node in answering.answering(hosts, "hdfs_namenode")] == ["store-2"]
+
+
+@pytest.mark.parametrize(("factor", "down"), [("1", {"store-1": SILENT}), ("100", {})])
+def test_a_slow_login_is_an_answer_on_a_slow_machine(factor: str, down: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+    def login(command: list[str], timeout: float, **_: object) -> subprocess.CompletedProcess:
+        if timeout < 2 * availability.LOGIN_S:
+            raise subprocess.TimeoutExpired(command, timeout)
+        return subprocess.CompletedProcess(command, 0, "", "")
+
+    hosts = inventory("demo")
+    monkeypatch.setattr(subprocess, "run", login)
+    monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
+    assert availability.probed(hosts, hosts.topology.in_group("hdfs_namenode")).down == down
 
 
 class Silence:
