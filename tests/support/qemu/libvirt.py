@@ -36,7 +36,7 @@ printf 'user = "root"\ngroup = "root"\nsecurity_driver = "none"\nnamespaces = []
 printf 'auth_unix_rw = "none"\nauth_unix_ro = "none"\n' >/etc/libvirt/libvirtd.conf
 rm -f /etc/libvirt/qemu/networks/autostart/*
 virtlogd -d; libvirtd -d
-echo ready; read -r _
+echo ready; cat >/dev/null; exit  # while it waits for cat, it reaps the guests that have ended
 """
 _SETTINGS = """\
 Vagrant.configure("2") do |config|
