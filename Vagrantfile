@@ -110,6 +110,7 @@ Vagrant.configure("2") do |config|
   config.vm.provider "libvirt" do |libvirt, override|
     override.vm.box = own_box || "debian/bookworm64" unless is_in_box
     libvirt.memory, libvirt.cpus = memory_mb, cpus
+    libvirt.disk_driver discard: "unmap", detect_zeroes: "unmap" # the zeros of `vagrant package` need no space
   end
 
   if is_in_box

@@ -109,11 +109,14 @@ follow() { # prints the log until the live page answers
 clean() {
     stop
     $top/command down --yes
-    find /root/.primetime /etc/ssh/ssh_host_* -type f -exec shred -n 0 -z {} + # a box also has the free blocks
     rm -rf /root/.primetime /root/.bash_history /home/*/.bash_history /var/cache/primetime-source* /etc/ssh/ssh_host_* \
         /var/lib/systemd/random-seed /var/lib/dbus/machine-id /var/log/journal/*
     : >/etc/machine-id
-    sync && { fstrim / 2>/dev/null || true; }
+    echo "overwriting the free blocks, which a box contains too: this takes some minutes"
+    sync && exec 3>/zeros && rm /zeros
+    dd if=/dev/zero bs=16M >&3 2>/dev/null || sync # it ends when the disk is full
+    dd if=/dev/zero bs=4k >&3 2>/dev/null || sync
+    exec 3>&-
 }
 
 [ "$(id -u)" = 0 ] || fail "run this as root, for example with sudo"
