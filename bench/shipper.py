@@ -21,7 +21,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from zlib import crc32
 
-from bench.since import revision
+from bench.revisions import revision
 from primetime.artifacts import loops
 from primetime.core.console import table
 from primetime.core.event import ulid

@@ -29,8 +29,10 @@ from primetime.topology import Topology
 NODE = "demo"
 BOOT_S = 600.0
 LAST_LINES = 15
-TREE = ("bin", "clients", "deploy.py", "docs", "examples", "group_data", "inventories", "jars", "requirements")
-TREE += ("roles", "templates", "vm")
+TREE = (
+    *("bin", "clients", "deploy.py", "docs", "examples", "group_data", "inventories", "jars", "requirements"),
+    *("roles", "templates", "vm"),
+)
 _LEFT_OUT = re.compile(r"\..*|.*\.box|__pycache__|node_modules|venv|_share")
 # The timer comes first, so that it also ends an instance whose other steps fail.
 _USER_DATA = """\
