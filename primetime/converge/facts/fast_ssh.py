@@ -37,10 +37,12 @@ from primetime.converge.facts.batching import Combined, combine
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_proxy import ProxyProcess
+from primetime.core.waiting import stretch
 
 KEEPALIVE_S = 10
 DEAD_AFTER_S = 60  # without a TCP acknowledgement; longer than a host takes to restart its network
 
+LOGIN_S = {"timeout": 10, "banner_timeout": 15, "auth_timeout": 30}  # the defaults of pyinfra and paramiko
 ATTEMPTS = 4  # logins to a busy host
 BUSY = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
 
@@ -142,7 +144,7 @@ class FastSSH(SSHConnector):
 
     def make_paramiko_kwargs(self) -> dict[str, Any]:
         """With a proxy command, log in over its socket, whatever the operator's ssh configuration says."""
-        arguments = super().make_paramiko_kwargs()
+        arguments = super().make_paramiko_kwargs() | {name: stretch(limit_s) for name, limit_s in LOGIN_S.items()}
         if command := self.host.data.get("ssh_proxy_command"):
             self._proxy = ProxyProcess(command)
             arguments |= {"sock": self._proxy.socket, "_pyinfra_ssh_config_file": os.devnull}
