@@ -103,7 +103,7 @@ def _leave_safe_mode(unit: str) -> OperationMeta:
     port = this_host.settings(HdfsNamenode).http_port
     [other] = [peer.name for peer in namenodes() if peer.name != this_host.name()]
     own = f"namenode:{this_host.address()}:{port}"
-    stays = f"systemctl -q is-active {unit} && {java.WAIT_FOR} 0 hdfs:{other}:{port} && ! {java.WAIT_FOR} 0 {own}"
+    stays = f"systemctl -q is-active {unit} && {java.WAIT_FOR} 0 safe:{this_host.address()}:{port} hdfs:{other}:{port}"
     due = host.get_fact(Command, command=f"({stays}) 2>/dev/null && echo due || true") == "due"
     return server.shell(
         name="Restart the standby, which is in safe mode",

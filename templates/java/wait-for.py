@@ -8,6 +8,7 @@ tcp:HOST:PORT                   something accepts connections there
 zookeeper:HOST:PORT,HOST:PORT   a member of this ensemble serves requests
 hdfs:HOST:PORT,HOST:PORT        one of the NameNodes with these web addresses takes writes, and there is room for them
 namenode:HOST:PORT              the NameNode with this web address knows all blocks, active or standby
+safe:HOST:PORT                  the NameNode with this web address says that it is in safe mode
 journal:HOST:PORT/NAME          the JournalNode with this web address has every edit of this journal
 http:HOST:PORT/PATH             a GET of it is answered with 200
 datanode:HOST:PORT              the DataNode with this web address serves its NameNode
@@ -69,6 +70,10 @@ def namenode(where):
     return bean(where, "NameNode,name=FSNamesystemState").get("FSState") == "Operational"
 
 
+def safe(where):
+    return bean(where, "NameNode,name=FSNamesystemState").get("FSState") == "safeMode"
+
+
 def takes_writes(where):
     state = bean(where, "NameNode,name=FSNamesystemState")
     if state.get("FSState") != "Operational" or state.get("CapacityRemaining", 0) <= 0:
@@ -107,6 +112,7 @@ CONDITIONS = {
     "zookeeper": zookeeper,
     "hdfs": hdfs,
     "namenode": namenode,
+    "safe": safe,
     "journal": journal,
     "datanode": datanode,
     "unmerged": unmerged,

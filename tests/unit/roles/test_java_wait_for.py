@@ -91,6 +91,12 @@ def test_it_waits_for_a_namenode_that_cannot_store_a_block(answer: bytes) -> Non
         assert "still waiting for hdfs" in wait_for(0.2, f"hdfs:{where}").stderr
 
 
+def test_only_a_namenode_that_says_so_is_in_safe_mode(closed_port: str) -> None:
+    with answering(namenode("safeMode", 1)) as safe, answering(namenode("Operational", 1)) as operational:
+        codes = [wait_for(0, f"safe:{where}").returncode for where in (safe, operational, closed_port)]
+    assert codes == [0, 1, 1]
+
+
 def test_one_active_namenode_of_two_accepts_writes(closed_port: str) -> None:
     standby = jmx({"FSState": "Operational", "CapacityRemaining": 1, "State": "standby"})
     active = jmx({"FSState": "Operational", "CapacityRemaining": 1, "State": "active"})
