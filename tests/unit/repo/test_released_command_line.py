@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterator
 from importlib import import_module
 
@@ -46,4 +47,11 @@ def test_a_released_command_line_is_accepted(line: str) -> None:
         *names, last = word.split("|") if word.startswith("-") else [word]
         value = last[len(last.rstrip("=?")) :]
         for each in [*(f"{one}{value}" for one in names), last]:
-            assert each in now, f"{verb} does not take {each}"
+            assert any(covers(one, each) for one in now), f"{verb} does not take {each}"
+
+
+def covers(now: str, released: str) -> bool:
+    """Whether an argument is the released one, perhaps with more choices."""
+    choices = re.compile(r"[\w|-]+")
+    more, fewer = (set(choices.search(each)[0].split("|")) for each in (now, released))
+    return choices.sub("", now) == choices.sub("", released) and more >= fewer
