@@ -106,17 +106,26 @@ follow() { # prints the log until the live page answers
     done
 }
 
+overwrite_free_blocks() {
+    echo "overwriting the free blocks, which a box contains too: this takes some minutes"
+    for reserve in /sys/fs/ext4/*/reserved_clusters; do # until the next boot; not even root could write to them
+        [ ! -e "$reserve" ] || echo 0 >"$reserve"
+    done
+    sync && exec 3>/zeros && rm /zeros
+    for size in 16M 4k 4k; do
+        dd if=/dev/zero bs=$size >&3 2>/dev/null || sync # it ends when the disk is full
+    done
+    exec 3>&-
+}
+
 clean() {
     stop
     $top/command down --yes
+    find /root/.primetime /etc/ssh/ssh_host_* -type f -exec shred -n 0 -z {} + # for other file systems than ext4
     rm -rf /root/.primetime /root/.bash_history /home/*/.bash_history /var/cache/primetime-source* /etc/ssh/ssh_host_* \
         /var/lib/systemd/random-seed /var/lib/dbus/machine-id /var/log/journal/*
     : >/etc/machine-id
-    echo "overwriting the free blocks, which a box contains too: this takes some minutes"
-    sync && exec 3>/zeros && rm /zeros
-    dd if=/dev/zero bs=16M >&3 2>/dev/null || sync # it ends when the disk is full
-    dd if=/dev/zero bs=4k >&3 2>/dev/null || sync
-    exec 3>&-
+    overwrite_free_blocks
 }
 
 [ "$(id -u)" = 0 ] || fail "run this as root, for example with sudo"
