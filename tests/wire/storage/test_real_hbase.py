@@ -10,6 +10,9 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.archive.places import Folder
+from primetime.backup import snapshot
+from primetime.backup.vault import Vault
 from primetime.core import http_client
 from primetime.core.waiting import wait_for
 from primetime.storage.hbase import Hbase, HbaseUnavailable, admin
@@ -21,6 +24,7 @@ from primetime.storage.hbase.thrift_gateway import Gateway
 from primetime.storage.protobuf import fields
 from primetime.storage.spool.directory import Spool
 from primetime.storage.tables.ledger import everything
+from tests.support import backups
 from tests.support.hbase import recorder, recording
 from tests.support.hbase.loopback import HOST, TIMEOUT_S, LoopbackHbase
 from tests.support.hbase.traffic import RECORD_EVENTS, Traffic, stored_events
@@ -151,3 +155,19 @@ def test_the_recording_matches_what_hbase_does(real_hbase: LoopbackHbase) -> Non
         assert regions(recording.decode_rows(now["meta"][situation])) == regions(recording.meta_rows(situation))
     for situation in ("stored", "condition holds", "condition fails"):
         assert now["multi"][situation].encode("latin-1") == recording.multi_response(situation)
+
+
+def test_a_backup_is_restored_directly_at_the_regionservers(
+    real_hbase: LoopbackHbase, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    real_hbase.create_tables()
+    store, vault = backups.Store(), Vault(Folder(tmp_path), backups.KEY)
+    store.ship(backups.SHOWS[0], *(f"viewer-{number}" for number in range(500)))
+    backup = backups.back_up(store, vault).backup
+    monkeypatch.setattr(snapshot, "PUT_CELLS", 100)
+    through_gateway = list[str]()
+    with closing(ReadingHbase(*real_hbase.gateway, TIMEOUT_S, [], {})) as hbase:
+        monkeypatch.setattr(hbase, "put", lambda *put: through_gateway.append(put[0]) or Hbase.put(hbase, *put))
+        assert snapshot.restore(hbase, vault, backup, print).events == 500
+        assert snapshot.compare(hbase, backup, print) == []
+    assert through_gateway.count("events") < 5  # a region that is still opening may refuse a batch
