@@ -24,4 +24,5 @@ groups:
     memory_mb: 1792
     cpu_weight: 100
   # With the Sentinel in group third, there is still a majority to choose a primary if one of these hosts fails.
-  redis: {roles: [redis, redis/sentinel], count: 2, memory_mb: 256, cpu_weight: 20}
+  # With less CPU than the store, a busy machine could make Sentinel take a healthy primary for dead.
+  redis: {roles: [redis, redis/sentinel], count: 2, memory_mb: 256, cpu_weight: 100}
