@@ -30,7 +30,7 @@ def serving(
 ) -> Iterator[str]:
     """Serve `app(hosts, token)` beside the shared socket during the block. Yields the voting page's URL, or "".
 
-    Nobody knows the token, so only the paths for phones answer. `reached_at` is the address that forwards the ports.
+    The token is never shown, so only the paths for phones answer. `reached_at` is the address that forwards the ports.
     """
     shared = [name for sock in sockets if not ipaddress.ip_address((name := sock.getsockname())[0]).is_loopback]
     address = reached_at or (shared[0][0] if shared else "")
