@@ -70,7 +70,8 @@ def _blocked_paths(probed: Network) -> tuple[str, ...]:
     cidr, outer = probed.cidr(), network.free_subnet(f"outside of {probed.name}")
     assert cidr
     one, two = (IPv4Interface((cidr[number], cidr.prefixlen)) for number in (8, 9))  # no node gets these
-    outside, uplink = IPv4Interface((outer[2], 30)), probed.link("0")
+    outside = IPv4Interface((outer[2], 30))
+    uplink = probed.tap("0")  # systemd-networkd removes the addresses of links that are named like those of hosts
     with (
         _peer(probed.link(str(one.ip)), one, cidr[1], probed.bridge) as connects,
         _peer(probed.link(str(two.ip)), two, cidr[1], probed.bridge),
