@@ -86,7 +86,8 @@ def changed(image: Image, folder: Path, script: str, tar: Path | None = None) ->
     steps = (
         'mount -o loop "$1" "$2"; [ -z "$3" ] || tar -C "$2" --numeric-owner --xattrs --xattrs-include="*" -xpf "$3"'
     )
-    steps += '; chroot "$2" env -i PATH=/usr/sbin:/usr/bin HOME=/root sh -ec "$4"; umount "$2"'
+    # processes that the script leaves end with their namespace, before the unmount
+    steps += '; unshare --pid --fork chroot "$2" env -i PATH=/usr/sbin:/usr/bin HOME=/root sh -ec "$4"; umount "$2"'
     _run(*_ALONE, "sh", "-ec", steps, "change", disk, mounted, tar or "", script)
     return Image(folder)
 
