@@ -35,7 +35,8 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
 
     host, port = _endpoint(inventory)
     password = secrets.value(inventory.topology, f"warehouse_{login}").text
-    where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={CONNECT_S}"
+    wait_s = round(stretch(CONNECT_S))
+    where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={wait_s}"
     try:
         with closing(psycopg.connect(where, password=password, autocommit=True)) as connection:
             set_json_loads(loads, connection)

@@ -32,13 +32,14 @@ FORBIDDEN = {
     "controller": ("CREATE ROLE x", "SELECT pg_read_file('/etc/passwd')"),
 }
 SSL_REQUEST = struct.pack("!II", 8, 80877103)  # the first message of a client that asks for TLS
+LOGIN_S = 10
 SECRETS = [secret.name for secret in Warehouse.secrets]
 
 
 def _as(node: LiveNode, user: str, password: str | None = None) -> psycopg.Connection[Any]:
     text = node.secret(f"warehouse_{user}").text if password is None else password
     port = node.settings(Warehouse).port
-    return Login(libpq_host(node.address, port), port, user, lambda: str(text)).connect()
+    return Login(libpq_host(node.address, port), port, user, lambda: str(text), round(scale_by_load(LOGIN_S))).connect()
 
 
 def _setting(node: LiveNode, name: str) -> str:

@@ -24,6 +24,7 @@ class Login:
     port: int
     user: str
     password: Callable[[], str]
+    timeout_s: int = 5
 
     def connect(self) -> Connection:
         """Return an autocommit connection. Raises OperationalError also if the password cannot be read."""
@@ -38,7 +39,7 @@ class Login:
             password=password,
             dbname="warehouse",
             autocommit=True,
-            connect_timeout=5,
+            connect_timeout=self.timeout_s,
             tcp_user_timeout=30_000,  # ms; detects a host that has disappeared
             keepalives_idle=10,
             application_name="primetime-shipper",
