@@ -158,6 +158,7 @@ module Primetime
       @topology = topology
       @folder = folder
       @mutex = Mutex.new
+      @starting = []
       @done = false
     end
 
@@ -166,10 +167,16 @@ module Primetime
       primetime("up", "lxc", "--prepare") if ARGV.first == "up" && provider == "lxc"
     end
 
+    # libvirt starts all machines at once, and each has its id long before it answers.
+    def starting(machine)
+      @mutex.synchronize { @starting << machine.name }
+    end
+
     # With the last machine of the topology, its roles and a rehearsal: `vagrant up` ends in a demo.
     def up(machine)
       @mutex.synchronize do
-        return if @done || !@topology.machines.all? { |wanted| id?(wanted.name) }
+        @starting.delete(machine.name)
+        return if @done || @starting.any? || !@topology.machines.all? { |wanted| id?(wanted.name) }
 
         @done = true
         primetime("demo", machine.provider_name)

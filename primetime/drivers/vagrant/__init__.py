@@ -5,4 +5,8 @@ topology's folder and environment; sizes; ssh_config; containers: features that 
 `vagrant/Vagrantfile` determines names, sizes and addresses.
 """
 
+from ipaddress import IPv4Network
+
 PROVIDERS = ("lxc", "virtualbox", "vmware_desktop", "libvirt")
+# The only private network that VirtualBox allows by default; the same as in vagrant/topology.rb.
+NETWORK = IPv4Network("192.168.56.0/24")

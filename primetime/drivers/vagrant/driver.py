@@ -16,15 +16,13 @@ from primetime.drivers.base import MachineDriver
 from primetime.drivers.nspawn import images, network, ssh
 from primetime.drivers.nspawn.driver_lock import LockMixin
 from primetime.drivers.nspawn.state import Network
-from primetime.drivers.vagrant import PROVIDERS, boxes, containers, project, sizes, ssh_config
+from primetime.drivers.vagrant import NETWORK, PROVIDERS, boxes, containers, project, sizes, ssh_config
 from primetime.drivers.vagrant.commands import vagrant
 from primetime.drivers.vagrant.driver_faults import FaultMixin
 from primetime.drivers.vagrant.errors import HypervisorSilent, ProviderMissing
 from primetime.drivers.vagrant.machine_readable import by_target
 from primetime.drivers.vagrant.project import Project
 
-# The only private network that VirtualBox allows by default; the same as in vagrant/topology.rb.
-NETWORK = IPv4Network("192.168.56.0/24")
 # Vagrant's names for states, of all providers.
 STATES = {
     "running": NodeState.RUNNING,

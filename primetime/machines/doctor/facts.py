@@ -18,6 +18,7 @@ from primetime.artifacts import KINDS, bundle
 from primetime.core import architectures, disk_space, distributions, loops, program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, STATE, cache, home
+from primetime.drivers import vagrant
 from primetime.drivers.nspawn import cgroup, images, network, packet_probe, resolvers
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.host_data import heap_mb
@@ -188,8 +189,10 @@ def _disk_need(path: Path, needed_mb: int, variable: str) -> DiskNeed:
 
 def _subnet(topology: Topology) -> tuple[str, str]:
     """(the network that the topology has or would get, a problem with it)."""
+    wanted = IPv4Network(topology.network) if topology.network else None
+    if provider_of(topology) not in ("nspawn", "vagrant:lxc"):  # a hypervisor makes its own link with these addresses
+        return str(Network(topology.name).cidr() or wanted or vagrant.NETWORK), ""
     try:
-        wanted = IPv4Network(topology.network) if topology.network else None
         return str(network.offered(Network(topology.name), wanted)), ""
     except (PrimetimeError, OSError, subprocess.SubprocessError) as error:
         return "", str(error)

@@ -38,10 +38,13 @@ rm -f /etc/libvirt/qemu/networks/autostart/*
 virtlogd -d; libvirtd -d
 echo ready; cat >/dev/null; exit  # while it waits for cat, it reaps the guests that have ended
 """
+# An emulated guest on a busy machine needs more than systemd's 90 s for its host keys.
+_SLOW_KEYS = r"printf '[Service]\nTimeoutStartSec=infinity\n' >/etc/systemd/system/ssh.service.d/slow.conf"
 _SETTINGS = """\
 Vagrant.configure("2") do |config|
   config.vm.boot_timeout = {timeout_s}
   config.vm.graceful_halt_timeout = {timeout_s}
+  config.ssh.connect_timeout = {timeout_s}
   config.vm.provider "libvirt" do |libvirt|
     libvirt.driver, libvirt.cpu_mode, libvirt.cpu_model = "qemu", "custom", "Nehalem"
     libvirt.graphics_type, libvirt.video_type = "none", "none"
@@ -92,7 +95,8 @@ def login_script() -> str:
     """Installs Vagrant here, and returns the script that lets it log in to a box."""
     prerequisites.install(prerequisites.missing_for("vagrant:libvirt"), print)
     [public] = Path("/usr/share/rubygems-integration/all/gems").glob("vagrant-[0-9]*/keys/vagrant.pub")
-    return f"mkdir ~{USER}/.ssh; echo '{public.read_text()}' >~{USER}/.ssh/authorized_keys; chown -R {USER}: ~{USER}"
+    key = f"mkdir ~{USER}/.ssh; echo '{public.read_text()}' >~{USER}/.ssh/authorized_keys; chown -R {USER}: ~{USER}"
+    return f"{key}; {_SLOW_KEYS}"
 
 
 @contextmanager
