@@ -38,6 +38,16 @@ site=$(echo {CACHE}/venv/$name/lib/python3*/site-packages)
 cp -a {CACHE}/site/. $site && rm -r {CACHE}/site && touch {CACHE}/venv/$name/ready
 """
 COMPILE = f"PYTHONPYCACHEPREFIX={CACHE}/pycache /usr/bin/python3 -m compileall -qq -j0 $site /usr/lib/python3.* || true"
+# Like a phone, it sends again after a 503, which a collector answers when its disk is slow.
+_SEND = """import sys, time, urllib.request as u
+for attempt in range(60):
+    try:
+        sys.exit(u.urlopen(sys.argv[1], sys.argv[2].encode()).status != 204)
+    except u.HTTPError as error:
+        if error.code != 503:
+            raise
+    time.sleep(1)
+sys.exit("503")"""
 
 
 def project(folder: Path, more: str = "") -> Path:
@@ -66,8 +76,7 @@ def pack_cache(tar: Path, release: str = distributions.DEFAULT) -> Path:
 
 def sending_an_event() -> str:
     """A command for the control machine. It fails unless the collector acknowledges an event through the other host."""
-    request = f"u.Request('http://{REDIS}:{Balancer.port}/events', {json.dumps([event()]).encode()!r})"
-    return shlex.join(["python3", "-c", f"import urllib.request as u; assert u.urlopen({request}).status == 204"])
+    return shlex.join(["python3", "-c", _SEND, f"http://{REDIS}:{Balancer.port}/events", json.dumps([event()])])
 
 
 def connecting(address: str, port: int) -> list[str]:
