@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import platform
 from dataclasses import replace
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +14,12 @@ import pytest
 from primetime.artifacts import jars
 from primetime.core import disk_space
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.nspawn import network
 from primetime.machines.doctor import BROKEN, OK, WARNING, all_of, blocking, host, prerequisites
-from primetime.machines.doctor.facts import DiskNeed, Facts
+from primetime.machines.doctor.facts import DiskNeed, Facts, _subnet
 from primetime.machines.doctor.host import memory_available_mb
+from primetime.topology import parse
+from tests.support.hosts import small_demo
 
 WELL = Facts(
     topology="demo",
@@ -172,3 +176,14 @@ def test_a_full_disk_is_recognised_in_messages_of_all_tools(error: Exception) ->
 
 def test_another_error_is_not_taken_for_a_full_disk() -> None:
     assert not disk_space.is_meant(OSError(errno.EACCES, "Permission denied"))
+
+
+@pytest.mark.parametrize(
+    ("provider", "conflicts"), [("nspawn", True), ("vagrant:lxc", True), ("vagrant:libvirt", False)]
+)
+def test_a_hypervisor_s_own_link_is_no_conflict(
+    provider: str, conflicts: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(network, "_in_use", lambda without: [IPv4Network(small_demo.NETWORK)])
+    text = small_demo.TOPOLOGY.replace("nspawn", provider).replace("name: small", "name: test-subnet")
+    assert ("overlap" in _subnet(parse(text, "small.yml"))[1]) == conflicts
