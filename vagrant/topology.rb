@@ -179,6 +179,8 @@ module Primetime
         return if @done || @starting.any? || !@topology.machines.all? { |wanted| id?(wanted.name) }
 
         @done = true
+        # This records the machines. Otherwise the demo would start them again, while vagrant holds their locks.
+        primetime("up", machine.provider_name, "--prepare") unless machine.provider_name == :lxc
         primetime("demo", machine.provider_name)
       end
     end
