@@ -78,8 +78,11 @@ def ensure(network: Network, wanted: IPv4Network | None = None) -> IPv4Network:
     return cidr
 
 
-def offered(network: Network, wanted: IPv4Network | None = None) -> IPv4Network:
-    """The addresses that the network has or would get now. PrimetimeError if they are in use, or none are free."""
+def offered(network: Network, wanted: IPv4Network | None = None, *, by_hypervisor: bool = False) -> IPv4Network:
+    """The addresses that the network has or would get now. PrimetimeError if they are in use, or none are free.
+
+    With `by_hypervisor`, a link with exactly the `wanted` addresses counts as the hypervisor's own.
+    """
     made = network.cidr()
     if made and wanted and made != wanted:
         raise PrimetimeError(
@@ -92,7 +95,10 @@ def offered(network: Network, wanted: IPv4Network | None = None) -> IPv4Network:
                 hint="stop the program that added this route (a VPN?), or remove the route",
             )
         return made
-    taken = [*_in_use(without=network.bridge), *_of_others(network)]
+    in_use = _in_use(without=network.bridge)
+    if by_hypervisor and wanted and wanted in in_use:
+        in_use = [net for net in in_use if not net.subnet_of(wanted)]
+    taken = [*in_use, *_of_others(network)]
     cidr = made or wanted or choose(network.name, taken)
     if clash := [str(net) for net in taken if net.overlaps(cidr)]:
         way_out = "destroy the network and create it again" if made else "declare another network"

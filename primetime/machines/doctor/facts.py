@@ -190,10 +190,11 @@ def _disk_need(path: Path, needed_mb: int, variable: str) -> DiskNeed:
 def _subnet(topology: Topology) -> tuple[str, str]:
     """(the network that the topology has or would get, a problem with it)."""
     wanted = IPv4Network(topology.network) if topology.network else None
-    if provider_of(topology) not in ("nspawn", "vagrant:lxc"):  # a hypervisor makes its own link with these addresses
-        return str(Network(topology.name).cidr() or wanted or vagrant.NETWORK), ""
+    ours, by_hypervisor = Network(topology.name), provider_of(topology) not in ("nspawn", "vagrant:lxc")
+    if by_hypervisor:
+        wanted = wanted or ours.cidr() or vagrant.NETWORK
     try:
-        return str(network.offered(Network(topology.name), wanted)), ""
+        return str(network.offered(ours, wanted, by_hypervisor=by_hypervisor)), ""
     except (PrimetimeError, OSError, subprocess.SubprocessError) as error:
         return "", str(error)
 

@@ -178,12 +178,22 @@ def test_another_error_is_not_taken_for_a_full_disk() -> None:
     assert not disk_space.is_meant(OSError(errno.EACCES, "Permission denied"))
 
 
+OWN_LINK = (small_demo.NETWORK, "10.47.190.1/32", "10.47.190.255/32")
+
+
 @pytest.mark.parametrize(
-    ("provider", "conflicts"), [("nspawn", True), ("vagrant:lxc", True), ("vagrant:libvirt", False)]
+    ("provider", "in_use", "conflicts"),
+    [
+        ("nspawn", OWN_LINK, True),
+        ("vagrant:lxc", OWN_LINK, True),
+        ("vagrant:libvirt", OWN_LINK, False),
+        ("vagrant:libvirt", (*OWN_LINK, "10.47.0.0/16"), True),
+        ("vagrant:libvirt", ("10.47.190.128/25",), True),
+    ],
 )
-def test_a_hypervisor_s_own_link_is_no_conflict(
-    provider: str, conflicts: bool, monkeypatch: pytest.MonkeyPatch
+def test_only_a_hypervisor_s_own_link_is_no_conflict(
+    provider: str, in_use: tuple[str, ...], conflicts: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(network, "_in_use", lambda without: [IPv4Network(small_demo.NETWORK)])
+    monkeypatch.setattr(network, "_in_use", lambda without: [*map(IPv4Network, in_use)])
     text = small_demo.TOPOLOGY.replace("nspawn", provider).replace("name: small", "name: test-subnet")
     assert ("overlap" in _subnet(parse(text, "small.yml"))[1]) == conflicts
