@@ -25,6 +25,7 @@ from pyinfra.api.state import StateStage
 from pyinfra.facts.server import Command
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.files import write_bytes
 from primetime.core.paths import REPO, cache, page, project
 from roles.jenkins import manifests
 from roles.jenkins.settings import LOCK
@@ -124,9 +125,7 @@ def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
                 f"jenkins_plugins: {url} has sha256 {found}, but the lock file has {plugin.sha256}",
                 hint="find out why before you use it",
             )
-        arriving = kept.with_suffix(".new")
-        arriving.write_bytes(content)
-        arriving.rename(kept)
+        write_bytes(kept, content)
     return kept
 
 

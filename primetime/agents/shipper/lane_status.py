@@ -7,6 +7,7 @@ sinks, to leave the CPU to them. The supervisor reads all reports for the status
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -18,8 +19,8 @@ _POLL_INTERVAL_S = 0.2
 
 
 def write(path: Path, content: Mapping[str, Any]) -> None:
-    """Replace a file atomically."""
-    temporary = path.with_name(f".{path.name}.tmp")
+    """Replace a file atomically, also while another process does. It is not synced."""
+    temporary = path.with_name(f".{path.name}.{os.getpid()}.tmp")
     temporary.write_text(json.dumps(content))
     temporary.rename(path)
 

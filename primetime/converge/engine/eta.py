@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
+from primetime.core.files import write_json
 from primetime.core.paths import home
 
 MIN_SAMPLES = 5  # finished operations needed to estimate operations without a known duration
@@ -81,6 +82,4 @@ def remember(took: Mapping[str, float]) -> None:
     with suppress(OSError):
         home().mkdir(parents=True, exist_ok=True, mode=0o700)
         kept = {**remembered(), **{name: round(seconds, 2) for name, seconds in took.items()}}
-        draft = home() / f"{FILE}.new"
-        draft.write_text(json.dumps(kept))
-        draft.rename(home() / FILE)
+        write_json(home() / FILE, kept)

@@ -17,6 +17,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from primetime.artifacts.release import Release
 from primetime.core.errors import PrimetimeError
+from primetime.core.files import write_bytes
 from primetime.core.paths import cache
 from primetime.inventory.ec2.resources import Aws, aws
 from primetime.inventory.ec2.ssh import private_key
@@ -69,9 +70,7 @@ def tar(topology: Topology, version: str, sha256: str) -> Path:
                 hint=f"replace it with {topology.command('app', 'deploy')}",
             )
         place.parent.mkdir(parents=True, exist_ok=True)
-        new = place.with_suffix(".new")
-        new.write_bytes(content)
-        new.rename(place)
+        write_bytes(place, content)
     return place
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -127,3 +129,18 @@ def test_the_pause_before_a_retry_grows_with_the_outage(
     lane._step(5000)
     clock[0] += outage_s
     assert all(max_pause_s / 2 <= round(lane._step(5000), 6) <= max_pause_s for _ in range(20))
+
+
+def test_lanes_can_replace_the_same_file_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file, rename = tmp_path / "forgotten.json", Path.rename
+    other_lane = f"from {lane_status.__name__} import Path, write; write(Path({str(file)!r}), dict(lane=1))"
+
+    def rename_after_the_other_lane(source: Path, target: Path) -> None:
+        subprocess.run([sys.executable, "-c", other_lane], check=True)
+        assert lane_status.read(file) == {"lane": 1}
+        rename(source, target)
+
+    monkeypatch.setattr(Path, "rename", rename_after_the_other_lane)
+    lane_status.write(file, {"lane": 0})
+    assert lane_status.read(file) == {"lane": 0}
+    assert list(tmp_path.iterdir()) == [file]
