@@ -3,18 +3,20 @@
 28 operations without changes take 0.5 s instead of 3.4 s on 2 cores:
 
 - TCP_NODELAY avoids about 45 ms per command, caused by Nagle's algorithm and delayed ACKs.
-- One open remote shell per host replaces a channel per command.
-- Facts are cached until a command that may change them (lasting_facts.py).
+- One open remote shell per host replaces a channel per command. It also takes small files, in one round trip.
+- Facts are cached until a command that may change them (invalidation.py).
 - systemd reads its files again once, at the end, and not for each of our units that is enabled.
 
-Facts that were needed last time are also requested in advance (questions.py), most of them by one command
-(combined_facts.py).
+Facts that were needed last time are also requested in advance (prefetch.py), most of them by one command
+(batching.py).
 """
 
 from __future__ import annotations
 
+import base64
 import os
 import re
+import shlex
 import socket
 import threading
 import time
@@ -28,6 +30,7 @@ from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
+from pyinfra.api.util import get_file_io
 from pyinfra.connectors.local import LocalConnector
 from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.connectors.ssh_util import raise_connect_error
@@ -39,6 +42,7 @@ from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_proxy import ProxyProcess
 from primetime.core.waiting import stretch
 
+SMALL_BYTES = 64 * 1024  # larger files are faster in a session of their own
 KEEPALIVE_S = 10
 DEAD_AFTER_S = 60  # without a TCP acknowledgement; longer than a host takes to restart its network
 
@@ -63,6 +67,13 @@ def _lines(data: bytes) -> list[str]:
 
 def _text(command: StringCommand | str) -> str:
     return command if isinstance(command, str) else command.get_raw_value()
+
+
+def read_upload(filename_or_io: Any, size: int = -1) -> bytes:
+    """The content of a file that an operation uploads, or its beginning."""
+    with get_file_io(filename_or_io) as file:
+        content = file.read(size)
+    return content.encode() if isinstance(content, str) else bytes(content)
 
 
 def close_when_silent(transport: Any) -> None:
@@ -230,6 +241,19 @@ class FastSSH(SSHConnector):
             return bool(super().put_file(filename_or_io, remote_filename, *args, **kwargs))
         except EOFError as error:  # pyinfra does not treat it as a lost connection
             raise OSError("the connection was lost during a file transfer") from error
+
+    def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
+        content = read_upload(filename_or_io, SMALL_BYTES + 1)
+        if len(content) > SMALL_BYTES:
+            super()._put_file(filename_or_io, remote_location)  # type: ignore[no-untyped-call]
+            return
+        assert self._shell is not None
+        # printf is part of the shell, so the content appears in no list of processes
+        line = f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{shlex.quote(remote_location)}"
+        with self._turn:
+            code, _, error = self._shell.run(line)
+        if code:
+            raise OSError(error.decode(errors="replace").strip() or f"{remote_location} could not be written")
 
     def _answer(self, line: str) -> CommandResult:
         """Run a command, or return a cached fact if nothing has changed since."""

@@ -5,7 +5,6 @@ sudo starts the open shell once. pyinfra's own `_sudo` would open a channel and 
 
 from __future__ import annotations
 
-import base64
 import shlex
 import subprocess
 import threading
@@ -17,14 +16,12 @@ from pyinfra.api.util import get_file_io
 from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
-from primetime.converge.facts.fast_ssh import FastSSH
+from primetime.converge.facts.fast_ssh import FastSSH, read_upload
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.core import ssh
 from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_forward import reason
 from primetime.core.ssh_proxy import ProxyProcess
-
-SMALL_BYTES = 64 * 1024  # larger files are faster in a session of their own
 
 
 class _OwnSessions(SSHConnector):
@@ -57,6 +54,9 @@ class _OwnSessions(SSHConnector):
         ]
         return done.returncode in accepted, CommandOutput(output)
 
+    def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
+        self._transfer(f"cat >{shlex.quote(remote_location)}", read_upload(filename_or_io))
+
     def _get_file(self, remote_filename: str, filename_or_io: Any) -> None:
         content = self._transfer(f"cat {shlex.quote(remote_filename)}", b"")
         with get_file_io(filename_or_io, "wb") as file:
@@ -80,19 +80,6 @@ class ServerSSH(FastSSH, _OwnSessions):
             self._shell.run("true")
         except OSError as error:
             raise ConnectError(f"Could not connect ({self._end_proxy() or error})") from error
-
-    def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
-        with get_file_io(filename_or_io) as file:
-            content = file.read()
-        content, place = content.encode() if isinstance(content, str) else content, shlex.quote(remote_location)
-        if len(content) > SMALL_BYTES:
-            self._transfer(f"cat >{place}", content)
-            return
-        assert self._shell is not None
-        with self._turn:  # printf is part of the shell, so the content appears in no list of processes
-            code, _, error = self._shell.run(f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{place}")
-        if code:
-            raise OSError(error.decode(errors="replace").strip())
 
 
 class UncachedServerSSH(UncachedSSH, ServerSSH):

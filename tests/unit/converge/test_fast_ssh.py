@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import io
+import os
+import subprocess
 import threading
 from collections import defaultdict
 from types import SimpleNamespace
@@ -14,8 +17,9 @@ from pyinfra.api.config import Config
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.connectors.ssh import SSHConnector
 
-from primetime.converge.facts.fast_ssh import ATTEMPTS, FastSSH
+from primetime.converge.facts.fast_ssh import ATTEMPTS, SMALL_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
+from primetime.core.remote_shell import RemoteShell
 
 
 class Shell:
@@ -176,3 +180,30 @@ def test_without_the_cache_a_fact_is_read_each_time(connector: Any) -> None:
         connector.run_shell_command(StringCommand("id"), **defaults())
     connector.reading = False
     assert connector._shell.ran == ["id", "id"]
+
+
+@pytest.fixture
+def with_real_shell(connector: Any):
+    with subprocess.Popen(["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
+        connector._shell = RemoteShell(process.stdin.write, lambda: process.stdout.read(65536))
+        yield connector
+
+
+@pytest.mark.parametrize("size", [0, 1, SMALL_BYTES])
+def test_a_small_file_arrives_through_the_open_shell(with_real_shell: Any, tmp_path, size: int) -> None:
+    content, file = os.urandom(size), tmp_path / "it's $HOME"
+    file.write_text("the earlier content")
+    assert with_real_shell.put_file(io.BytesIO(content), str(file))
+    assert file.read_bytes() == content
+
+
+def test_an_upload_to_a_full_disk_fails_with_the_cause(with_real_shell: Any) -> None:
+    with pytest.raises(OSError, match="No space left on device"):
+        with_real_shell.put_file(io.StringIO("text"), "/dev/full")
+
+
+def test_a_large_file_goes_whole_to_sftp(connector: Any) -> None:
+    content, sent = os.urandom(SMALL_BYTES + 2), []
+    connector.get_file_transfer_connection = lambda: SimpleNamespace(putfo=lambda file, _: sent.append(file.read()))
+    assert connector.put_file(io.BytesIO(content), "/large")
+    assert (sent, connector._shell.ran) == ([content], [])
