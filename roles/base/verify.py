@@ -19,11 +19,23 @@ DHCP_CLIENTS = {("udp", 68), ("udp", 546)}  # for IPv4 and IPv6
 
 def test_all_host_names_resolve(host: Any, node: LiveNode) -> None:
     """Except members of groups that scale, unless other hosts connect to them."""
-    for peer in node.data["named"]:
-        assert peer["address"] in host.check_output("getent ahostsv4 %s", peer["name"])
-    assert node.address in host.check_output(
-        "getent ahostsv4 $(uname -n)"
-    )  # on EC2 the host name is not the node's name
+    wanted = {peer["name"]: peer["address"] for peer in node.data["named"]}
+    wanted[host.check_output("uname -n")] = node.address  # on EC2 the host name is not the node's name
+    answers = _resolve(host, *wanted)
+    assert len(answers) == len(wanted), f"unknown: {', '.join(name for name in wanted if not _resolve(host, name))}"
+    for (name, address), found in zip(wanted.items(), answers, strict=True):
+        assert address in found, f"{name} is {', '.join(sorted(found))}, not {address}"
+
+
+def _resolve(host: Any, *names: str) -> list[set[str]]:
+    """The addresses of each name that resolves, by one command."""
+    answers: list[set[str]] = []
+    for line in host.run("getent ahostsv4" + " %s" * len(names), *names).stdout.splitlines():
+        address, _, *canonical_name = line.split()
+        if canonical_name:  # only the first line of an answer has it
+            answers.append(set())
+        answers[-1].add(address)
+    return answers
 
 
 def test_disks_have_free_space(host: Any, node: LiveNode) -> None:
