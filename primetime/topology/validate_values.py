@@ -40,6 +40,7 @@ PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"), IPv4Network(
 PREFIXES = range(24, 29)  # nspawn's links are named after the last byte of an address; .1 to .9 are reserved
 _ANY = 1 << 40
 _ENDINGS = {"port": (1, 65535), "_ports": (1, 65535), "_mb": (0, _ANY), "_ms": (0, _ANY), "_s": (0, _ANY)}
+_ENDINGS["hbase_region_mb"] = (2, _ANY)  # HBase creates no table with less
 
 
 @dataclass

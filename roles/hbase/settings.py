@@ -28,6 +28,7 @@ class Hbase(RoleSettings):
     session_timeout_ms: int = 10_000
     # of the table `events`: enough to use all cores and to move, few enough for large files
     regions_per_server: int = 8
+    region_mb: int = 10_240  # HBase splits a region whose files grow beyond this size; at least 2
     message_interval_ms: int = 1000  # from RegionServers to the master; it also finds a new one only after this time
     snapshot_days: int = 7  # HBase deletes a snapshot of the tables after this time; 0 turns the daily snapshots off
     snapshot_at: str = field(default="02:30", metadata=text_shapes.CLOCK)  # in UTC; choose a time without shows
