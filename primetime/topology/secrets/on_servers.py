@@ -6,6 +6,7 @@ This machine's secrets file is a copy, and has those that are set before `up`. d
 from __future__ import annotations
 
 import os
+import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
@@ -49,6 +50,8 @@ class _Copies:
 
 
 _read: dict[tuple[Path, str], _Copies] = {}
+# Dozens of checks ask at once, and sshd allows ten sessions on a connection.
+_reading: dict[tuple[Path, str], threading.Lock] = {}
 
 
 @dataclass(frozen=True)
@@ -167,12 +170,16 @@ class ServerStore:
 
     def _copies(self, is_fresh: bool = False) -> _Copies:
         name = (self.local.file, repr(self.site))
-        if is_fresh or name not in _read or time.monotonic() - _read[name].at_s > FRESH_S:
-            found = self.site.survey()
-            keepers = [each for each in found if each.keeps_state]
-            files = in_parallel(lambda each: (each, dict(each.call(state_files, "read", folder=FOLDER))), keepers)
-            _read[name] = _Copies(time.monotonic(), files, [each for each in found if each.state == UNREACHABLE])
-        return _read[name]
+        with _reading.setdefault(name, threading.Lock()):
+            if is_fresh or name not in _read or time.monotonic() - _read[name].at_s > FRESH_S:
+                _read[name] = self._read_copies()
+            return _read[name]
+
+    def _read_copies(self) -> _Copies:
+        found = self.site.survey()
+        keepers = [each for each in found if each.keeps_state]
+        files = in_parallel(lambda each: (each, dict(each.call(state_files, "read", folder=FOLDER))), keepers)
+        return _Copies(time.monotonic(), files, [each for each in found if each.state == UNREACHABLE])
 
     def _local_keys(self) -> list[str]:
         with suppress(PrimetimeError):
