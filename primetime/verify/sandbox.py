@@ -38,6 +38,7 @@ PROBE = """
 import errno, os
 import _socket as socket
 did, beyond = [], []
+UNSENT = errno.EPERM, errno.EAFNOSUPPORT, errno.ENETUNREACH  # the last on a host without a default route
 def refused(what, attempt, *errors, told=did):
     try:
         attempt()
@@ -60,9 +61,9 @@ for folder in asked["system"]:
 for folder in asked["others"]:
     refused(f"wrote to {folder}", lambda: write(folder), errno.EROFS, errno.EACCES)
 for address, port in asked["send"]:
-    refused(f"sent to {address}:{port}", lambda: send(address, port), errno.EPERM, errno.EAFNOSUPPORT)
+    refused(f"sent to {address}:{port}", lambda: send(address, port), *UNSENT)
 for address, port in asked["beyond"]:
-    refused(f"sent to {address}:{port}", lambda: send(address, port), errno.EPERM, errno.EAFNOSUPPORT, told=beyond)
+    refused(f"sent to {address}:{port}", lambda: send(address, port), *UNSENT, told=beyond)
 for address, port in asked["connect"]:
     refused(f"connected to {address}:{port}", lambda: connect(address, port), None, errno.EAFNOSUPPORT)
 state = [open("/proc/self/status").read(), open("/proc/self/mountinfo").read()]
