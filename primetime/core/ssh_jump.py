@@ -15,11 +15,12 @@ import sys
 import tempfile
 
 IDLE_S = 10
-CONNECT_S = 10
+CONNECT_S, ALIVE_S = 10, 5
+_FACTOR = float(os.environ.get("PRIMETIME_TIME_FACTOR") or 1)  # as in waiting.py, which has checked it
 PREFIX = "jump host"  # of this program's messages
 _LOGIN = (
     *("ControlMaster=yes", f"ControlPersist={IDLE_S}", "ClearAllForwardings=yes", "ForwardAgent=no"),
-    *(f"ConnectTimeout={CONNECT_S}", "ServerAliveInterval=5"),
+    *(f"ConnectTimeout={CONNECT_S * _FACTOR:.0f}", f"ServerAliveInterval={ALIVE_S * _FACTOR:.0f}"),
 )
 
 

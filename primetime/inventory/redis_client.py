@@ -9,6 +9,7 @@ import redis
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.storage.counts.client import Login, connect, through_sentinels
 from primetime.topology.secrets import topology as secrets
@@ -32,6 +33,7 @@ def client_of(inventory: Inventory, timeout_s: float | None = None) -> redis.Red
         host, port = inventory.endpoint("redis", "redis")
         client = connect(login, host=host, port=port)
     if timeout_s is not None:
+        timeout_s = stretch(timeout_s)
         client.connection_pool.connection_kwargs.update(socket_timeout=timeout_s, socket_connect_timeout=timeout_s)
     return client
 

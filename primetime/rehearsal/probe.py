@@ -20,7 +20,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.event import ID_LENGTH, qualifier, row_key, ulid
 from primetime.core.progress import Progress
 from primetime.core.visible import visible
-from primetime.core.waiting import pause
+from primetime.core.waiting import pause, stretch
 from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
@@ -122,7 +122,7 @@ class Probe:
         headers = {"Authorization": f"Bearer {entrance.token}"} if entrance.token else {}
         try:
             with closing(
-                http_client.Connection(entrance.host, entrance.port, RESPONSE_TIMEOUT_S, context)
+                http_client.Connection(entrance.host, entrance.port, stretch(RESPONSE_TIMEOUT_S), context)
             ) as connection:
                 connection.request("POST", "/events", b"[%b]" % event, {"Content-Type": "application/json", **headers})
                 response = connection.getresponse()

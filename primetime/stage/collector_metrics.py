@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from primetime.core import http_client
 from primetime.core.errors import UsageError
+from primetime.core.waiting import stretch
 from primetime.inventory.model import Inventory
 from primetime.stage.cluster_readers import TIMEOUT_S, Counted, Counts, SourceUnavailable
 
@@ -81,7 +82,7 @@ class CounterSum:
 
 def read_state(where: tuple[str, int]) -> CollectorState | None:
     """Read a collector's metrics, or None if it does not respond."""
-    connection = http_client.Connection(*where, timeout=TIMEOUT_S)
+    connection = http_client.Connection(*where, timeout=stretch(TIMEOUT_S))
     try:
         connection.request("GET", "/metrics")
         answer = connection.getresponse()

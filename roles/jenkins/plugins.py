@@ -27,6 +27,7 @@ from pyinfra.facts.server import Command
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_bytes
 from primetime.core.paths import REPO, cache, page, project
+from primetime.core.waiting import stretch
 from roles.jenkins import manifests
 from roles.jenkins.settings import LOCK
 
@@ -111,7 +112,7 @@ def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
     if not kept.exists():
         url = f"{place.rstrip('/')}/{plugin.name}/{plugin.version}/{plugin.name}.hpi"
         try:
-            with urllib.request.urlopen(url, timeout=RESPONSE_TIMEOUT_S) as answer:
+            with urllib.request.urlopen(url, timeout=stretch(RESPONSE_TIMEOUT_S)) as answer:
                 content = bytes(answer.read())
         except OSError as error:
             raise PrimetimeError(
@@ -187,7 +188,7 @@ def write_lock(index: str, lock: Path) -> None:
     text = (
         Path(index).read_text()
         if Path(index).is_file()
-        else urllib.request.urlopen(index, timeout=RESPONSE_TIMEOUT_S).read()
+        else urllib.request.urlopen(index, timeout=stretch(RESPONSE_TIMEOUT_S)).read()
     )
     plugins = resolved(json.loads(text), ROOTS)
     lock.parent.mkdir(parents=True, exist_ok=True)

@@ -22,6 +22,7 @@ from pyinfra.operations import files
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache
+from primetime.core.waiting import stretch
 from roles.jenkins.settings import Jenkins
 
 SOURCES = "/etc/apt/sources.list.d/primetime-jenkins.sources"
@@ -120,7 +121,7 @@ def key(location: str, fingerprint: str, fetch: bool) -> Path:
 
 def _fetched(location: str) -> bytes:
     try:
-        with urllib.request.urlopen(location, timeout=RESPONSE_TIMEOUT_S) as answer:
+        with urllib.request.urlopen(location, timeout=stretch(RESPONSE_TIMEOUT_S)) as answer:
             return bytes(answer.read())
     except OSError as error:
         raise PrimetimeError(

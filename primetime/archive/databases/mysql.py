@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from primetime.archive.databases.address import Address, failure
 from primetime.archive.databases.table import FINGERPRINT, Row, names, require_shape
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.waiting import stretch
 
 CLIENTS = ("mariadb", "mysql")
 # `data` is text: MySQL's JSON type rounds long numbers, and MariaDB's rejects JSON nested deeper than 32 levels.
@@ -83,7 +84,12 @@ class MysqlTable:
         elif self._address.port:
             given["protocol"] = "tcp"  # otherwise the client uses a socket for `localhost` and ignores the port
         options = [f"--{name}={value}" for name, value in given.items() if value]
-        modes = ["--batch", "--skip-column-names", "--default-character-set=utf8mb4", f"--connect-timeout={CONNECT_S}"]
+        modes = [
+            "--batch",
+            "--skip-column-names",
+            "--default-character-set=utf8mb4",
+            f"--connect-timeout={stretch(CONNECT_S):.0f}",
+        ]
         done = subprocess.run(
             dies_with_parent(
                 [program, *modes, "--max-allowed-packet=1G", *options, f"--database={self._address.database}"]

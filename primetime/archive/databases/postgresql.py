@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.archive.databases.address import Address, failure
 from primetime.archive.databases.table import FINGERPRINT, Row, names, require_shape
 from primetime.core.errors import UsageError
+from primetime.core.waiting import stretch
 
 if TYPE_CHECKING:
     from psycopg import Connection
@@ -41,7 +42,7 @@ def postgresql(address: Address, table: str, password: str | None) -> Iterator[P
         with closing(
             psycopg.connect(
                 dbname=address.database,
-                connect_timeout=CONNECT_S,
+                connect_timeout=round(stretch(CONNECT_S)),
                 client_encoding="UTF8",
                 autocommit=True,
                 **{name: value for name, value in given.items() if value},  # type: ignore[arg-type]

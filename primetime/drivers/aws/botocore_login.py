@@ -15,6 +15,8 @@ from typing import Any
 import botocore.config
 import botocore.session
 
+from primetime.core.waiting import stretch
+
 SESSION_NAME = "primetime"  # of an assumed role, in CloudTrail
 TIMEOUT_S = 30
 
@@ -26,7 +28,7 @@ def resolve(region: str) -> dict[str, Any]:
     session.set_config_variable("ec2_metadata_v1_disabled", True)
     retries = {"mode": "standard", "total_max_attempts": 3}
     session.set_default_client_config(
-        botocore.config.Config(connect_timeout=TIMEOUT_S, read_timeout=TIMEOUT_S, retries=retries)
+        botocore.config.Config(connect_timeout=stretch(TIMEOUT_S), read_timeout=stretch(TIMEOUT_S), retries=retries)
     )
     profiles = session.full_config["profiles"]
     profiles.setdefault("default", {})  # read for a web identity in the environment

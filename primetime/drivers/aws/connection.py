@@ -21,6 +21,7 @@ from libcloud.common.base import BaseDriver
 from libcloud.common.types import MalformedResponseError
 
 from primetime.core.errors import with_hint
+from primetime.core.waiting import stretch
 from primetime.drivers.aws import query_protocol, regions
 from primetime.drivers.aws.credentials import Credentials, fixed, shared
 from primetime.drivers.aws.errors import AwsError, Faulty, NotAws, Refusal, Throttled, Unanswered, refused
@@ -89,7 +90,7 @@ class AwsConnection(_LibcloudConnection):  # type: ignore[misc]
 
     def __init__(self, user_id: str, key: str, *args: Any, **kwargs: Any) -> None:
         kwargs["signature_version"] = "4"
-        kwargs["timeout"] = kwargs.get("timeout") or TIMEOUT_S
+        kwargs["timeout"] = kwargs.get("timeout") or stretch(TIMEOUT_S)
         super().__init__(user_id, key, *args, **kwargs)
         self.signer = Signer(self.user_id, self.key, self.version, self)
 

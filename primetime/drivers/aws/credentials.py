@@ -20,6 +20,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.waiting import stretch
 from primetime.drivers.aws.metadata import Metadata, NoMetadata
 from primetime.drivers.aws.profiles import Profiles
 from primetime.drivers.aws.regions import configured_region, default_region
@@ -199,10 +200,10 @@ def _from_botocore(source: str, environ: Mapping[str, str], region: str, hint: s
             capture_output=True,
             text=True,
             env=env,
-            timeout=None if is_attended else _LOGIN_TIMEOUT_S,
+            timeout=None if is_attended else stretch(_LOGIN_TIMEOUT_S),
         )
     except subprocess.TimeoutExpired as error:
-        raise PrimetimeError(f"{source} gave no credentials in {_LOGIN_TIMEOUT_S:.0f} s", hint=hint) from error
+        raise PrimetimeError(f"{source} gave no credentials in {stretch(_LOGIN_TIMEOUT_S):.0f} s", hint=hint) from error
     if done.returncode:
         reason = (done.stderr.strip().splitlines() or [f"exit code {done.returncode}"])[-1]
         raise PrimetimeError(f"{source} needs botocore, which failed: {reason}", hint="install primetime again")

@@ -16,11 +16,12 @@ from primetime.core import ssh, ssh_proxy
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import write_text
 from primetime.core.paths import home
+from primetime.core.waiting import stretch
 
 MAX_FOLDER_BYTES = 70  # a socket's path has at most 104 bytes, and ssh appends 17 while it creates one
 _FIXED = (
-    *("StrictHostKeyChecking yes", "BatchMode yes", "ConnectTimeout 60", "LogLevel ERROR"),
-    *("ServerAliveInterval 15", "ServerAliveCountMax 4", "ControlMaster auto", "ControlPersist 30"),
+    *("StrictHostKeyChecking yes", "BatchMode yes", "LogLevel ERROR"),
+    *("ServerAliveCountMax 4", "ControlMaster auto", "ControlPersist 30"),
 )
 # Options of `ssh -G` that decide about a login. Others, such as RemoteCommand, are for the operator's own sessions.
 _FILES = ("identityfile", "certificatefile", "identityagent", "pkcs11provider", "securitykeyprovider")
@@ -69,6 +70,7 @@ def config_for(topology: str, login: Login, server: Server) -> str:
     lines += [f"{key} {_quoted(value)}" for key, value in options if key in _FILES]
     lines = [f"UserKnownHostsFile {quoted_path(login.known_hosts)}", *lines] if login.known_hosts else lines
     lines = [*lines, *_proxy(login, dict(options), target, folder), *_FIXED]
+    lines += [f"ConnectTimeout {stretch(60):.0f}", f"ServerAliveInterval {stretch(15):.0f}"]
     digest = _digest(str(folder), *lines)
     lines.append(f"ControlPath {quoted_path(str(_socket_folder(folder) / digest))}")
     ending = "" if dict(options)["user"] == "root" else ssh.SUDO_ENDING

@@ -15,14 +15,14 @@ from typing import Any
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
-from primetime.core.waiting import wait_while
+from primetime.core.waiting import stretch, wait_while
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
 
-RETRY_S = 2.0
-FETCH = "import sys, urllib.request as r; [print(r.urlopen(url, timeout=5).read().decode()) for url in sys.argv[1:]]"
+RETRY_S, RESPONSE_S = 2.0, 5.0
+FETCH = "import sys, urllib.request as r; [print(r.urlopen(url, timeout=%g).read().decode()) for url in sys.argv[1:]]"
 
 
 @dataclass(frozen=True)
@@ -72,7 +72,7 @@ def _read(inventory: Inventory, node: NodeSpec, group: str, *pages: str) -> str:
     port = dict(inventory.every_endpoint(group, "http"))[where.address]
     urls = [f"http://{where.address}:{port}/{page}" for page in pages]
     try:
-        return ssh.run(where.ssh_config, node.name, shlex.join(["python3", "-c", FETCH, *urls]))
+        return ssh.run(where.ssh_config, node.name, shlex.join(["python3", "-c", FETCH % stretch(RESPONSE_S), *urls]))
     except PrimetimeError:
         return ""
 

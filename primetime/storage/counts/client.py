@@ -13,6 +13,7 @@ from redis.retry import Retry
 from redis.sentinel import Sentinel, SentinelManagedConnection
 
 from primetime.core import connections
+from primetime.core.waiting import stretch
 from primetime.storage import REDIS_PRIMARY
 from primetime.storage.spool.segment_stream import QUARTER_MS
 
@@ -62,8 +63,8 @@ def connect(login: Login, **address: Any) -> redis.Redis:
     client = redis.Redis(
         **address,
         credential_provider=login,
-        socket_timeout=30,
-        socket_connect_timeout=5,
+        socket_timeout=stretch(30),
+        socket_connect_timeout=stretch(5),
         retry=retry,
         decode_responses=True,
     )
@@ -76,10 +77,14 @@ def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answer
     Sentinels get no retries either: the library would query a dead one for 8 s.
     """
     common = {"credential_provider": login, "retry": Retry(NoBackoff(), 0), "decode_responses": True}
-    for_sentinels = {**common, "socket_timeout": SENTINEL_S, "socket_connect_timeout": SENTINEL_S}
+    for_sentinels = {**common, "socket_timeout": stretch(SENTINEL_S), "socket_connect_timeout": stretch(SENTINEL_S)}
     library: Any = Sentinel
     manager = library(
-        sentinels, sentinel_kwargs=for_sentinels, socket_timeout=answers_s, socket_connect_timeout=2, **common
+        sentinels,
+        sentinel_kwargs=for_sentinels,
+        socket_timeout=stretch(answers_s),
+        socket_connect_timeout=stretch(2),
+        **common,
     )
     for sentinel in manager.sentinels:
         routed(sentinel)

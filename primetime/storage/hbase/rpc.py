@@ -13,6 +13,7 @@ from contextlib import suppress
 from struct import Struct
 
 from primetime.core import connections
+from primetime.core.waiting import stretch
 from primetime.storage.hbase.multi_request import first_line
 from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
 
@@ -40,9 +41,9 @@ class Connection:
 
     def __init__(self, host: str, port: int, timeout_s: float, user: str, connect_s: float = CONNECT_S) -> None:
         self._call = self._received = 0
-        self._timeout_ms = int(timeout_s * 1000)
-        self._sock = connections.connect((host, port), min(connect_s, timeout_s))
-        self._sock.settimeout(timeout_s)
+        self._timeout_ms = int(stretch(timeout_s) * 1000)
+        self._sock = connections.connect((host, port), stretch(min(connect_s, timeout_s)))
+        self._sock.settimeout(stretch(timeout_s))
         header = field(1, field(1, user.encode())) + field(2, b"ClientService") + field(3, _CELL_CODEC)
         self._sock.sendall(_PREAMBLE + _length.pack(len(header)) + header)
 

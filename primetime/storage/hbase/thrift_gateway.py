@@ -19,6 +19,7 @@ from thriftpy2.transport import TCyBufferedTransport
 
 from primetime.core import connections
 from primetime.core.errors import PrimetimeError
+from primetime.core.waiting import stretch
 from primetime.storage.hbase import gateway_api as api
 
 CONNECT_S = 5  # a gateway in the same network accepts at once, or is down
@@ -123,7 +124,7 @@ class Gateway:
             has_response = True  # the error was read completely, so the connection stays usable
             raise self._classify(method, error) from error
         except TimeoutError as error:
-            raise self._unavailable(method, f"no answer for {self._timeout_s:g} s") from error
+            raise self._unavailable(method, f"no answer for {stretch(self._timeout_s):g} s") from error
         except (OSError, TException, ProtocolError) as error:
             raise self._unavailable(method, f"lost the connection ({_first_line(error)})") from error
         finally:
@@ -135,10 +136,10 @@ class Gateway:
         self._discard_if_closed()
         if self._client is None:
             try:
-                sock = connections.connect(self._addresses[0], min(CONNECT_S, self._timeout_s))
+                sock = connections.connect(self._addresses[0], stretch(min(CONNECT_S, self._timeout_s)))
             except OSError as error:
                 raise self._unavailable(method, f"cannot connect ({error})") from error
-            sock.settimeout(self._timeout_s)
+            sock.settimeout(stretch(self._timeout_s))
             self._client = _Client(sock)
             self.connections += 1
         return self._client
