@@ -23,8 +23,11 @@ FILE = re.compile(r"remote-([^@]+?)(@.*)?\.journal~?")
 
 def read_names(hosts: str) -> dict[str, list[str]]:
     """Parse /etc/hosts into address → names, with the node's name first."""
-    lines = (line.partition("#")[0].split() for line in hosts.splitlines())
-    return {line[0]: line[1:] for line in lines if len(line) > 1}
+    names: dict[str, list[str]] = {}
+    for words in (line.partition("#")[0].split() for line in hosts.splitlines()):
+        if len(words) > 1:  # on a server, its owner's lines follow ours
+            names.setdefault(words[0], []).extend(words[1:])
+    return names
 
 
 def queries(files: Iterable[Path], names: dict[str, list[str]], selected: list[str]) -> Iterator[tuple[str, list[str]]]:

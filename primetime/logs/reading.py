@@ -60,6 +60,8 @@ class Journals:
         for text in self.texts(node):
             if not (line := parse(text, node)):
                 continue
+            if self._query.of_hosts is None:  # servers and instances have host names of their own
+                line = replace(line, node=node)
             if not HARMLESS.fullmatch(f"{line.unit}: {line.message}"):
                 yield line
             elif self._query.severity in ("", "info", "debug"):
