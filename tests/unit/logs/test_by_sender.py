@@ -42,3 +42,7 @@ def test_a_fixed_host_is_selected_by_its_files(selected: list[str], expected: di
 def test_no_other_sender_gets_the_name_of_a_fixed_host(sender: str, claimed: object, name: str) -> None:
     lines = [json.dumps({"_HOSTNAME": claimed}).encode(), b'{"cut']
     assert list(entries(lines, sender, {"store-1", "watch-1"})) == [{"_HOSTNAME": name}]
+
+
+def test_a_later_line_of_a_server_s_owner_does_not_replace_the_node_s_name() -> None:
+    assert read_names("10.0.0.1 store-1\n10.0.0.1 rack-6\n") == {"10.0.0.1": ["store-1", "rack-6"]}

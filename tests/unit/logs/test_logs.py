@@ -133,3 +133,9 @@ def test_while_following_a_quiet_host_does_not_delay_others(hosts: Path) -> None
     journals = Journals({"a": "config", "b": "config"}, Query(NOW, follow=True))
     assert next(iter(journals.lines())).node == "a"
     journals.close()
+
+
+def test_a_line_has_the_name_of_its_node_unless_the_log_store_names_its_sender(hosts: Path) -> None:
+    journal(hosts, "a", entry(1, "x", _HOSTNAME="rack-6"))
+    assert read(Query(NOW), "a") == (["1 a"], {})
+    assert read(Query(NOW, of_hosts=()), "a") == (["1 rack-6"], {})
