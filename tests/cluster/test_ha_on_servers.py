@@ -157,7 +157,7 @@ def test_patch_reboots_the_guest_which_keeps_its_kernel_settings(racks: Racks) -
 def test_a_backup_has_the_events_and_the_history(racks: Racks, tmp_path: Path) -> None:
     racks.cli.run("backup", "--to", str(tmp_path))
     racks.cli.run("backup", "check", "--to", str(tmp_path))
-    assert "patch --yes" in racks.cli.run("history", "--from", str(tmp_path)).stdout
+    assert f"patch --json --yes --node {VIRTUAL}" in racks.cli.run("history", "--from", str(tmp_path)).stdout
 
 
 def test_the_live_page_sends_a_burst_and_offers_no_faults(racks: Racks) -> None:
