@@ -173,6 +173,14 @@ def test_the_live_page_sends_a_burst_and_offers_no_faults(racks: Racks) -> None:
     assert "only on local hosts" in str(others)
 
 
+def test_without_its_mirror_the_guest_keeps_a_time_service(racks: Racks) -> None:
+    racks.company.console(GUEST, "mv /srv/packages /srv/away")
+    done = racks.cli.run("down", "--purge", "--yes", check=False)
+    racks.company.console(GUEST, "mv /srv/away /srv/packages")
+    assert done.returncode == 3 and f"not released: {VIRTUAL}" in done.stdout
+    assert racks.company.console(GUEST, "systemctl is-active chrony") == "active"
+
+
 def test_after_a_purge_the_servers_are_as_they_were_found(racks: Racks) -> None:
     racks.cli.run("down", "--purge", "--yes")
     differences = {node: sorted(racks.company.state(node) ^ first) for node, first in racks.first.items()}

@@ -61,7 +61,7 @@ def claim(topology: str, node: str) -> None:
     STATE.mkdir(mode=0o700, exist_ok=True)
     if not found or found["is_released"]:
         packages = _packages()
-        clocks = [name for name, provides in packages.items() if "time-daemon" in provides]
+        clocks = _clocks(packages)
         first: dict[str, Any] = {
             "paths": {},
             "data": {},
@@ -171,6 +171,7 @@ def _remove_packages(before: dict[str, Any], purge: bool) -> None:
         before["added"] = sorted({*before["added"], *new.intersection(_run("apt-mark", "showauto").split())})
         _write("before", before)
         _run("apt-mark", "auto", *added)
+    _restore_clock(before)
     lenient = [f"-oAPT::AutoRemove::{kind}Important=false" for kind in ("Recommends", "Suggests")]
     unused = _removed_by("autoremove", *lenient).intersection(before["added"])
     if not _removed_by("remove", *unused) <= unused:  # an unused package of the company's needs some of them
@@ -180,8 +181,20 @@ def _remove_packages(before: dict[str, Any], purge: bool) -> None:
     known = set(_packages(with_removed=True)).intersection(before["added"]).difference(before["packages"], _packages())
     if purge and known:
         _run("dpkg", "--purge", *known)
-    if before["clocks"] and not any("time-daemon" in provides for provides in _packages().values()):
-        _run(*APT, "install", *before["clocks"])  # chrony had replaced them
+    if any("jre" in name for name in unused):
+        with suppress(OSError):  # Java's installation leaves it empty
+            Path("/tmp/hsperfdata_root").rmdir()
+
+
+def _restore_clock(before: dict[str, Any]) -> None:
+    """Replace chrony by the time service that it had replaced. If the mirror fails, chrony keeps running."""
+    if before["clocks"] and set(_clocks(_packages())) <= set(before["added"]):
+        _output(*APT, "update")  # mirrors no longer have the versions of old lists
+        _run(*APT, "install", *before["clocks"])
+
+
+def _clocks(packages: dict[str, str]) -> list[str]:
+    return [name for name, provides in packages.items() if "time-daemon" in provides]
 
 
 def _removed_by(*words: str) -> set[str]:

@@ -26,6 +26,7 @@ mkdir -p "$1/srv/packages/partial" && cd "$1/srv/packages" && shift
 export APT_CONFIG="$MMDEBSTRAP_APT_CONFIG"
 apt-get install -qq --download-only --no-install-recommends -o Dir::Cache::archives="$PWD" "$@"
 rm -rf partial lock
+test ! -e ../../lib/systemd/systemd-timesyncd || apt-get -qq download systemd-timesyncd  # chrony replaces it
 for deb in *.deb; do
     test -f "$deb" || continue
     plain=$(echo "$deb" | tr -d %) && { test "$plain" = "$deb" || mv "$deb" "$plain"; }
