@@ -55,12 +55,12 @@ _GUEST_FILES = {
     "/etc/systemd/system/ssh.service.d/key.conf": "[Service]\nExecStartPre=\nExecStartPre=ssh-keygen -A\n",
 }
 _GUEST_SCRIPT = "systemctl enable systemd-networkd"
-# Logs, apt's downloads and the backups of its tools are left out: they are the server's history.
+# Logs, and the caches and backups of Debian's package tools are left out: they are the server's history.
 _STATE = r"""
 find /etc /opt /srv /usr/local /home /root /var/lib /var/spool /var/cache /tmp -xdev \
     \( -path /var/lib/apt -o -path /var/lib/dpkg -o -path /var/lib/systemd -o -path /var/cache/apt \
        -o -path /var/cache/debconf -o -path '/tmp/systemd-private-*' -o -path /var/lib/sudo -o -name '*-' \
-       -o -path '/var/lib/ucf/*.[0-9]' \) -prune \
+       -o -path '/var/lib/ucf/*.[0-9]' -o -path /var/cache/ldconfig \) -prune \
     -o -printf '%p %y %m %u %g %l\n'
 find /etc -type f ! -name '*-' ! -name ld.so.cache -exec md5sum {} +
 dpkg-query -W -f '${Package} ${db:Status-Abbrev}\n'
