@@ -15,7 +15,10 @@ require "tmpdir"
 source = __dir__
 source = ENV["PRIMETIME_SOURCE"] unless ENV["PRIMETIME_SOURCE"].to_s.empty?
 project = __dir__ if File.file?(File.join(__dir__, "primetime.toml"))
-is_in_box = File.basename(__FILE__) == "_Vagrantfile" # by `vagrant package`: the VM has all files
+# A colleague has this file beside a packaged box, whose VM has all files. libvirt would ignore a copy inside the box.
+ready_box = File.join(__dir__, "primetime-demo.box")
+ready_box = nil if project || File.directory?(File.join(__dir__, "vm")) || !File.file?(ready_box)
+is_packaged = ready_box || File.basename(__FILE__) == "_Vagrantfile"
 memory_mb, cpus = 6144, 2
 installed = "/opt/primetime-demo/primetime/vm/provision.sh"
 
@@ -94,7 +97,9 @@ end
 
 Vagrant.configure("2") do |config|
   own_box = ENV["PRIMETIME_BOX"]
-  config.vm.box = own_box || "bento/debian-12" unless is_in_box # for amd64 and arm64
+  config.vm.box = own_box || "bento/debian-12" unless is_packaged # for amd64 and arm64
+  # Vagrant keeps a box by its name, so a newer file needs another one.
+  config.vm.box, config.vm.box_url = "primetime-demo-#{File.size(ready_box)}", ready_box if ready_box
   config.vm.box_check_update = false
   config.vm.synced_folder ".", "/vagrant", disabled: true
   config.ssh.insert_key = false # a packaged box would contain the key. Only this machine reaches the VM's ssh
@@ -108,12 +113,12 @@ Vagrant.configure("2") do |config|
   end
   config.vm.provider("vmware_desktop") { |vmware| vmware.vmx.update("memsize" => memory_mb.to_s, "numvcpus" => cpus.to_s) }
   config.vm.provider "libvirt" do |libvirt, override|
-    override.vm.box = own_box || "debian/bookworm64" unless is_in_box
+    override.vm.box = own_box || "debian/bookworm64" unless is_packaged
     libvirt.memory, libvirt.cpus = memory_mb, cpus
     libvirt.disk_driver discard: "unmap", detect_zeroes: "unmap" # the zeros of `vagrant package` need no space
   end
 
-  if is_in_box
+  if is_packaged
     config.vm.provision "shell", run: "always", inline: provision.call(installed)
   else
     config.trigger.after(:up, :reload, :provision) { |trigger| trigger.ruby { |_, machine| start.call(machine) } }

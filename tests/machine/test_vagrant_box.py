@@ -118,15 +118,16 @@ def test_the_demo_is_back_after_a_halt(laptop: Laptop) -> None:
 
 def test_a_packaged_box_has_no_secrets_and_starts_for_a_colleague(laptop: Laptop) -> None:
     secrets = laptop.inside("sh -c 'cat /root/.primetime/keys/*; sed -n 4p /etc/ssh/ssh_host_ed25519_key'").split()
-    laptop.type("vagrant package --vagrantfile Vagrantfile --output primetime-demo.box")
+    laptop.type("vagrant package --output primetime-demo.box")
     laptop.type("vagrant destroy -f")
-    colleague = Laptop(laptop.host, laptop.folder.with_name("colleague"), {})
+    colleague = Laptop(laptop.host, laptop.folder.with_name("a colleague"), {})
     colleague.folder.mkdir()
     box = (laptop.folder / "primetime-demo.box").rename(colleague.folder / "primetime-demo.box")
     patterns = shlex.join(f"-e{text}" for text in (*secrets, HIDDEN, laptop.token, f'topology = "{small_demo.NAME}"'))
-    found = subprocess.run(f"tar -xOf {box} | grep -aoF {patterns} | sort -u", shell=True, capture_output=True).stdout
+    search = f"tar -xOf {shlex.quote(str(box))} | grep -aoF {patterns} | sort -u"
+    found = subprocess.run(search, shell=True, capture_output=True).stdout
     assert len(secrets) == 2 and found.decode() == f'topology = "{small_demo.NAME}"\n'
-    colleague.type("vagrant init --minimal primetime-demo primetime-demo.box")
+    shutil.copy(laptop.folder / "Vagrantfile", colleague.folder)
     colleague.require_demo(colleague.type("vagrant up"))
     assert colleague.inside("cat /root/.primetime/keys/small.key").strip() not in secrets
     colleague.type("vagrant destroy -f")
