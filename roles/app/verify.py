@@ -38,7 +38,7 @@ def test_secrets_are_readable_by_root_only(host: Any) -> None:
 
 @pytest.mark.daemon("app_web")
 def test_the_haproxy_configuration_is_valid(host: Any) -> None:
-    assert host.run("runuser -u app-front -- haproxy -c -q -f /etc/primetime/app/web.cfg").rc == 0
+    assert host.run("cd / && runuser -u app-front -- haproxy -c -q -f /etc/primetime/app/web.cfg").rc == 0
 
 
 def _ready(node: LiveNode) -> str:

@@ -57,7 +57,8 @@ def test_forwards_https_to_a_collector(node: LiveNode) -> None:
 
 
 def test_the_configuration_is_valid(host: Any) -> None:
-    assert host.run(f"runuser -u balancer -- haproxy -c -q -f {CONFIG}").rc == 0
+    """HAProxy must be able to return to its working folder, and root's home is closed to its user."""
+    assert host.run(f"cd / && runuser -u balancer -- haproxy -c -q -f {CONFIG}").rc == 0
 
 
 def test_runs_as_its_own_user(host: Any) -> None:

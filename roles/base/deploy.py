@@ -159,6 +159,7 @@ def _firewall(settings: Base) -> None:
     values = dict(
         # a company's network also has time servers, package mirrors and endpoints of AWS's APIs
         outside="" if host.data.get("is_network_shared") else f"ip daddr != {host.data.network} ",
+        has_time_servers=bool(settings.time_servers),  # they may be in any network
         package_ports=settings.package_ports,
         into=host.data.flows_in,
         public=sorted({flow["port"] for flow in public}),
