@@ -79,7 +79,9 @@ def down(topology: Topology, arguments: argparse.Namespace, console: Console) ->
     for problem in left:
         console.print(f"not released: {problem}")
     if left:
-        console.print(f"run {topology.command('down', *(['--purge'] if purge else []), '--yes')} again when that is fixed")
+        console.print(
+            f"run {topology.command('down', *(['--purge'] if purge else []), '--yes')} again when that is fixed"
+        )
     else:
         console.print(f"released {', '.join(names) or f'the servers of {topology.name}'}; no server was stopped")
     if names and not left:

@@ -17,7 +17,7 @@ from primetime.inventory.model import HostsDown, Inventory
 # This module name works with every released shipper (primetime/released_names.py). The unit's environment has the path
 # of the installed bundle. Runs as the shipper's user with low priority.
 _SURVEY = (
-    "export $(systemctl show -P Environment primetime-shipper) && exec runuser -u shipper -- "
+    "cd / && export $(systemctl show -P Environment primetime-shipper) && exec runuser -u shipper -- "
     "nice -n 19 /usr/bin/python3 -B -m primetime.shipper.survey --config /etc/primetime/shipper/shipper.toml"
 )
 TIMEOUT_S = 300  # a full spool takes a minute

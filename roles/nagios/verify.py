@@ -54,7 +54,7 @@ def _services(host: Any, node: LiveNode) -> dict[tuple[str, str], str]:
 
 
 def test_the_configuration_is_valid(host: Any) -> None:
-    done = host.run("runuser -u nagios -- nagios4 -v /etc/primetime/nagios/nagios.cfg")
+    done = host.run("cd / && runuser -u nagios -- nagios4 -v /etc/primetime/nagios/nagios.cfg")
     assert done.rc == 0, "; ".join(line for line in done.stdout.splitlines() if line.startswith("Error"))
 
 
@@ -131,7 +131,7 @@ def test_nagios_and_its_web_server_run_as_their_own_users(host: Any) -> None:
 
 
 def test_the_web_server_s_configuration_is_valid(host: Any) -> None:
-    assert host.run("runuser -u nagios-web -- lighttpd -tt -f %s/lighttpd.conf", WEB).rc == 0
+    assert host.run("cd / && runuser -u nagios-web -- lighttpd -tt -f %s/lighttpd.conf", WEB).rc == 0
 
 
 def test_the_distribution_s_services_are_disabled(host: Any) -> None:

@@ -143,7 +143,7 @@ def fewer_files(service: str, *lines: str) -> Break:
 
 def limited(service: str, files: str) -> str:
     """The command that gives a running process another limit, as its own user: root of a container may not."""
-    own = f"runuser -u $(systemctl show -P User {service}) --"
+    own = f"env -C / runuser -u $(systemctl show -P User {service}) --"
     return f"{own} prlimit --pid $(systemctl show -P MainPID {service}) --nofile={files}"
 
 

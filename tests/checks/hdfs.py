@@ -6,7 +6,7 @@ from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, conf
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
-JAVA = f'runuser -u hdfs -- java -Xmx64m -cp "{KEPT}:$(ls -d /opt/primetime/jars-*)/*" '
+JAVA = f'env -C / runuser -u hdfs -- java -Xmx64m -cp "{KEPT}:$(ls -d /opt/primetime/jars-*)/*" '
 AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
 ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
 SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"

@@ -77,6 +77,10 @@ def test_a_host_boots_without_a_failed_unit(hosts: list[Node]) -> None:
     assert ssh(hosts[0], "systemctl is-system-running --wait").stdout.strip() == "running"
 
 
+def test_root_s_home_is_private_as_on_a_real_server(hosts: list[Node]) -> None:
+    assert ssh(hosts[0], "stat -c %a /root").stdout.strip() == "700"
+
+
 def test_another_process_lists_the_hosts_as_running(hosts: list[Node]) -> None:
     code = "print(*(f'{n.name}={n.state.value}' for n in get_driver('nspawn')(sys.argv[1]).list_nodes()))"
     with python(code, PREFIX) as process:

@@ -215,6 +215,7 @@ class Network:
         try:
             for folder in ("upper", "work", "root"):
                 (new / folder).mkdir(parents=True)
+            (new / "upper" / "root").mkdir(mode=0o700)  # as on any Debian; this layer's mode hides the image's
             for path, (text, mode) in files.items():
                 target = new / "upper" / path
                 target.parent.mkdir(parents=True, exist_ok=True)
