@@ -1,6 +1,6 @@
 """Prints the credentials that botocore resolves for its environment, or its error, as one JSON object.
 
-Usage: python -P botocore_login.py REGION
+Usage: python -P botocore_login.py REGION TIMEOUT_S
 
 This file is a program of its own. botocore reads only the environment of its process, and needs 30 MB of memory that
 a command would otherwise hold until it ends.
@@ -15,20 +15,17 @@ from typing import Any
 import botocore.config
 import botocore.session
 
-from primetime.core.waiting import stretch
-
 SESSION_NAME = "primetime"  # of an assumed role, in CloudTrail
-TIMEOUT_S = 30
 
 
-def resolve(region: str) -> dict[str, Any]:
+def resolve(region: str, timeout_s: float) -> dict[str, Any]:
     """The fields of `credentials.Credentials`. Raises botocore's errors."""
     session = botocore.session.Session()
     session.set_config_variable("region", region)
     session.set_config_variable("ec2_metadata_v1_disabled", True)
     retries = {"mode": "standard", "total_max_attempts": 3}
     session.set_default_client_config(
-        botocore.config.Config(connect_timeout=stretch(TIMEOUT_S), read_timeout=stretch(TIMEOUT_S), retries=retries)
+        botocore.config.Config(connect_timeout=timeout_s, read_timeout=timeout_s, retries=retries)
     )
     profiles = session.full_config["profiles"]
     profiles.setdefault("default", {})  # read for a web identity in the environment
@@ -47,6 +44,6 @@ def resolve(region: str) -> dict[str, Any]:
 
 if __name__ == "__main__":
     try:
-        print(json.dumps(resolve(sys.argv[1])))
+        print(json.dumps(resolve(sys.argv[1], float(sys.argv[2]))))
     except Exception as error:  # botocore also lets errors of files, JSON and child processes pass
         print(json.dumps({"error": type(error).__name__, "message": " ".join(str(error).split())}))

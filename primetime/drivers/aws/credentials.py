@@ -26,6 +26,7 @@ from primetime.drivers.aws.profiles import Profiles
 from primetime.drivers.aws.regions import configured_region, default_region
 
 _REFRESH_S = 300.0  # before they expire; a role's new credentials are available 5 minutes earlier
+_CALL_S = 30.0  # of each call that botocore makes
 _LOGIN_TIMEOUT_S = 120.0  # without a terminal; a program may wait for a person to confirm a second factor
 _SSO_HINT = "aws sso login --profile {}, then run the command again"
 _TOKEN_HINT = "check the role's trust policy, and that the token in {} has not expired"
@@ -195,7 +196,7 @@ def _from_botocore(source: str, environ: Mapping[str, str], region: str, hint: s
     is_attended = os.isatty(0)
     try:
         done = subprocess.run(
-            [sys.executable, "-P", str(Path(__file__).with_name("botocore_login.py")), region],
+            [sys.executable, "-P", str(Path(__file__).with_name("botocore_login.py")), region, str(stretch(_CALL_S))],
             stdin=None if is_attended else subprocess.DEVNULL,
             capture_output=True,
             text=True,
