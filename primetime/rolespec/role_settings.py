@@ -37,6 +37,8 @@ class RoleSettings:
     data_dirs: ClassVar[tuple[str, ...]] = ()  # data folders, which go on the persistent disk if there is one
     heap_weight: ClassVar[int] = 0  # share of the host's memory, for a JVM
     reserved_mb: ClassVar[int] = 0  # memory that the host's JVMs cannot use
+    # its system users that `Endpoint.users` names; they lose that access when the role is removed from their host
+    firewall_users: ClassVar[tuple[str, ...]] = ()
     min_memory_mb: ClassVar[int] = 0  # minimum memory of the host
     quorum: ClassVar[bool] = False  # an even number of hosts adds no safety
     single: ClassVar[bool] = False  # at most one host

@@ -12,6 +12,7 @@ class Backup(RoleSettings):
     """Backs up the store to S3 from a timer. Several hosts share the work through a lock in the place."""
 
     group: ClassVar[str] = "backup"
+    firewall_users: ClassVar[tuple[str, ...]] = ("primetime-backup",)
     watches: ClassVar[str] = "hbase_master"
     watched_for: ClassVar[str] = "backup"
     packages: ClassVar[tuple[str, ...]] = ("python3",)

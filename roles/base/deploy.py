@@ -16,7 +16,7 @@ from primetime.converge.operations import (
 )
 from primetime.converge.restart import UNITS, any_reload_due, reload_due, restart_due, state_of
 from primetime.inventory.firewall import ANY
-from primetime.rolespec.settings import packages, sysctls
+from primetime.rolespec.settings import packages, settings_classes, sysctls
 from roles.base import guest, operators
 from roles.base.disk import DISK_PACKAGES, keep_on_disk
 from roles.base.settings import Base, BaseExporter, Clock
@@ -152,6 +152,12 @@ def _named_nodes() -> list[tuple[str, str]]:
     return [(peer.address, names.get(peer.name, peer.name)) for peer in this_host.named()]
 
 
+def _users_of_other_roles() -> set[str]:
+    """The users of roles that this host lacks. They may still exist, since a removed role's users stay."""
+    users = [(user, group) for group, cls in settings_classes().items() for user in cls.firewall_users]
+    return {user for user, _ in users} - {user for user, group in users if group in host.groups}
+
+
 def _firewall(settings: Base) -> None:
     apt.packages(name="Install nftables", packages=this_host.packages(Base))
     system_user(name="Create the firewall's user", user=FIREWALL)
@@ -161,6 +167,7 @@ def _firewall(settings: Base) -> None:
         outside="" if host.data.get("is_network_shared") else f"ip daddr != {host.data.network} ",
         has_time_servers=bool(settings.time_servers),  # they may be in any network
         package_ports=settings.package_ports,
+        users_of_other_roles=_users_of_other_roles(),
         into=host.data.flows_in,
         public=sorted({flow["port"] for flow in public}),
         out_of=host.data.flows_out,

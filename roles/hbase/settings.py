@@ -21,6 +21,7 @@ class Hbase(RoleSettings):
     """Settings of the whole store."""
 
     group: ClassVar[str] = "hbase"
+    firewall_users: ClassVar[tuple[str, ...]] = ("hbase",)
     packages: ClassVar[tuple[str, ...]] = ("default-jre-headless",)  # 17 on bookworm, 21 on trixie and noble
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("openjdk-17-jre-headless",)}  # its own is 11
 

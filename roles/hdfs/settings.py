@@ -16,6 +16,7 @@ class Hdfs(RoleSettings):
     """Settings of the whole file system. Both numbers are limited by the number of DataNodes."""
 
     group: ClassVar[str] = "hdfs"
+    firewall_users: ClassVar[tuple[str, ...]] = ("hdfs",)
     packages: ClassVar[tuple[str, ...]] = ("default-jre-headless",)  # 17 on bookworm, 21 on trixie and noble
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("openjdk-17-jre-headless",)}  # its own is 11
 

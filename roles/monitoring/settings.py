@@ -106,6 +106,7 @@ class MonitoringReady(RoleSettings):
     """Runs `show ready` from a timer on the monitoring host, if the topology has `notify` and a show with a start."""
 
     group: ClassVar[str] = "monitoring_ready"
+    firewall_users: ClassVar[tuple[str, ...]] = ("primetime-ready",)
     watches: ClassVar[str] = "monitoring"
     watched_for: ClassVar[str] = "monitoring/ready"
     packages: ClassVar[tuple[str, ...]] = ("python3", "tzdata")

@@ -12,6 +12,7 @@ class Shipper(RoleSettings):
     """Sends the events of the spool to HBase, Redis and the warehouse: at least once, with idempotent keys."""
 
     group: ClassVar[str] = "shipper"
+    firewall_users: ClassVar[tuple[str, ...]] = ("shipper",)
     services: ClassVar[tuple[str, ...]] = ("primetime-shipper",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     # the default is 3.10, without tomllib

@@ -12,6 +12,7 @@ class Zookeeper(RoleSettings):
     """A member of the ensemble. All hosts of the group form one ensemble."""
 
     group: ClassVar[str] = "zookeeper"
+    firewall_users: ClassVar[tuple[str, ...]] = ("zookeeper",)
     services: ClassVar[tuple[str, ...]] = ("primetime-zookeeper",)
     packages: ClassVar[tuple[str, ...]] = ("default-jre-headless",)  # 17 on bookworm, 21 on trixie and noble
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("openjdk-17-jre-headless",)}  # its own is 11
@@ -45,6 +46,7 @@ class ZookeeperExporter(RoleSettings):
     """ZooKeeper's metrics for Prometheus, beside each member if a topology has monitoring."""
 
     group: ClassVar[str] = "zookeeper_exporter"
+    firewall_users: ClassVar[tuple[str, ...]] = ("zookeeper-exporter",)
     watches: ClassVar[str] = "zookeeper"
     services: ClassVar[tuple[str, ...]] = ("primetime-zookeeper-exporter",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)

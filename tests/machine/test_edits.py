@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from roles.zookeeper.settings import Zookeeper
 from tests.support import rotation
 from tests.support.hosts.edited_cluster import Edited
-from tests.support.hosts.edits import Document, draw, parsed, setting_edits
+from tests.support.hosts.edits import Document, Edit, draw, parsed, setting_edits
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 
@@ -76,4 +77,23 @@ def test_every_setting_of_roles_without_a_jvm_is_applied_to_running_hosts(tmp_pa
                 cluster.require_checks()
         assert lost(cluster, acknowledged) == set()
         (tmp_path / "fresh").mkdir()
+        assert not (found := cluster.differences_to_fresh(tmp_path / "fresh")), found
+
+
+@pytest.mark.long
+def test_the_user_of_a_removed_role_can_no_longer_connect_to_the_store(tmp_path: Path) -> None:
+    document = {"name": "test-left-user", "provider": "nspawn", "image": "bookworm", "shows": ["quiz"], "partial": True}
+    document["groups"] = {"store": {"roles": ["zookeeper", "monitoring"], "count": 1, "memory_mb": 1024}}
+    cluster = Edited.of(tmp_path, document)
+    (tmp_path / "fresh").mkdir()
+
+    def connects(user: str) -> bool:
+        line = f"runuser -u {user} -- bash -c ': <>/dev/tcp/store-1/{Zookeeper.client_port}'"
+        return cluster.run("ssh", "store-1", "--", line, check=False).returncode == 0
+
+    with cluster.converged():
+        assert connects("zookeeper-exporter")
+        assert cluster.apply([Edit("remove", "store", "monitoring")])
+        cluster.ssh("store-1", "id zookeeper-exporter")
+        assert connects("zookeeper") and not connects("zookeeper-exporter")
         assert not (found := cluster.differences_to_fresh(tmp_path / "fresh")), found
