@@ -3,17 +3,26 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby, islice
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, groupby, islice
 from operator import itemgetter
 from struct import Struct
-from typing import Any
+from typing import Any, NamedTuple
 
+from primetime.core import loops
 from primetime.core.event import SALTS, rows_of_show
 from primetime.storage.hbase import Cell, Hbase
+from primetime.storage.hbase.key_values import KeyValues, in_puts
 
 StoredCell = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, Unix time in milliseconds
 _HEAD, _LENGTHS = Struct(">HHIq"), Struct(">HHI")
+
+
+class Packed(NamedTuple):
+    """Cells in the format of a backup's pieces."""
+
+    cells: int
+    content: bytes
 
 
 class Digest:
@@ -23,18 +32,21 @@ class Digest:
         self.cells = 0
         self._sha256 = hashlib.sha256()
 
-    def add(self, cells: Sequence[StoredCell]) -> bytes:
-        """Add cells, and return their bytes for the backup."""
-        head, parts = _HEAD.pack, list[bytes]()
-        for row, qualifier, value, at_ms in cells:
-            parts += head(len(row), len(qualifier), len(value), at_ms), row, qualifier, value
-        packed = b"".join(parts)
-        self._sha256.update(packed)
-        self.cells += len(cells)
-        return packed
+    def add(self, some: Packed) -> bytes:
+        """Add cells, and return their bytes."""
+        self._sha256.update(some.content)
+        self.cells += some.cells
+        return some.content
 
     def text(self) -> str:
         return self._sha256.hexdigest()
+
+
+def packed(cells: Sequence[StoredCell]) -> Packed:
+    head, parts = _HEAD.pack, list[bytes]()
+    for row, qualifier, value, at_ms in cells:
+        parts += head(len(row), len(qualifier), len(value), at_ms), row, qualifier, value
+    return Packed(len(cells), b"".join(parts))
 
 
 def unpacked(content: bytes) -> Iterator[StoredCell]:
@@ -72,5 +84,40 @@ def by_row(cells: Iterable[StoredCell]) -> dict[bytes, list[Cell]]:
 
 def scanned(hbase: Hbase, table: str, show: str = "") -> Iterator[StoredCell]:
     """The cells of a table in HBase's order; with `show`, only its events."""
-    for start, stop in [rows_of_show(salt, show) for salt in range(SALTS)] if show else [(b"", b"")]:
+    for start, stop in _ranges(show):
         yield from hbase.scan(table, start, stop)
+
+
+def scanned_rows(hbase: Hbase, table: str, show: str = "") -> Iterator[Packed]:
+    """The rows of `scanned`, without Python objects for each cell."""
+    pages = (page for start, stop in _ranges(show) for page in hbase.pages(table, start, stop))
+    for _, group in groupby(chain.from_iterable(map(_pack_page, pages)), itemgetter(0)):
+        _, counts, contents = zip(*group, strict=True)
+        yield Packed(sum(counts), b"".join(contents))
+
+
+def _ranges(show: str) -> list[tuple[bytes, bytes]]:
+    return [rows_of_show(salt, show) for salt in range(SALTS)] if show else [(b"", b"")]
+
+
+def _pack_page(page: KeyValues) -> list[tuple[bytes, int, bytes | memoryview]]:
+    """The key, the number of cells and the bytes of each row. The first and the last one may be parts of rows."""
+    if not loops.library():
+        return [(row[0][0], *packed(row)) for row in rows(page.cells())]
+    out, ends = bytearray(len(page.data)), loops.zeros(len(page))
+    if loops.call("pack_cells", len(page), page.data, page.starts, out, ends) < 0:
+        raise ValueError("a qualifier is too long for a backup")
+    ends.insert(0, 0)
+    content = memoryview(out)
+    return [(key, part.stop - part.start, content[ends[part.start] : ends[part.stop]]) for key, part in page.rows()]
+
+
+def puts_of(content: bytes, most_cells: int) -> Iterator[Mapping[bytes, list[Cell]]]:
+    """The cells of a piece, in the form that `Hbase.put` takes."""
+    if not loops.library():
+        return map(by_row, batches(unpacked(content), most_cells))
+    if (size := loops.call("unpack_cells", len(content), content, None)) < 0:
+        raise ValueError("the last cell of a piece is cut off")
+    out = bytearray(size)
+    loops.call("unpack_cells", len(content), content, out)
+    return in_puts(KeyValues(bytes(out)), most_cells)

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 
-from primetime.backup.cells import Digest, StoredCell, rows, unpacked
+from primetime.backup.cells import Digest, Packed, StoredCell, packed, rows, unpacked
 from primetime.backup.manifest import Part
 from primetime.backup.vault import Damaged, Vault
 
@@ -58,10 +58,14 @@ class Pieces:
             yield from unpacked(self._read(name) or b"")
 
     def store(self, cells: Iterable[StoredCell], state: str = "") -> Part:
-        """Store cells as a part. No row is split between pieces, so a damaged one leaves no half rows."""
+        """Store cells in HBase's order as a part."""
+        return self.store_rows(map(packed, rows(cells)), state)
+
+    def store_rows(self, whole_rows: Iterable[Packed], state: str) -> Part:
+        """Store rows as a part. No row is split between pieces, so a damaged one leaves no half rows."""
         digest, names, waiting = Digest(), list[str](), deque[Future[_Prepared]]()
         with ThreadPoolExecutor(THREADS) as pool:
-            for content in _cut(map(digest.add, rows(cells))):
+            for content in _cut(map(digest.add, whole_rows)):
                 waiting.append(pool.submit(self._prepare, content))
                 if len(waiting) > THREADS:
                     names.append(self._put(*waiting.popleft().result()))

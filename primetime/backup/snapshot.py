@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from primetime.backup import erasure_log, lock, manifest
-from primetime.backup.cells import Digest, StoredCell, batches, by_row, scanned, unpacked
+from primetime.backup.cells import Digest, StoredCell, batches, by_row, packed, puts_of, scanned_rows, unpacked
 from primetime.backup.erased_cells import without
 from primetime.backup.manifest import Backup, Part, names, read
 from primetime.backup.pruning import Retention, prune
@@ -101,16 +102,19 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
 
     def put(table: str, show: str, part: Part) -> Part:
         progress(f"restoring {show or table}: {plural(part.cells, 'cell')}")
+        if not erased:
+            pieces = _contents(vault, part, damage)
+            put_all(hbase, table, (rows for content in pieces for rows in puts_of(content, PUT_CELLS)))
+            return part
         digest = Digest()
 
         def counted(cells: list[StoredCell]) -> list[StoredCell]:
-            if erased:  # otherwise the part has the digest
-                digest.add(cells)
+            digest.add(packed(cells))
             return cells
 
         kept = batches(without(erased, table, show, cells_of(vault, part, damage)), PUT_CELLS)
         put_all(hbase, table, map(by_row, map(counted, kept)))
-        return replace(part, cells=digest.cells, digest=digest.text()) if erased else part
+        return replace(part, cells=digest.cells, digest=digest.text())
 
     shows = {show: put("events", show, part) for show, part in backup.shows.items()}
     tables = {}
@@ -124,6 +128,10 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
 
 def cells_of(vault: Vault, part: Part, damage: list[Damaged] | None = None) -> Iterator[StoredCell]:
     """The cells of a part. A damaged piece raises, or is skipped and added to `damage`."""
+    return chain.from_iterable(map(unpacked, _contents(vault, part, damage)))
+
+
+def _contents(vault: Vault, part: Part, damage: list[Damaged] | None) -> Iterator[bytes]:
     for piece in part.pieces:
         try:
             content = vault.get(piece)
@@ -132,7 +140,7 @@ def cells_of(vault: Vault, part: Part, damage: list[Damaged] | None = None) -> I
                 raise
             damage.append(error)
         else:
-            yield from unpacked(content)
+            yield content
 
 
 def compare(hbase: Hbase, backup: Backup, progress: Progress) -> list[str]:
@@ -142,8 +150,8 @@ def compare(hbase: Hbase, backup: Backup, progress: Progress) -> list[str]:
     for table, show, part in parts + [(table, "", part) for table, part in backup.tables.items()]:
         progress(f"comparing {show or table}")
         digest = Digest()
-        for cells in batches(scanned(hbase, table, show), PUT_CELLS):
-            digest.add(cells)
+        for row in scanned_rows(hbase, table, show):
+            digest.add(row)
         if digest.text() != part.digest:
             numbers = f"{plural(digest.cells, 'cell')} in the store, {part.cells:,} in the backup"
             differences.append(f"{show or table} differs: {numbers}")

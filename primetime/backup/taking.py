@@ -12,7 +12,7 @@ from hashlib import sha256
 from itertools import chain
 
 from primetime.backup import erasure_log, imported, manifest
-from primetime.backup.cells import StoredCell, rows, scanned
+from primetime.backup.cells import StoredCell, rows, scanned, scanned_rows
 from primetime.backup.erased_cells import without
 from primetime.backup.lock import Lock
 from primetime.backup.manifest import Backup, Part
@@ -118,7 +118,7 @@ class Run:
             part = None if self._options.full else next(filter(self._pieces.is_reusable, known), None)
             if part is None:
                 progress(f"reading {show}")
-                part = self._store("events", show, scanned(self._hbase, "events", show), before, state)
+                part = self._store_show(show, before, state)
                 if not self._has_loss:  # the next run must notice a loss by itself
                     unfinished[show] = part
                     so_far = replace(self._last, shows=unfinished, version=manifest.VERSION)
@@ -156,6 +156,11 @@ class Run:
             show: sha256(b"\n".join([common, b"%d" % self._erased.shows.get(show, -1), *lines])).hexdigest()
             for show, lines in sorted(facts.items())
         }
+
+    def _store_show(self, show: str, before: Part | None, state: str) -> Part:
+        if before is None and not self._erased:  # no cell needs a look
+            return self._pieces.store_rows(scanned_rows(self._hbase, "events", show), state)
+        return self._store("events", show, scanned(self._hbase, "events", show), before, state)
 
     def _store(self, table: str, show: str, cells: Iterable[StoredCell], before: Part | None, state: str = "") -> Part:
         """Store the cells that are not erased. Raises Shrunk if a cell of the part `before` is missing."""

@@ -9,16 +9,16 @@ from __future__ import annotations
 import errno
 import hmac
 import os
-import zlib
 from base64 import urlsafe_b64decode
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from isal import isal_zlib
 
 from primetime.archive.places import Destination
 from primetime.core.errors import PrimetimeError, UsageError
 
-LEVEL = 1  # of zlib's compression
+LEVEL = 1  # of ISA-L's compression, which writes zlib's format
 KEY_BYTES, NONCE_BYTES, TAG_BYTES = 32, 12, 16
 PIECES = "pieces/"
 
@@ -69,7 +69,7 @@ class Vault:
     def seal(self, content: bytes) -> bytes:
         """Compress and encrypt. Any thread may call this."""
         nonce = os.urandom(NONCE_BYTES)
-        return nonce + AESGCM(self._key).encrypt(nonce, zlib.compress(content, LEVEL), None)
+        return nonce + AESGCM(self._key).encrypt(nonce, isal_zlib.compress(content, LEVEL), None)
 
     def write_sealed(self, name: str, sealed: bytes) -> int:
         """Write the result of `seal`, read it back, and return its size."""
@@ -91,7 +91,7 @@ class Vault:
         if len(sealed) < NONCE_BYTES + TAG_BYTES:
             raise Damaged(name, "was cut short")
         try:
-            return zlib.decompress(AESGCM(self._key).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], None))
+            return isal_zlib.decompress(AESGCM(self._key).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], None))
         except InvalidTag:
             raise Damaged(name, "was changed, or encrypted with another key") from None
 

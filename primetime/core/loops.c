@@ -1,4 +1,4 @@
-/* The loops that every event passes through. loops.py and key_values.py call them, and check all sizes before.
+/* The loops that every event passes through. Their callers in Python check all sizes before.
  *
  * They only hash, sort and copy: none parses an event, allocates memory or needs a C library.
  * A column of texts is their bytes one after the other, and their lengths.
@@ -248,6 +248,20 @@ u64 value_lines(u64 count, const u8 *data, const u64 *starts, u8 *out) {
     return size;
 }
 
+static int is_same_row(const u8 *cell, const u8 *other) {
+    u64 at = LENGTHS, end = qualifier_offset(cell); /* rows of different lengths differ in the first two bytes */
+    while (at < end && cell[at] == other[at]) at++;
+    return at == end;
+}
+
+/* Returns the number of rows, and writes the index of each one's first cell. */
+u64 find_rows(u64 count, const u8 *data, const u64 *starts, u64 *firsts) {
+    u64 rows = 0;
+    for (u64 n = 0; n < count; n++)
+        if (!n || !is_same_row(data + starts[n], data + starts[n - 1])) firsts[rows++] = n;
+    return rows;
+}
+
 typedef struct {
     u64 rank, start;
 } Ranked;
@@ -278,4 +292,55 @@ void sort_cells(u64 count, const u8 *data, u64 *ranks, u64 *starts, Ranked *room
         to = from, from = merged;
     }
     for (u64 n = 0; n < count; n++) ranks[n] = from[n].rank, starts[n] = from[n].start;
+}
+
+/* Cells of a backup, as `packed` of backup/cells.py writes them: three lengths, the time, row, qualifier and value. */
+
+enum { TIME_AT = 8, TIME_LENGTH = 8, HEAD = 16, MAX_QUALIFIER = 65535, FAMILY = 'e', PUT = 4 };
+
+/* Packs KeyValues into `out`, which is as large as their data. Writes the offset behind each cell to `ends`.
+ * Returns -1 if a qualifier is too long.
+ */
+u64 pack_cells(u64 count, const u8 *data, const u64 *starts, u8 *out, u64 *ends) {
+    u8 *to = out;
+    for (u64 n = 0; n < count; n++) {
+        const u8 *cell = data + starts[n], *value = cell + value_offset(cell);
+        u64 row = big_endian(cell + LENGTHS, ROW_LENGTH);
+        u64 qualifier = value_offset(cell) - STAMP_LENGTH - qualifier_offset(cell);
+        if (qualifier > MAX_QUALIFIER) return -1;
+        to = put_big_endian(to, (u32)(row << 16 | qualifier));
+        to = put_big_endian(to, (u32)value_length(cell));
+        to = put(to, value - STAMP_LENGTH, TIME_LENGTH);
+        to = put(to, cell + LENGTHS + ROW_LENGTH, row);
+        to = put(to, cell + qualifier_offset(cell), qualifier);
+        to = put(to, value, value_length(cell));
+        ends[n] = to - out;
+    }
+    return 0;
+}
+
+/* Returns the size of packed cells as KeyValues, or -1 if the last one is cut off. Writes them to `out`, if given. */
+u64 unpack_cells(u64 size, const u8 *data, u8 *out) {
+    u64 written = 0;
+    for (u64 at = 0, length; at < size; at += length) {
+        const u8 *cell = data + at;
+        if (size - at < HEAD) return -1;
+        u64 row = big_endian(cell, 2), qualifier = big_endian(cell + 2, 2), value = big_endian(cell + 4, 4);
+        u64 key = ROW_LENGTH + row + FAMILY_LENGTH + qualifier + STAMP_LENGTH;
+        length = HEAD + row + qualifier + value;
+        if (length > size - at) return -1;
+        written += LENGTHS + key + value;
+        if (!out) continue;
+        out = put_big_endian(out, (u32)(4 + 4 + key + value));
+        out = put_big_endian(out, (u32)key);
+        out = put_big_endian(out, (u32)value);
+        out = put(out, cell, ROW_LENGTH);
+        out = put(out, cell + HEAD, row);
+        *out++ = 1, *out++ = FAMILY;
+        out = put(out, cell + HEAD + row, qualifier);
+        out = put(out, cell + TIME_AT, TIME_LENGTH);
+        *out++ = PUT;
+        out = put(out, cell + HEAD + row + qualifier, value);
+    }
+    return written;
 }

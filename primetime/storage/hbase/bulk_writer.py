@@ -2,54 +2,58 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import closing, suppress
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack, closing, suppress
 
 from primetime.storage.hbase.client import Hbase
 from primetime.storage.hbase.encoding import Cell
 from primetime.storage.hbase.thrift_gateway import HbaseUnavailable
 
+AT_ONCE = 3  # batches; a RegionServer stores one while it syncs its log for another
 MOST_FAILURES = 3  # in a row; hosts of an earlier version accept no direct connection, and each attempt takes time
 
 Rows = Mapping[bytes, list[Cell]]
 
 
 def put_all(hbase: Hbase, table: str, batches: Iterable[Rows]) -> None:
-    """Store all batches, or raise the errors of `Hbase.put`. The next batch is computed while HBase stores one."""
-    direct = hbase.direct()
-    if direct is None:
-        for rows in batches:
-            hbase.put(table, rows)
-        return
-    with closing(direct):
+    """Store all batches, or raise the errors of `Hbase.put`. The next batch is computed while HBase stores some."""
+    with ExitStack() as connections:
+        direct = [connections.enter_context(closing(each)) for _ in range(AT_ONCE) if (each := hbase.direct())]
         writer = _Writer(hbase, direct, table)
         for rows in batches:
-            writer.finish()
             writer.start(rows)
-        writer.finish()
+        writer.finish(0)
 
 
 class _Writer:
-    """Has at most one unfinished batch. The gateway waits for regions that move, split or flush."""
+    """Has an unfinished batch for each direct client. The gateway waits for regions that move, split or flush."""
 
-    def __init__(self, gateway: Hbase, direct: Hbase, table: str) -> None:
-        self._gateway, self._direct, self._table = gateway, direct, table
-        self._rows: Rows = {}
-        self._wait: Callable[[], None] | None = None
+    def __init__(self, gateway: Hbase, direct: Sequence[Hbase], table: str) -> None:
+        self._gateway, self._idle, self._table = gateway, list(direct), table
+        self._sent = deque[tuple[Hbase, Rows, Callable[[], None]]]()
         self._failures = 0
 
     def start(self, rows: Rows) -> None:
-        self._rows, self._wait = rows, None
-        if self._failures < MOST_FAILURES:
+        self.finish(AT_ONCE - 1)
+        if self._idle and self._failures < MOST_FAILURES:
             with suppress(HbaseUnavailable):
-                self._wait = self._direct.start_put(self._table, rows)
-
-    def finish(self) -> None:
-        if self._wait:
-            with suppress(HbaseUnavailable):
-                self._wait()
-                self._failures = 0
+                wait = self._idle[-1].start_put(self._table, rows)
+                self._sent.append((self._idle.pop(), rows, wait))
                 return
-        if self._rows:
-            self._failures += 1
-            self._gateway.put(self._table, self._rows)
+        self._put_through_gateway(rows)
+
+    def finish(self, most_left: int) -> None:
+        """Wait for the oldest batches."""
+        while len(self._sent) > (0 if self._failures else most_left):
+            direct, rows, wait = self._sent.popleft()
+            self._idle.append(direct)
+            try:
+                wait()
+                self._failures = 0
+            except HbaseUnavailable:
+                self._put_through_gateway(rows)
+
+    def _put_through_gateway(self, rows: Rows) -> None:
+        self._failures += 1
+        self._gateway.put(self._table, rows)

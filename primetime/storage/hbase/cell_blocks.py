@@ -6,16 +6,16 @@ Nearly every event passes through here, so all operations work on many cells at 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 
 from primetime.core import loops
 from primetime.core.event import DIGEST_LENGTH, ID_LENGTH, unverified
 from primetime.storage.hbase.encoding import CALL_BYTES, Cell, split_into_puts, validated_key
-from primetime.storage.hbase.multi_request import PUT, EncodedPut, cell_start, encoded, time_and_type
+from primetime.storage.hbase.multi_request import PUT, EncodedPut, EncodedRows, cell_start, encoded, time_and_type
 
 
-class CellBlocks(Mapping[bytes, list[Cell]]):
-    """Maps rows to their cells, for any Hbase. `encoded` returns them in the wire format."""
+class CellBlocks(EncodedRows):
+    """Rows to which events are added."""
 
     def __init__(self) -> None:
         self._keys: dict[bytes, int] = {}  # row → its index

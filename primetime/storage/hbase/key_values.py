@@ -7,15 +7,16 @@ Without their library, Python gives the same results more slowly.
 from __future__ import annotations
 
 from array import array
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby, islice
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby, islice, pairwise
 from operator import itemgetter
 from struct import Struct
 from typing import Any
 
 from primetime.core import loops
-from primetime.storage.hbase.encoding import FAMILY
-from primetime.storage.hbase.multi_request import KEY_FIXED, encoded
+from primetime.storage.hbase.encoding import FAMILY, PART_CELLS, Cell
+from primetime.storage.hbase.multi_request import KEY_FIXED, EncodedPut, EncodedRows, encoded
 
 PAGE_CELLS = 1000
 ALL = slice(None)
@@ -29,36 +30,43 @@ _MALFORMED = "the lengths of a cell do not fit"
 
 
 class KeyValues:
-    """The cells in `data`. Raises ValueError if a length in it is wrong."""
+    """The cells in `data`, which begin at `starts`. Raises ValueError if a length in it is wrong."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
         self._layouts = _Layouts()
-        self._starts = self._find_starts()
+        self.starts = self._find_starts()
 
     def __len__(self) -> int:
-        return len(self._starts)
+        return len(self.starts)
 
     def cells(self, part: slice = ALL) -> list[ScannedCell]:
         cells = []
         data, head, layouts = self.data, _lengths.size, self._layouts
-        for at in self._starts[part]:
+        for at in self.starts[part]:
             row, qualifier, time_ms, value = layouts[data[at : at + head]][0](data, at)
             cells.append((row, qualifier, value, time_ms))
         return cells
+
+    def rows(self) -> list[tuple[bytes, slice]]:
+        """Return the key of each run of cells with the same row, and its part. Needs the library."""
+        found = loops.zeros(len(self))
+        firsts = found[: loops.call("find_rows", len(self), self.data, self.starts, found)]
+        bounds = pairwise([*firsts, len(self)])
+        return [(self.cells(slice(first, first + 1))[0][0], slice(first, end)) for first, end in bounds]
 
     def lines(self, part: slice = ALL) -> bytes:
         """Return the values, each followed by a newline."""
         if not loops.library():
             return b"".join([value + b"\n" for _, _, value, _ in self.cells(part)])
-        starts = self._starts[part]
+        starts = self.starts[part]
         lines = bytearray(loops.call("value_lines", len(starts), self.data, starts, None))
         loops.call("value_lines", len(starts), self.data, starts, lines)
         return bytes(lines)
 
     def values(self, part: slice = ALL) -> list[bytes]:
         values = self.lines(part).split(b"\n")[:-1]
-        if len(values) == len(self._starts[part]):  # no value contains a newline, as is true of events
+        if len(values) == len(self.starts[part]):  # no value contains a newline, as is true of events
             return values
         return [value for _, _, value, _ in self.cells(part)]
 
@@ -68,10 +76,10 @@ class KeyValues:
             raise ValueError(f"{len(ranks)} ranks for {len(self)} cells")
         if loops.library():
             ordered = array("Q", ranks)
-            loops.call("sort_cells", len(self), self.data, ordered, self._starts, loops.zeros(4 * len(self)))
+            loops.call("sort_cells", len(self), self.data, ordered, self.starts, loops.zeros(4 * len(self)))
             return ordered
-        ranked = sorted(zip(ranks, map(itemgetter(1), self.cells()), self._starts, strict=True))
-        self._starts = array("Q", map(itemgetter(2), ranked))
+        ranked = sorted(zip(ranks, map(itemgetter(1), self.cells()), self.starts, strict=True))
+        self.starts = array("Q", map(itemgetter(2), ranked))
         return [rank for rank, _, _ in ranked]
 
     def _find_starts(self) -> array[int]:
@@ -89,6 +97,39 @@ class KeyValues:
         if at != len(data):
             raise ValueError(_MALFORMED)
         return starts
+
+
+class PageRows(EncodedRows):
+    """Some rows of cells that are in HBase's order, for a put."""
+
+    def __init__(self, page: KeyValues, parts: Mapping[bytes, slice]) -> None:
+        self._page, self._parts = page, parts
+
+    def encoded(self) -> Iterator[EncodedPut]:
+        """See EncodedRows.encoded."""
+        data, starts = memoryview(self._page.data), self._page.starts
+        for key, part in self._parts.items():
+            for first in range(part.start, part.stop, PART_CELLS):
+                end = min(first + PART_CELLS, part.stop)
+                yield EncodedPut(key, end - first, data[starts[first] : starts[end] if end < len(starts) else None])
+
+    def __getitem__(self, row: bytes) -> list[Cell]:
+        return [cell[1:] for cell in self._page.cells(self._parts[row])]
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._parts)
+
+    def __len__(self) -> int:
+        return len(self._parts)
+
+
+def in_puts(page: KeyValues, most_cells: int) -> Iterator[PageRows]:
+    """Cut cells in HBase's order into puts of `most_cells`."""
+    puts: dict[int, dict[bytes, slice]] = defaultdict(dict)
+    for key, part in page.rows():
+        for begin in range(part.start - part.start % most_cells, part.stop, most_cells):
+            puts[begin][key] = slice(max(begin, part.start), min(begin + most_cells, part.stop))
+    return (PageRows(page, parts) for parts in puts.values())
 
 
 def in_pages(cells: Iterable[ScannedCell]) -> Iterator[KeyValues]:

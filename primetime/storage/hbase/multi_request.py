@@ -7,7 +7,8 @@ Client.proto, Comparator.proto and HBase.proto.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from abc import abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
 from struct import Struct
 from typing import NamedTuple
 
@@ -32,6 +33,14 @@ class EncodedPut(NamedTuple):
     row: bytes
     cells: int
     block: bytes | memoryview
+
+
+class EncodedRows(Mapping[bytes, list[Cell]]):
+    """Maps rows to their cells, for any Hbase. A direct put takes them without Python objects for each cell."""
+
+    @abstractmethod
+    def encoded(self) -> Iterator[EncodedPut]:
+        """Yield each row in the wire format, a large one in several parts."""
 
 
 class RegionAction(NamedTuple):

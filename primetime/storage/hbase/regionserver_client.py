@@ -13,10 +13,9 @@ from functools import partial
 from typing import NamedTuple
 
 from primetime.storage.hbase import multi_request
-from primetime.storage.hbase.cell_blocks import CellBlocks
 from primetime.storage.hbase.client import Hbase
 from primetime.storage.hbase.encoding import Cell, ConditionalPut, split_into_calls, split_into_puts
-from primetime.storage.hbase.multi_request import EncodedPut, RegionAction, encoded
+from primetime.storage.hbase.multi_request import EncodedPut, EncodedRows, RegionAction, encoded
 from primetime.storage.hbase.region_servers import NO_ADDRESSES, RegionServers
 from primetime.storage.hbase.regions import Regions, Server, not_open
 from primetime.storage.hbase.rpc import Connection, ProtocolError, RemoteError
@@ -76,7 +75,7 @@ class DirectHbase(Hbase):
 
     def start_put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> Callable[[], None]:
         """See Hbase.start_put. On return, the last call has been sent and all earlier ones have their responses."""
-        puts = rows.encoded() if isinstance(rows, CellBlocks) else (encoded(*put) for put in split_into_puts(rows))
+        puts = rows.encoded() if isinstance(rows, EncodedRows) else (encoded(*put) for put in split_into_puts(rows))
         write = None
         with self._reset_after_errors():
             for part in split_into_calls((len(put.block), put) for put in puts):

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import ctypes
 import json
+import struct
 from hashlib import blake2b
 from itertools import product
 from random import Random
+from types import SimpleNamespace
 from zlib import crc32
 
 import pytest
 
 from primetime.artifacts.loops import ensure
+from primetime.backup import cells as backup_cells
 from primetime.core import loops
 from primetime.core.event import qualifier, ulid
 from primetime.storage import classify
 from primetime.storage.counts import encoding
 from primetime.storage.hbase.cell_blocks import CellBlocks
-from primetime.storage.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES
+from primetime.storage.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES, split_into_puts
 from primetime.storage.hbase.key_values import KeyValues, in_pages
 from primetime.storage.hbase.multi_request import encoded
 from primetime.storage.spool.segment_stream import Move
@@ -163,3 +166,36 @@ def test_cells_that_are_cut_off_or_have_a_wrong_length_are_refused():
     for wrong in (*(cell[:end] for end in range(1, len(cell))), *too_long, bytes(len(cell))):
         with pytest.raises(ValueError, match="lengths of a cell"):
             KeyValues(cell + wrong)
+
+
+def drawn_cells():
+    """In HBase's order. Some rows are wider than a page, and some are the beginning of the next one."""
+    chance = Random(7)
+    rows = {b"r" * length: chance.choice((1, 2, 40)) for length in (*range(1, 40), 300)} | {b"s": 2500, b"t": 1}
+    return sorted(
+        (row, b"%d" % number * chance.randrange(1, 9) + b".%d" % number, chance.randbytes(chance.randrange(300)), at_ms)
+        for row, count in rows.items()
+        for number, at_ms in enumerate(chance.sample(range(2**62), count))
+    )
+
+
+def test_scanned_rows_are_whole_and_have_the_bytes_of_a_backup():
+    stored = drawn_cells()
+    hbase = SimpleNamespace(pages=lambda *_: in_pages(stored))
+    assert list(backup_cells.scanned_rows(hbase, "events")) == list(map(backup_cells.packed, backup_cells.rows(stored)))
+
+
+@pytest.mark.parametrize("most", [1, 7, 1200, 10_000])
+def test_the_puts_of_a_piece_have_each_of_its_cells_once(most):
+    stored = drawn_cells()
+    puts = list(backup_cells.puts_of(backup_cells.packed(stored).content, most))
+    assert list(map(dict, puts)) == list(map(backup_cells.by_row, backup_cells.batches(stored, most)))
+    for put in puts if loops.library() else ():
+        assert list(put.encoded()) == [encoded(*part) for part in split_into_puts(put)]
+
+
+def test_a_piece_that_ends_within_a_cell_is_refused():
+    content = backup_cells.packed([(b"row", b"qualifier", b"value", 1)]).content
+    for length in range(1, len(content)):
+        with pytest.raises((ValueError, struct.error)):
+            list(backup_cells.puts_of(content[:length], 10))
