@@ -21,7 +21,7 @@ from bench.revisions import Side
 from bench.since import DEMO, running
 from primetime.converge.facts import unchanged
 from primetime.core.console import table
-from primetime.core.paths import REPO, home
+from primetime.core.paths import REPO
 from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.live import live
@@ -51,12 +51,6 @@ def place_hosts(side: Side, *, is_far: bool, talk_to_each_other: bool = False) -
     config.write_text(re.sub(r" *Control.*\n", "", config.read_text()))
 
 
-def seconds_of(side: Side, verb: str) -> float:
-    """Run a command without the record of an unchanged converge, which only local hosts have."""
-    (home() / "unchanged" / f"{side.network}.json").unlink(missing_ok=True)
-    return side.command(verb)[0]
-
-
 def note(found: Found, what: str, contender: str, seconds: float) -> None:
     found[what][contender].append(seconds)
     print(f"{what}: {contender}: {seconds:.1f} s", file=sys.stderr)
@@ -79,9 +73,9 @@ def beside_ansible(scratch: Path, hosts: int, rounds: int, found: Found) -> None
 
         for _ in range(rounds):
             renew_hosts()
-            note(found, first, OURS, seconds_of(side, "converge"))
+            note(found, first, OURS, side.command("converge")[0])
             side.command("converge")  # it learns which facts to request in advance
-            note(found, again, OURS, seconds_of(side, "converge"))
+            note(found, again, OURS, side.command("converge")[0])
             playbook = Playbook(live(load(str(side.file))), scratch / "ansible")
             renew_hosts()
             note(found, first, ANSIBLE, playbook.run(changes=True))
@@ -95,8 +89,8 @@ def beside_near_hosts(scratch: Path, rounds: int, found: Found) -> None:
         for number in range(rounds):
             for contender in (OURS, NEAR)[:: 1 if number % 2 else -1]:
                 place_hosts(side, is_far=contender == OURS, talk_to_each_other=True)
-                note(found, "unchanged converge of the demo", contender, seconds_of(side, "converge"))
-                note(found, "verify of the demo", contender, seconds_of(side, "verify"))
+                note(found, "unchanged converge of the demo", contender, side.command("converge")[0])
+                note(found, "verify of the demo", contender, side.command("verify")[0])
 
 
 def rows(found: Found) -> list[tuple[str, ...]]:

@@ -40,7 +40,7 @@ from primetime.topology import load
 PARTS = ("demo", "commands", "million", "https", "stored", "hosts")
 DEMO = ("demo", "--no-stage")
 MANY = 40
-STORED_PER_S = 50_000
+STORED_PER_S = 100_000
 STOCK = "unchanged converge, beside stock pyinfra instead"
 PATH, SHIPPER = ("collector-1", "store-1"), "primetime-shipper.service"  # of the demo
 FLUSHED_S = 30  # after a burst, until HBase has written it to files and Redis has counted it

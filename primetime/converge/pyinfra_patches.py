@@ -29,9 +29,11 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (util, "Environment"),
     (arguments, "all_global_arguments"),
     (facts, "all_global_arguments"),
+    (facts, "pop_global_arguments"),
     (command, "shlex"),
 )
 _installed = False
+_last_arguments: dict[Host, tuple[Any, Any]] = {}  # what was given for the last fact of each host, and the result
 
 
 def install() -> None:
@@ -49,6 +51,8 @@ def install() -> None:
     known = functools.cache(arguments.all_global_arguments)
     _replace(arguments, "all_global_arguments", known)
     _replace(facts, "all_global_arguments", known)
+    # so are their values for each fact of an operation, which is another tenth
+    _replace(facts, "pop_global_arguments", _arguments_of_fact)
     # the same few patterns of commands are split into words for each fact
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
 
@@ -89,6 +93,14 @@ def _replace(module: Any, name: str, replacement: object) -> None:
     setattr(module, name, replacement)
 
 
+def _arguments_of_fact(state: State, host: Host, given: dict[str, Any]) -> tuple[Any, list[str]]:
+    """Within an operation, `given` has its global arguments, so that equal ones have an equal result."""
+    key = host.current_op_hash, {name: value for name, value in given.items() if name.startswith("_")}
+    if not host.current_op_global_arguments or _last_arguments.get(host, (None,))[0] != key:
+        _last_arguments[host] = key, arguments.pop_global_arguments(state, host, given)[0]
+    return dict(_last_arguments[host][1]), []
+
+
 def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:
     """Mark commands that read facts for the host's connector, since pyinfra does not distinguish them."""
 
@@ -124,13 +136,21 @@ def pretend_done(meta: OperationMeta, changed: Callable[[], bool]) -> None:
 
 def call_of(data: StateOperationHostData) -> tuple[str, dict[str, Any]]:
     """The name of an operation's function, and its arguments by name. pyinfra keeps them only in a closure."""
-    generator: Any = data.command_generator
-    call = {
-        name: cell.cell_contents
-        for name, cell in zip(generator.__code__.co_freevars, generator.__closure__, strict=True)
-    }
+    call = _closure(data)
     names = call["func"].__code__.co_varnames
     return call["func"].__name__, {**dict(zip(names, call["args"], strict=False)), **call["kwargs"]}
+
+
+def full_name(data: StateOperationHostData) -> str:
+    """The module and the name of an operation's function."""
+    function = _closure(data)["func"]
+    return f"{function.__module__}.{function.__name__}"
+
+
+def _closure(data: StateOperationHostData) -> dict[str, Any]:
+    generator: Any = data.command_generator
+    cells = zip(generator.__code__.co_freevars, generator.__closure__, strict=True)
+    return {name: cell.cell_contents for name, cell in cells}
 
 
 def undo_pretend_done(meta: OperationMeta) -> None:

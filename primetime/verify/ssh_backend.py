@@ -50,7 +50,6 @@ class Shell:
         told, heard = self._process.stdin.fileno(), self._process.stdout.fileno()
         with self._or_unreachable():
             self._shell = RemoteShell(lambda line: _write(told, line), lambda: os.read(heard, 65536))
-        self.run("true")
 
     def run(self, command: str) -> tuple[int, bytes, bytes]:
         """Run a command: (exit code, standard output, standard error). May raise Unreachable."""

@@ -8,7 +8,7 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
 
-from primetime.certificates import renewal, scheduled, serving
+from primetime.certificates import renewal, serving
 from primetime.converge import scheduled_job, this_host
 from primetime.converge.restart import UNITS
 from primetime.drivers.aws import regions
@@ -22,6 +22,8 @@ INSTALLER = "certificate"
 
 @deploy("Collector renewer")
 def collector_renewer() -> None:
+    from primetime.certificates import scheduled  # imported late: it would add 0.1 s to every converge
+
     settings, collector = this_host.settings(CollectorRenewer), phones.settings(load(host.data.topology))
     acme = scheduled.Acme(
         list(collector.names), collector.acme_directory, collector.acme_dns, collector.acme_email, collector.acme_wait_s
@@ -39,6 +41,8 @@ def collector_renewer() -> None:
 
 @deploy("Collector installer")
 def collector_installer() -> None:
+    from primetime.certificates import scheduled
+
     unit, script = f"primetime-{INSTALLER}", f"{scheduled_job.folder_of(INSTALLER)}/install"
     apt.packages(name="Install the certificate installer's Python", packages=this_host.packages(CollectorInstaller))
     files.put(
@@ -68,6 +72,8 @@ def collector_installer() -> None:
 
 
 def _config(**fields: Any) -> dict[str, Any]:
+    from primetime.certificates import scheduled
+
     topology = load(host.data.topology)
     parameter = ec2_names.parameters(topology.name) + renewal.SECRET
     shows = showtimes(topology)["shows"]

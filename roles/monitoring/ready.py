@@ -1,5 +1,7 @@
 """A timer that runs `show ready` on the monitoring host before each show, and sends the result."""
 
+from typing import Any
+
 import msgspec
 from pyinfra import host
 from pyinfra.api import deploy
@@ -8,10 +10,8 @@ from pyinfra.operations import apt
 from primetime.converge import scheduled_job, this_host
 from primetime.drivers.aws import regions
 from primetime.inventory import phones
-from primetime.machines.ec2.desired_state import STANDARD_PORTS
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
-from primetime.shows.ready import scheduled
 from primetime.shows.ready.declared import Declared, declared_by
 from primetime.topology import Topology, load
 from primetime.topology.abilities import Ability
@@ -22,6 +22,8 @@ EVERY_S = 300  # how often the job looks whether a show is near
 
 @deploy("Monitoring ready")
 def monitoring_ready() -> None:
+    from primetime.shows.ready import scheduled  # imported late: it would add 0.3 s to every converge
+
     topology = load(host.data.topology)
     has_tokens = "collector" in this_host.all_groups() and phones.settings(topology).checks_tokens
     apt.packages(name="Install the packages of the check before shows", packages=this_host.packages(MonitoringReady))
@@ -29,18 +31,19 @@ def monitoring_ready() -> None:
         "ready",
         module=scheduled.__name__,
         every_s=EVERY_S,
-        config=msgspec.to_builtins(_config(topology)),
+        config=msgspec.to_builtins(scheduled.Config(**_config(topology))),
         secrets={scheduled.TOKEN_KEY: this_host.secret("collector_token_key")} if has_tokens else {},
         environment=regions.endpoint_variables() if topology.can(Ability.MANAGE_ACCOUNT) else {},
     )
 
 
-def _config(topology: Topology) -> scheduled.Config:
+def _config(topology: Topology) -> dict[str, Any]:
+    """The fields of the job's Config."""
     settings, monitoring = this_host.settings(MonitoringReady), this_host.settings(Monitoring)
     declared = declared_by(topology)
     entrances = _entrances(topology, declared)
-    return scheduled.Config(
-        declared,
+    return dict(
+        declared=declared,
         before_s=settings.before_s,
         with_trial=settings.trial,
         prometheus=(this_host.address(), monitoring.prometheus_port),
@@ -54,6 +57,8 @@ def _config(topology: Topology) -> scheduled.Config:
 def _entrances(topology: Topology, declared: Declared) -> list[tuple[str, int]]:
     """The load balancer of AWS has an address that only the operator may look up, so its names stand for it."""
     if declared.scaling:
+        from primetime.machines.ec2.desired_state import STANDARD_PORTS
+
         return [(name, STANDARD_PORTS["https" if declared.has_https else "http"]) for name in declared.names]
     group = "balancer" if this_host.peers("balancer") else "collector"
     return _endpoints(topology, group, "https_port" if declared.has_https else "port")

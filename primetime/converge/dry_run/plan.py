@@ -11,6 +11,7 @@ from pyinfra.api.state import State
 from primetime.converge.dry_run import differences
 from primetime.converge.dry_run.differences import Masks
 from primetime.converge.dry_run.prediction import Prediction, operation_name
+from primetime.converge.each_host import on_each
 
 
 def changes(foreseen: Sequence[Prediction]) -> list[tuple[str, str]]:
@@ -21,6 +22,10 @@ def changes(foreseen: Sequence[Prediction]) -> list[tuple[str, str]]:
 def planned_operations(state: State, foreseen: Sequence[Prediction], masks: Masks) -> list[dict[str, Any]]:
     """All operations in execution order, with the files and services that they change."""
     hosts: Mapping[str, Host] = {host.name: host for host in state.inventory}
+    digests = on_each(  # first, since they read the files that the differences need too
+        hosts.values(),
+        lambda host: iter([differences.digest(host, each.commands) for each in foreseen if each.host == host.name]),
+    )
     shown = set[tuple[str, str]]()
 
     def files(each: Prediction) -> list[str]:
@@ -39,7 +44,7 @@ def planned_operations(state: State, foreseen: Sequence[Prediction], masks: Mask
             "follows": each.follows,
             "files": files(each),
             "services": differences.services(each.commands),
-            "digest": differences.digest(hosts[each.host], each.commands),
+            "digest": next(digests[hosts[each.host]]),
         }
         for each in foreseen
     ]

@@ -7,8 +7,10 @@ change can affect.
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Literal
 
 from pyinfra.api import FileUploadCommand, FunctionCommand, StringCommand
@@ -16,10 +18,10 @@ from pyinfra.api.command import PyinfraCommand
 from pyinfra.api.host import Host
 from pyinfra.api.operation import OperationMeta
 from pyinfra.api.state import State, StateOperationHostData
-from pyinfra.context import ctx_host
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.footprint import Footprint, may_change
+from primetime.converge.each_host import on_each
 from primetime.rolespec.dependencies import needing
 
 Outcome = Literal["changes", "depends", "same"]
@@ -51,6 +53,23 @@ class _Earlier:
     touches: tuple[Footprint, ...]
 
 
+@dataclass(frozen=True)
+class _Evaluated:
+    """The commands of an operation. `deciding`: an uncertain operation on which its `_if` depends."""
+
+    commands: tuple[PyinfraCommand, ...]
+    deciding: str
+    runs_alone: bool
+
+
+class _Assumptions(threading.local):
+    """For the `_if` that is being evaluated. With gevent, each greenlet has its own."""
+
+    def __init__(self) -> None:
+        self.is_still = False  # nothing has changed
+        self.outcomes: dict[str, bool] = {}  # of uncertain operations
+
+
 class _Unknown(Exception):
     """Raised in an `_if` that depends on an operation with an uncertain outcome."""
 
@@ -67,50 +86,56 @@ class Predictor:
         self._needers = {part: needing(part, every) for part in every}
         self._earlier: list[_Earlier] = []
         self._planned = set[tuple[str, str]]()  # (host, command) of earlier operations
-        self._still = False  # during an `_if`: assume that nothing has changed
-        self._assumed: dict[str, bool] = {}  # during an `_if`: assumed outcomes of uncertain operations
+        self._assumptions = _Assumptions()
 
     def predict(self) -> list[Prediction]:
         """Predict every operation on every active host."""
         found, pretended = [], []
         try:
             for op_hash in self._state.get_op_order():
-                for host in self._state.inventory.get_active_hosts():
-                    if data := self._state.ops[host].get(op_hash):
-                        with ctx_host.use(host):
-                            foreseen = self._predict(host, op_hash, data)
-                        found.append(foreseen)
-                        pretended.append(data.operation_meta)
-                        self._pretend(data.operation_meta, f"{host.name}: {op_hash}", foreseen)
+                hosts = [host for host in self._state.inventory.get_active_hosts() if op_hash in self._state.ops[host]]
+                for host, evaluated in on_each(hosts, partial(self._evaluate, op_hash)).items():
+                    meta = self._state.ops[host][op_hash].operation_meta
+                    found.append(self._predict(host, op_hash, evaluated))
+                    pretended.append(meta)
+                    self._pretend(meta, f"{host.name}: {op_hash}", found[-1])
         finally:
             for meta in pretended:
                 pyinfra_patches.undo_pretend_done(meta)
         return found
 
-    def _predict(self, host: Host, op_hash: str, data: StateOperationHostData) -> Prediction:
-        name, part = operation_name(self._state, op_hash), self._parts[op_hash]
+    def _evaluate(self, op_hash: str, host: Host) -> _Evaluated | None:
+        """Run the code of an operation, which may read facts. None if its `_if` cannot hold."""
+        data = self._state.ops[host][op_hash]
         gates, deciding = self._outcomes(gates_of(data))
         if gates == {False}:
-            return Prediction(host.name, name, "same")
+            return None
         commands = tuple(data.command_generator()) if data.operation_meta.will_change else ()
-        on = deciding if len(gates) == 2 else self._depends_on(host, part, fact_commands(host, op_hash), commands)
+        return _Evaluated(commands, deciding if len(gates) == 2 else "", self._alone(gates_of(data)))
+
+    def _predict(self, host: Host, op_hash: str, evaluated: _Evaluated | None) -> Prediction:
+        name, part = operation_name(self._state, op_hash), self._parts[op_hash]
+        if evaluated is None:
+            return Prediction(host.name, name, "same")
+        commands = evaluated.commands
+        on = evaluated.deciding or self._depends_on(host, part, fact_commands(host, op_hash), commands)
         outcome: Outcome = "depends" if on else "changes" if commands else "same"
         if outcome != "same":
             touches = tuple(map(Footprint.of_change, map(text_of, commands))) or fact_commands(host, op_hash)
             self._earlier.append(_Earlier(name, host.name, part, touches))
         # A function on this machine finds nothing in a service that is down, which is not its own difference.
         own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
-        follows = (outcome == "depends" and own <= self._planned) or not self._alone(gates_of(data))
+        follows = (outcome == "depends" and own <= self._planned) or not evaluated.runs_alone
         self._planned |= own
         return Prediction(host.name, name, outcome, on, follows, commands)
 
     def _alone(self, gates: Sequence[Callable[[], bool]]) -> bool:
         """Whether `_if` would hold if no earlier operation changed anything."""
-        self._still = True
+        self._assumptions.is_still = True
         try:
             return all(gate() for gate in gates)
         finally:
-            self._still = False
+            self._assumptions.is_still = False
 
     def _depends_on(
         self, host: Host, part: str, asked: tuple[Footprint, ...], commands: Sequence[PyinfraCommand]
@@ -136,23 +161,23 @@ class Predictor:
         for _ in range(BRANCHES):
             if not to_try or len(outcomes) == 2:
                 return outcomes, first
-            self._assumed = to_try.pop()
+            self._assumptions.outcomes = to_try.pop()
             try:
                 outcomes.add(all(gate() for gate in gates))
             except _Unknown as unknown:
                 first = first or unknown.operation
-                to_try += [{**self._assumed, unknown.key: answer} for answer in (False, True)]
+                to_try += [{**self._assumptions.outcomes, unknown.key: answer} for answer in (False, True)]
         return {False, True}, first
 
     def _pretend(self, meta: OperationMeta, key: str, foreseen: Prediction) -> None:
         def changed() -> bool:
-            if self._still:
+            if self._assumptions.is_still:
                 return False
             if foreseen.outcome != "depends":
                 return foreseen.outcome == "changes"
-            if key not in self._assumed:
+            if key not in self._assumptions.outcomes:
                 raise _Unknown(key, foreseen.operation)
-            return self._assumed[key]
+            return self._assumptions.outcomes[key]
 
         pyinfra_patches.pretend_done(meta, changed)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 import sys
 import tempfile
@@ -18,6 +19,7 @@ from primetime.core.paths import REPO, child_environment
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory import host_differences
+from primetime.inventory.model import FORWARD
 from primetime.topology import absolute, load
 from primetime.topology.abilities import Ability
 
@@ -74,7 +76,8 @@ def converge(
     refused = [*host_differences.unchangeable(declared, limit), *host_differences.too_small(declared, limit)]
     if refused and (listed or not dry):
         raise NotAsDeclared(refusal(refused))
-    whole = use_cache and declared.can(Ability.RUN_HERE) and not (limit or here or plan or purge or refused)
+    is_near = declared.can(Ability.RUN_HERE) and os.environ.get(FORWARD) != "1"
+    whole = use_cache and is_near and not (limit or here or plan or purge or refused)
     sources = unchanged.stamp_sources(declared) if whole else ""
     if whole and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
         progress("nothing has changed since the last converge")
@@ -82,6 +85,7 @@ def converge(
     words = [absolute(topology), *(["--dry"] if dry else []), *(["--purge"] if purge else [])]
     words += ["--limit", ",".join(limit)] if limit else []
     words += [] if use_cache else ["--no-cache"]
+    words += ["--remember"] if whole else []
     words += ["--here", here] if here else []
     words += ["--plan", str(Path(plan).resolve())] if plan else []
     with nullcontext(runner) if runner else started() as (process, log):

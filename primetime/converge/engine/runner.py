@@ -112,6 +112,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--limit", default="")
     parser.add_argument("--plan", default="")
     parser.add_argument("--no-cache", action="store_true")
+    parser.add_argument("--remember", action="store_true")
     parser.add_argument("--here", default="")
     return parser.parse_args(json.load(sys.stdin))
 
@@ -163,16 +164,16 @@ def _converge(
     watch.note_lost(state, "connect")
     state.set_stage(StateStage.Prepare)
     print_message({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
-    questions = Prefetcher(depends.topology, state.active_hosts)
+    questions = Prefetcher(depends.topology, state.active_hosts, arguments.remember)
     questions.prefetch()
     _prepare(state)
     removals = Removals(state, inventory, arguments.purge, record_only=bool(arguments.here))
     if removals.refused and not dry:
         raise NotAsDeclared(refusal(removals.refused))
-    questions.remember()
     watch.note_lost(state, "read its state")
     number = sum(len(ops) for ops in state.ops.values())
     foreseen = Predictor(state, parts_of(state)).predict()
+    questions.remember()
     wanted = changes(foreseen)
     plan = planned_operations(state, foreseen, masks) if dry or check else []
     if check:
@@ -204,7 +205,7 @@ def _converge(
         "refused": removals.refused,
         "left": removals.left(),
         "not_tried": [vars(left_out) for left_out in dependants.not_tried],
-        "depends_on": depends.found(questions.digests()) if is_settled else None,
+        "depends_on": depends.found(questions.digests()) if is_settled and arguments.remember else None,
     }
 
 

@@ -18,6 +18,7 @@ from pyinfra.api.operations import run_host_op
 from pyinfra.api.state import State
 from pyinfra.context import ctx_host, ctx_state
 
+from primetime.converge.engine.joined_commands import joined
 from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.rolespec.dependencies import needing
 
@@ -92,7 +93,8 @@ def _run_on(state: State, host: Host, op_hash: str) -> bool:
     """Run an operation on a host. An exception counts as a failure on that host."""
     with ctx_host.use(host):
         try:
-            done = run_host_op(state, host, op_hash)
+            with joined(host, state.ops[host][op_hash]):
+                done = run_host_op(state, host, op_hash)
             if op_hash == host.op_hash_order[-1] and isinstance(host.connector, FastSSH):
                 host.connector.finish()  # while other hosts are still at work
             return done

@@ -10,6 +10,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import cache
+from pathlib import PurePosixPath
 
 from primetime.converge.facts.commands import ATTRIBUTES, CONTENT, UNIT, properties
 
@@ -49,6 +51,15 @@ def combine(requests: Iterable[str]) -> Iterator[Combined | str]:
     yield from others
 
 
+def about_folders(request: str) -> list[str]:
+    """For a request about a file's attributes, the same request about each of its folders."""
+    found = ATTRIBUTES.fullmatch(request)
+    if not found or not _IS_PLAIN(path := found["path"]):
+        return []
+    return [request.replace(f" {path} ", f" {folder} ") for folder in PurePosixPath(path).parents]
+
+
+@cache
 def file_of(request: str) -> str:
     """The file that a request is about, or an empty string if it is another one."""
     found = ATTRIBUTES.fullmatch(request) or CONTENT.fullmatch(request)

@@ -21,9 +21,10 @@ import socket
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Any
+from itertools import dropwhile
+from typing import Any, NamedTuple
 
 from paramiko import SSHException
 from pyinfra.api.command import StringCommand
@@ -36,13 +37,14 @@ from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.connectors.ssh_util import raise_connect_error
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
-from primetime.converge.facts.batching import Combined, combine
+from primetime.converge.facts.batching import Combined, about_folders, combine, file_of
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_proxy import ProxyProcess
 from primetime.core.waiting import stretch
 
 SMALL_BYTES = 64 * 1024  # larger files are faster in a session of their own
+MOST_FILES = 100  # facts about files that are read together
 KEEPALIVE_S = 10
 DEAD_AFTER_S = 60  # without a TCP acknowledgement; longer than a host takes to restart its network
 
@@ -51,10 +53,23 @@ ATTEMPTS = 4  # logins to a busy host
 BUSY = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
 
 # The open shell does not support these arguments, so such commands get their own channel.
-_OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
+OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
+_IS_TEXT = re.compile(rb"[\t\n -~]*").fullmatch
 _ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
 
 CommandResult = tuple[int, list[str], list[str]]  # exit code, lines of standard output, and of standard error
+_MISSING: CommandResult = (0, [], [])  # the attributes of a file that does not exist
+
+
+class Write(NamedTuple):
+    """A command line that changes a host, and the facts that outlast it."""
+
+    line: str
+    is_valid: IsValid
+
+
+def _output(out: list[str], err: list[str]) -> CommandOutput:
+    return CommandOutput([OutputLine("stdout", text) for text in out] + [OutputLine("stderr", text) for text in err])
 
 
 def _lined(code: int, out: bytes, err: bytes) -> CommandResult:
@@ -74,6 +89,19 @@ def read_upload(filename_or_io: Any, size: int = -1) -> bytes:
     with get_file_io(filename_or_io) as file:
         content = file.read(size)
     return content.encode() if isinstance(content, str) else bytes(content)
+
+
+def small_upload(filename_or_io: Any, path: str) -> str:
+    """A command line that writes a file, or an empty string if it is too large for that.
+
+    printf is part of the shell, so the content appears in no list of processes.
+    """
+    content = read_upload(filename_or_io, SMALL_BYTES + 1)
+    if len(content) > SMALL_BYTES:
+        return ""
+    if _IS_TEXT(content):
+        return f"printf %s {shlex.quote(content.decode())} >{shlex.quote(path)}"
+    return f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{shlex.quote(path)}"
 
 
 def close_when_silent(transport: Any) -> None:
@@ -201,13 +229,16 @@ class FastSSH(SSHConnector):
 
     def prefetch(self, lines: Iterable[str]) -> None:
         """Request facts in advance, so that the host reads them one after another without waiting."""
-        assert self._shell is not None
         with self._turn:
-            for each in combine(lines):
-                line = each if isinstance(each, str) else each.command
-                if line not in self._ahead:
-                    self._ahead[line] = each
-                    self._shell.tell(line)
+            self._request(lines)
+
+    def _request(self, lines: Iterable[str]) -> None:
+        assert self._shell is not None
+        for each in combine(lines):
+            line = each if isinstance(each, str) else each.command
+            if line not in self._ahead:
+                self._ahead[line] = each
+                self._shell.tell(line)
 
     def heard(self, line: str) -> str:
         """The output of a line that was asked ahead."""
@@ -223,17 +254,24 @@ class FastSSH(SSHConnector):
             self.asked[self.host.current_op_hash].append(_text(command))
         else:
             self._keep(after_command(_text(command)))
-        if any(arguments.get(name) for name in _OWN_CHANNEL):
+        if any(arguments.get(name) for name in OWN_CHANNEL):
             return super().run_shell_command(command, print_output, print_input, **arguments)
         accepted = arguments.pop("_success_exit_codes", None) or [0]
-        for name in _OWN_CHANNEL:
+        for name in OWN_CHANNEL:
             arguments.pop(name, None)
         if arguments.get("_shell_executable") == "sh":  # pyinfra's default, which the open shell is anyway
             arguments["_shell_executable"] = None
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
         code, out, err = self._answer(line)
-        output = [OutputLine("stdout", text) for text in out] + [OutputLine("stderr", text) for text in err]
-        return code in accepted, CommandOutput(output)
+        return code in accepted, _output(out, err)
+
+    def write_all(self, writes: Sequence[Write]) -> tuple[bool, CommandOutput]:
+        """Run commands in one round trip, until one fails."""
+        assert self._shell is not None
+        self._keep(lambda request, lines: all(each.is_valid(request, lines) for each in writes))
+        with self._turn:
+            code, out, err = _lined(*self._shell.run(" && ".join(f"{{ {each.line}\n}}" for each in writes)))
+        return code == 0, _output(out, err)
 
     def put_file(self, filename_or_io: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
         self._keep(after_change([remote_filename]))
@@ -243,13 +281,10 @@ class FastSSH(SSHConnector):
             raise OSError("the connection was lost during a file transfer") from error
 
     def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
-        content = read_upload(filename_or_io, SMALL_BYTES + 1)
-        if len(content) > SMALL_BYTES:
+        if not (line := small_upload(filename_or_io, remote_location)):
             super()._put_file(filename_or_io, remote_location)  # type: ignore[no-untyped-call]
             return
         assert self._shell is not None
-        # printf is part of the shell, so the content appears in no list of processes
-        line = f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{shlex.quote(remote_location)}"
         with self._turn:
             code, _, error = self._shell.run(line)
         if code:
@@ -264,11 +299,24 @@ class FastSSH(SSHConnector):
                 self._enabled |= bool(enabled)
                 return _lined(*self._shell.run(line))
             self.questions[line] = None
-            while line not in self._facts and self._ahead:
-                self._hear()
-            if line not in self._facts:
-                self._facts[line] = _lined(*self._shell.run(line))
-            return self._facts[line]
+            return self._known(line) or self._read(line)
+
+    def _known(self, line: str) -> CommandResult | None:
+        while line not in self._facts and self._ahead:
+            self._hear()
+        return self._facts.get(line)
+
+    def _read(self, line: str) -> CommandResult:
+        """Read a fact, together with those about other files that its operation has needed before."""
+        assert self._shell is not None
+        if any(self._facts.get(each) == _MISSING for each in about_folders(line)):
+            return _MISSING
+        if file_of(line) and (operation := self.host.current_op_hash):
+            unknown = [each for each in dict.fromkeys(self.asked[operation]) if each not in self._facts]
+            following = list(filter(file_of, dropwhile(line.__ne__, unknown)))[:MOST_FILES]
+            self._request(following if len(following) > 1 else ())
+        self._facts[line] = self._known(line) or _lined(*self._shell.run(line))
+        return self._facts[line]
 
     def _hear(self) -> None:
         """Read the next answer to a request in advance."""

@@ -17,7 +17,7 @@ IsValid = Callable[[str, Sequence[str]], bool]  # of a fact's request and the li
 _OURS = ("/etc/primetime/", "/opt/primetime/", "/etc/systemd/system/primetime-")
 _PLAIN = r"[^$&;()<>`|*?\[\n]*"  # one command without patterns
 _ABOUT_FILES = re.compile(rf"(?:chgrp|chmod|chown|ln|mkdir|mv|touch) {_PLAIN}")
-_ABOUT_OTHERS = re.compile(rf"(?:groupadd|systemctl|useradd|usermod) {_PLAIN}")
+_ABOUT_OTHERS = re.compile(rf"(?:groupadd|sysctl|systemctl|useradd|usermod) {_PLAIN}")
 _PACKAGES = re.compile(r"\bdpkg (?:-l|--audit)\b")
 
 

@@ -20,18 +20,19 @@ from primetime.core.paths import home
 
 
 class Prefetcher:
-    """The questions to the hosts of one topology."""
+    """The questions to the hosts of one topology. `with_digests`: for the record of unchanged.py."""
 
-    def __init__(self, topology: str, hosts: Iterable[Host]) -> None:
+    def __init__(self, topology: str, hosts: Iterable[Host], with_digests: bool) -> None:
         self._file = _file(topology)
         self._before = files.read_json(self._file) or {}
         self._connectors = {host.name: host.connector for host in hosts if isinstance(host.connector, FastSSH)}
-        self._digests = {name: digest_command(self._before.get(name, ())) for name in self._connectors}
+        self._digests = {name: digest_command(self._before.get(name, ())) for name in self._connectors if with_digests}
 
     def prefetch(self) -> None:
         """Request a hash of all facts from each host, then the facts themselves."""
         for name, connector in self._connectors.items():
-            connector.prefetch([self._digests[name], *self._before.get(name, ())])
+            digest = [self._digests[name]] if self._digests else []
+            connector.prefetch([*digest, *self._before.get(name, ())])
 
     def remember(self) -> None:
         """Save the questions for the next converge. Errors are ignored, since they only make it slower."""

@@ -14,7 +14,7 @@ from primetime.converge.facts.fast_ssh import FastSSH
 class UncachedSSH(FastSSH):
     """Keeps the open shell, but neither prefetches nor reuses facts."""
 
-    def prefetch(self, lines: Iterable[str]) -> None:
+    def _request(self, lines: Iterable[str]) -> None:
         """Request nothing in advance."""
 
     def heard(self, line: str) -> str:

@@ -13,6 +13,7 @@ from pyinfra.context import ctx_host
 from pyinfra.facts.server import Command
 from pyinfra.operations import server
 
+from primetime.converge.each_host import on_each
 from primetime.converge.removal import record, refusals, steps
 from primetime.converge.removal.declared import declared
 from primetime.converge.removal.record import Record
@@ -32,24 +33,26 @@ class Removals:
     def __init__(self, state: State, inventory: Inventory, purge: bool, record_only: bool) -> None:
         self._state = state
         self._stored: dict[Host, str] = {}  # the record that each host has now
-        self._changes: dict[Host, HostChange] = {}
         self._operations: dict[str, Phase] = {}
         self.has_written = False
-        records = {}
-        for node in inventory.topology.nodes:
-            host = next((host for host in state.active_hosts if host.name == node.name), None)
-            if host is None:
-                continue
+        active = {host.name: host for host in state.active_hosts}
+        nodes = {active[node.name]: node for node in inventory.topology.nodes if node.name in active}
+
+        def read(host: Host) -> tuple[Record, HostChange]:
+            node = nodes[host]
             ask = partial(self._invoke, node.name)
             output = ask(record.READ)
-            before = records[node.name] = record.parse(output, node.name, node.groups, inventory.settings(node))
+            before = record.parse(output, node.name, node.groups, inventory.settings(node))
             self._stored[host] = output.rpartition("\n")[2]
             wanted = declared(state, host, before, ask)
             if record_only:
                 during = steps.recorded_only(inventory, node, before, wanted)
-                self._changes[host] = HostChange((), during, during)
-            else:
-                self._changes[host] = steps.host_change(inventory, node, before, wanted, ask, purge)
+                return before, HostChange((), during, during)
+            return before, steps.host_change(inventory, node, before, wanted, ask, purge)
+
+        found = on_each(nodes, read)
+        records = {nodes[host].name: before for host, (before, _) in found.items()}
+        self._changes = {host: change for host, (_, change) in found.items()}
         self.refused = [] if record_only else list(refusals.refusals(inventory, records, self._invoke, purge))
         self._add_operations()
 
@@ -68,19 +71,19 @@ class Removals:
 
     def record_beginning(self) -> None:
         """Record what is about to be put on each host. A failure is left to `record_end`."""
-        for host, change in self._changes.items():
-            self._write(host, change.during)
+        on_each(self._changes, lambda host: self._write(host, self._changes[host].during))
 
     def record_end(self) -> list[dict[str, str]]:
         """Forget what has been removed. Returns a failure for each host that cannot be written to."""
-        failures = []
-        for host, change in self._changes.items():
-            if host in self._state.active_hosts:
-                ours = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
-                is_done = all(data and data.operation_meta.is_complete() for data in ours)
-                if error := self._write(host, change.after if is_done else change.during):
-                    failures.append({"host": str(host.name), "operation": "Base | Record the roles", "said": error})
-        return failures
+
+        def write(host: Host) -> str:
+            ours = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
+            is_done = all(data and data.operation_meta.is_complete() for data in ours)
+            return self._write(host, self._changes[host].after if is_done else self._changes[host].during)
+
+        errors = on_each([host for host in self._changes if host in self._state.active_hosts], write)
+        operation = "Base | Record the roles"
+        return [{"host": str(host.name), "operation": operation, "said": why} for host, why in errors.items() if why]
 
     def _write(self, host: Host, content: Record) -> str:
         """Replace the host's record if it differs. Returns the error, or an empty string."""

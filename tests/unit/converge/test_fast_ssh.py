@@ -9,14 +9,17 @@ import threading
 from collections import defaultdict
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from pyinfra.api.arguments import CONNECTOR_ARGUMENT_KEYS, all_argument_meta
-from pyinfra.api.command import StringCommand
+from pyinfra.api.command import FileUploadCommand, StringCommand
 from pyinfra.api.config import Config
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.connectors.ssh import SSHConnector
+from pyinfra.facts.files import File
 
+from primetime.converge.engine.joined_commands import MOST_COMMANDS, join
 from primetime.converge.facts.fast_ssh import ATTEMPTS, SMALL_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.core.remote_shell import RemoteShell
@@ -207,3 +210,45 @@ def test_a_large_file_goes_whole_to_sftp(connector: Any) -> None:
     connector.get_file_transfer_connection = lambda: SimpleNamespace(putfo=lambda file, _: sent.append(file.read()))
     assert connector.put_file(io.BytesIO(content), "/large")
     assert (sent, connector._shell.ran) == ([content], [])
+
+
+def test_text_arrives_unchanged_whatever_a_shell_would_make_of_it(with_real_shell: Any, tmp_path) -> None:
+    content = bytes(range(32, 127)) + b"\n}\n$(exit 1) `x` \\n %s '' \\\n\t\n\n"
+    [command] = join(lambda: iter([FileUploadCommand(io.BytesIO(content), str(tmp_path / "file"))]))
+    assert command.execute(None, SimpleNamespace(connector=with_real_shell), {})[0]
+    assert (tmp_path / "file").read_bytes() == content
+
+
+def test_joined_commands_end_at_the_first_failure_with_its_message(with_real_shell: Any, tmp_path) -> None:
+    lines = [f"mkdir {tmp_path}/a", f"chmod 600 {tmp_path}/missing", f"false || mkdir {tmp_path}/b"]
+    [command] = join(lambda: map(StringCommand, lines))
+    done, output = command.execute(None, SimpleNamespace(connector=with_real_shell), {})
+    assert not done and "missing" in output.stderr
+    assert [path.name for path in tmp_path.iterdir()] == ["a"]
+
+
+def test_a_large_upload_keeps_its_place_between_joined_commands() -> None:
+    large, small = FileUploadCommand(io.BytesIO(bytes(SMALL_BYTES + 1)), "/a/b"), StringCommand("chmod 644 /a")
+    commands = join(lambda: iter([small, small, large, *[small] * (MOST_COMMANDS + 1)]))
+    assert [each is large for each in commands] == [False, True, False, False]
+
+
+def exists(connector: Any, path: Any) -> bool:
+    connector.reading = True
+    _, output = connector.run_shell_command(File().command(str(path)), **defaults())
+    connector.reading = False
+    return bool(output.stdout_lines)
+
+
+def test_files_are_read_in_few_round_trips_and_again_after_a_change(with_real_shell: Any, tmp_path) -> None:
+    connector, folder = with_real_shell, tmp_path / "folder"
+    connector._shell.tell = Mock(wraps=connector._shell.tell)
+    connector.host.current_op_hash = "sync"
+    paths = [folder, folder / "a", folder / "b"]
+    assert [exists(connector, path) for path in paths] == [False] * 3
+    assert connector._shell.tell.call_count == 1  # a missing folder has no files
+
+    [command] = join(lambda: iter([StringCommand(f"mkdir {folder}"), FileUploadCommand(io.BytesIO(), f"{folder}/b")]))
+    command.execute(None, SimpleNamespace(connector=connector), {})
+    assert [exists(connector, path) for path in paths] == [True, False, True]
+    assert connector._shell.tell.call_count == 3

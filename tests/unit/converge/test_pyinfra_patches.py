@@ -15,6 +15,7 @@ from primetime.core.paths import REPO
 # What the patches replace, or count on: function → the start of its source's SHA-256.
 KNOWN = {
     "api.facts:_get_fact": "be580e948b88",
+    "api.facts:_handle_fact_kwargs": "b4b78457792b",
     "api.host:HostData": "9c2c79297f1d",
     "api.util:get_template": "0584eb32ed42",
     "api.util:get_caller_frameinfo": "cc4ab439fbe1",
