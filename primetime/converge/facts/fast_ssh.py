@@ -54,7 +54,6 @@ BUSY = ("No existing session", "Error reading SSH protocol banner")  # from para
 
 # The open shell does not support these arguments, so such commands get their own channel.
 OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
-_IS_TEXT = re.compile(rb"[\t\n -~]*").fullmatch
 _ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
 
 CommandResult = tuple[int, list[str], list[str]]  # exit code, lines of standard output, and of standard error
@@ -99,8 +98,6 @@ def small_upload(filename_or_io: Any, path: str) -> str:
     content = read_upload(filename_or_io, SMALL_BYTES + 1)
     if len(content) > SMALL_BYTES:
         return ""
-    if _IS_TEXT(content):
-        return f"printf %s {shlex.quote(content.decode())} >{shlex.quote(path)}"
     return f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{shlex.quote(path)}"
 
 
