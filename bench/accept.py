@@ -70,9 +70,7 @@ def main() -> None:
     parser.add_argument(
         "--connections", default="64,128,1024", help="numbers of connections for batch size 1 (default: 64,128,1024)"
     )
-    parser.add_argument(
-        "--rounds", type=int, default=1, help="repeat all rows and keep the best of each; --ladder keeps the median"
-    )
+    parser.add_argument("--rounds", type=int, default=1, help="repeat all rows and keep the median of each")
     parser.add_argument(
         "--ladder", action="store_true", help="show the cost of each guarantee, step by step, with batch size 1"
     )
@@ -89,7 +87,7 @@ def main() -> None:
         found = [row for number in crowds for row in ladder.rows(number, lasting, arguments.rounds)]
         print(table(found, ladder.COLUMNS))
         return
-    print(table(best_of(cases(batches, crowds), lasting, arguments.rounds), COLUMNS))
+    print(table(medians(cases(batches, crowds), lasting, arguments.rounds), COLUMNS))
 
 
 def ready() -> None:
@@ -141,17 +139,18 @@ def cases(batches: list[int], crowds: list[int]) -> list[Case]:
     ]
 
 
-def best_of(cases: list[Case], lasting_s: float, rounds: int) -> list[tuple[str, ...]]:
-    """Run all cases in each round. Returns the best round of each case as a row."""
-    best: dict[int, Measured] = {}
+def medians(cases: list[Case], lasting_s: float, rounds: int) -> list[tuple[str, ...]]:
+    """Run all cases in each round. Returns the median round of each case as a row."""
+    runs: list[list[Measured]] = [[] for _ in cases]
     for _ in range(rounds):
         for number, case in enumerate(cases):
             found = measure(case, lasting_s)
-            best[number] = max(best.get(number, found), found, key=lambda one: one.answers.per_second)
+            runs[number].append(found)
             rate = found.answers.per_second * case.batch
             print(f"  {case.name}, batch {case.batch}, {case.connections}: {rate:,.0f}/s", file=sys.stderr)
-    yardsticks = {case.connections: best[number] for number, case in enumerate(cases) if not case.stores}
-    return [_row(case, best[number], yardsticks[case.connections]) for number, case in enumerate(cases)]
+    middle = list(map(median_round, runs))
+    yardsticks = {case.connections: middle[number] for number, case in enumerate(cases) if not case.stores}
+    return [_row(case, middle[number], yardsticks[case.connections]) for number, case in enumerate(cases)]
 
 
 def _row(case: Case, found: Measured, yardstick: Measured) -> tuple[str, ...]:
@@ -169,6 +168,11 @@ def _row(case: Case, found: Measured, yardstick: Measured) -> tuple[str, ...]:
 def by_cpu(found: Measured) -> float:
     """Return the number of answered requests per CPU second of the server, which also works on shared cores."""
     return found.answers.acked / max(found.cpu_s, 1 / servers.TICKS)
+
+
+def median_round(rounds: list[Measured]) -> Measured:
+    """The round in the middle by CPU time; of two, the slower one."""
+    return sorted(rounds, key=by_cpu)[(len(rounds) - 1) // 2]
 
 
 def measure(case: Case, lasting_s: float, warm_s: float = 0) -> Measured:

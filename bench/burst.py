@@ -2,7 +2,7 @@
 
 There are three parts: bursts with `rehearse` at several batch sizes, a sustained load with the store's lag, and the
 delay from 204 to readable at a low rate. Everything is measured from outside, with the command line and HBase's
-gateway. Bursts and the sustained load end with their rehearsal certificates.
+gateway. Bursts and the sustained load use HTTPS if the topology has it, and end with their rehearsal certificates.
 """
 
 from __future__ import annotations
@@ -118,7 +118,7 @@ class Bench:
         """Run a rehearsal; returns the JSON that it prints."""
         if updates > MAX_UPDATES:
             raise UsageError(f"{updates} updates: this measurement sends at most {MAX_UPDATES} at once")
-        words = ["rehearse", "-t", self._name, "--json", "--plain", "--updates", str(updates), "--in", f"{within_s:g}s"]
+        words = ["rehearse", "-t", self._name, "--json", "--updates", str(updates), "--in", f"{within_s:g}s"]
         command = [str(REPO / "bin" / "primetime"), *words, "--batch", str(batch)]
         done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL)
         if done.returncode not in (0, 3):

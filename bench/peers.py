@@ -58,7 +58,7 @@ def main() -> None:
     parser.add_argument("--for", dest="lasting", default="4s", help="duration of each row (default: 4s)")
     parser.add_argument("--batches", default="1,20", help="batch sizes (default: 1,20)")
     parser.add_argument("--connections", type=int, default=64, help="number of connections (default: 64)")
-    parser.add_argument("--rounds", type=int, default=1, help="repeat all rows and keep the best of each")
+    parser.add_argument("--rounds", type=int, default=1, help="repeat all rows and keep the median of each")
     parser.add_argument("--only", default=",".join(PEERS), help=f"servers to compare with: {', '.join(PEERS)}")
     arguments = parser.parse_args()
     accept.ready()
@@ -74,7 +74,7 @@ def compare(
     names: list[str], batches: list[int], connections: int, lasting_s: float, rounds: int
 ) -> list[tuple[str, ...]]:
     """Return a row for each server and batch size, best first, and a row with the reason for missing servers."""
-    best: dict[tuple[int, str], Measured] = {}
+    runs: dict[tuple[int, str], list[Measured]] = {}
     lacking: dict[str, str] = {}
     for _ in range(rounds):
         for batch in batches:
@@ -86,10 +86,11 @@ def compare(
                 except Unavailable as error:
                     lacking[name] = str(error)
                     continue
-                best[batch, name] = max(best.get((batch, name), found), found, key=lambda one: one.answers.per_second)
+                runs.setdefault((batch, name), []).append(found)
                 print(f"  {name}, batch {batch}: {found.answers.per_second * batch:,.0f}/s", file=sys.stderr)
-    order = sorted(best, key=lambda key: (key[0], -best[key].answers.per_second))
-    rows = [_row(name, batch, best[batch, name], best[batch, "collector"]) for batch, name in order]
+    middle = {key: accept.median_round(each) for key, each in runs.items()}
+    order = sorted(middle, key=lambda key: (key[0], -middle[key].answers.per_second))
+    rows = [_row(name, batch, middle[batch, name], middle[batch, "collector"]) for batch, name in order]
     return rows + [(name, "-", "not available", *"-" * 6, why) for name, why in lacking.items()]
 
 
