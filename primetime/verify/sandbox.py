@@ -38,7 +38,7 @@ PROBE = """
 import errno, os
 import _socket as socket
 did, beyond = [], []
-UNSENT = errno.EPERM, errno.EAFNOSUPPORT, errno.ENETUNREACH  # the last on a host without a default route
+UNSENT = errno.EPERM, errno.EAFNOSUPPORT, errno.ENETUNREACH  # the last in a sandbox without a network
 def refused(what, attempt, *errors, told=did):
     try:
         attempt()
@@ -51,7 +51,15 @@ def write(folder):
     os.close(os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY))
     os.unlink(path)
 def send(address, port):
-    socket.socket(socket.AF_INET, socket.SOCK_DGRAM).sendto(bytes(1), (address, port))
+    udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    try:
+        udp.sendto(bytes(1), (address, port))
+    except OSError as error:
+        if error.errno != errno.ENETUNREACH or not (routes := open("/proc/self/net/route").readlines()[1:]):
+            raise
+        # Without a default route, a packet reaches the filters only if it names an interface.
+        udp.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, routes[0].split()[0].encode())
+        udp.sendto(bytes(1), (address, port))
 def connect(address, port):
     tcp = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     tcp.settimeout(0.25)  # the kernel of the other host answers, however busy its programs are

@@ -21,7 +21,7 @@ from typing import Any, TypeVar
 
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS, SALTS, row_prefix, split_row_key
-from primetime.core.waiting import stretch
+from primetime.core.waiting import deadline
 from primetime.storage.classify import Rejected, positions, select
 from primetime.storage.hbase import Hbase, HbaseUnavailable, side_by_side
 from primetime.storage.hbase.key_values import KeyValues
@@ -102,7 +102,7 @@ def _fields(
     readers += [readers[0].another() for _ in range(READERS - 1)]
 
     def retried(request: Callable[[], Any]) -> Any:
-        return with_retries(request, time.monotonic() + stretch(RETRY_TIMEOUT_S))
+        return with_retries(request, deadline(RETRY_TIMEOUT_S))
 
     try:
         while second < stop:
