@@ -8,6 +8,7 @@ host. A part is a service, or a step after a role's services have started (`hbas
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import nullcontext
 from itertools import pairwise
 from typing import Any
 
@@ -93,7 +94,8 @@ def _run_on(state: State, host: Host, op_hash: str) -> bool:
     """Run an operation on a host. An exception counts as a failure on that host."""
     with ctx_host.use(host):
         try:
-            with joined(host, state.ops[host][op_hash]):
+            data = state.ops[host].get(op_hash)  # none if it is skipped after a failure
+            with joined(host, data) if data else nullcontext():
                 done = run_host_op(state, host, op_hash)
             if op_hash == host.op_hash_order[-1] and isinstance(host.connector, FastSSH):
                 host.connector.finish()  # while other hosts are still at work
