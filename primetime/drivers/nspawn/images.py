@@ -139,7 +139,7 @@ def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, l
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
-        env={**os.environ, "TMPDIR": str(folder)},
+        env={**os.environ, "TMPDIR": str(folder), "PYTHONPYCACHEPREFIX": ""},  # ours would appear in the image
         pass_fds=[lock_fd],
     ) as process:
         for line in process.stdout or ():
