@@ -7,6 +7,7 @@ sends probes.
 from __future__ import annotations
 
 import json
+import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Mapping
@@ -20,6 +21,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import MAX_LOAD_FACTOR, scale_by_load
 from primetime.inventory.firewall import Flow, Probe, probes
 from primetime.verify.collect import Skipped
+from primetime.verify.port_probe import LIST
 from primetime.verify.ssh_backend import ssh
 
 PROBER = Path(__file__).with_name("port_probe.py")
@@ -116,11 +118,9 @@ def listening(nodes: Mapping[str, tuple[str, str]]) -> Network:
 
 
 def _probers(nodes: Mapping[str, tuple[str, str]], deadline_s: float) -> list[Prober]:
-    text = PROBER.read_text()
-    return [
-        Prober(name, address, ssh(name, config, f"timeout {deadline_s:.0f} python3 -IS -c", text))
-        for name, (address, config) in nodes.items()
-    ]
+    start = f"timeout {deadline_s:.0f} python3 -IS -c {shlex.quote(PROBER.read_text())}"
+    command = f'listed=$(timeout {deadline_s:.0f} {LIST}) && exec {start} "$listed"'
+    return [Prober(name, address, ssh(name, config, command)) for name, (address, config) in nodes.items()]
 
 
 def probe_network(
@@ -140,7 +140,7 @@ def probe_network(
 def _probe_within(
     deadline_s: float, nodes: Mapping[str, tuple[str, str]], every: list[Flow], controller: str, targets: list[str]
 ) -> Network:
-    here = [sys.executable, "-c", _WITHIN, f"{deadline_s:.0f}", PROBER.read_text()]
+    here = [sys.executable, "-c", _WITHIN, f"{deadline_s:.0f}", PROBER.read_text(), ""]
     probers = [*_probers(nodes, deadline_s), Prober(CONTROLLER, controller, here)]
     try:
         return _probe(probers, every, targets)

@@ -1,6 +1,7 @@
 """Reports the listening ports of a host, then sends probes from it. port_matrix.py runs it on every host.
 
-It may use only the standard library of Debian's Python. It exchanges JSON lines with port_matrix.py:
+It may use only the standard library of Debian's Python. Its argument is the output of LIST. It exchanges JSON lines
+with port_matrix.py:
 
 1. out: listening sockets, [[transport, address, port]...]
 2. in, when every host is ready: probes to send, [[transport, address, port, seconds]...]
@@ -12,15 +13,19 @@ UDP probes get no answer, so each host receives them on a raw socket. It gets a 
 firewall.
 """
 
+from __future__ import annotations
+
 import contextlib
 import errno
 import json
-import selectors
+import select
 import socket
-import subprocess
 import sys
 import time
-from typing import Any
+
+TYPE_CHECKING = False  # every import counts, since this starts on each host
+if TYPE_CHECKING:
+    from typing import Any
 
 LIST = "ss -Hltun"
 MARK = b"primetime verify"  # content of a probe
@@ -50,12 +55,12 @@ class Receiver:
 
     def wait(self, readable: list[Any], writable: list[Any], seconds: float | None) -> list[Any]:
         """The files that are ready. Also returns, perhaps with none, when a packet arrives."""
-        with selectors.PollSelector() as selector:  # select() refuses descriptors above 1023
-            for file in [*readable, *filter(None, [self._raw])]:
-                selector.register(file, selectors.EVENT_READ)
-            for file in writable:
-                selector.register(file, selectors.EVENT_WRITE)
-            ready = [key.fileobj for key, _ in selector.select(seconds)]
+        poll, files = select.poll(), {}  # select() refuses descriptors above 1023
+        for event, some in ((select.POLLIN, [*readable, *filter(None, [self._raw])]), (select.POLLOUT, writable)):
+            for file in some:
+                files[file.fileno()] = file
+                poll.register(file, event)
+        ready = [files[number] for number, _ in poll.poll(None if seconds is None else seconds * 1000)]
         with contextlib.suppress(OSError):
             while self._raw and (packet := self._raw.recv(65535)):
                 segment = packet[(packet[0] & 15) * 4 :]
@@ -110,7 +115,7 @@ def send_udp(targets: list[tuple[str, int]]) -> None:
 
 def main() -> None:
     receiver = Receiver()
-    print(json.dumps(sockets(subprocess.check_output(LIST.split(), text=True))), flush=True)
+    print(json.dumps(sockets(sys.argv[1])), flush=True)
     while probes := receiver.read_request():
         print(json.dumps(send(json.loads(probes), receiver)), flush=True)
         receiver.read_request()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import math
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -189,12 +190,13 @@ def _checks_of(
 @contextmanager
 def _hosts(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str, str]) -> Iterator[dict[str, Any]]:
     """Node name → testinfra's host, or Unreachable."""
+    shells = min(ssh_backend.SHELLS, math.ceil(AT_ONCE / len(nodes)))  # more would only cost their logins
 
     def see(node: LiveNode) -> Any:
         if node.name in down:
             return ssh_backend.Unreachable(f"it {down[node.name]}")
         try:
-            host = ssh_backend.see(node.name, node.ssh_config)
+            host = ssh_backend.see(node.name, node.ssh_config, shells)
             starting.wait_for_ports(host, node)
             return host
         except ssh_backend.Unreachable as gone:

@@ -89,11 +89,11 @@ class Shells(BaseBackend):  # type: ignore[misc]
 
     NAME = "ssh"
 
-    def __init__(self, node: str, config: str) -> None:
+    def __init__(self, node: str, config: str, shells: int) -> None:
         super().__init__(node)
         self._config = config
         self._idle: LifoQueue[Shell | None] = LifoQueue()
-        for _ in range(SHELLS):
+        for _ in range(shells):
             self._idle.put(None)
 
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
@@ -133,9 +133,9 @@ class _Host(testinfra.host.Host):  # type: ignore[misc]
         return str(done.stdout.rstrip("\r\n"))
 
 
-def see(node: str, config: str) -> Any:
+def see(node: str, config: str, shells: int = SHELLS) -> Any:
     """Connect testinfra to a host. Raises Unreachable if it does not answer."""
-    backend = Shells(node, config)
+    backend = Shells(node, config, shells)
     host = _Host(backend)
     backend.set_host(host)
     host.run("true")

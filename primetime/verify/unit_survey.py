@@ -5,7 +5,7 @@ Each single query would take about 10 ms of CPU, and a service has a dozen check
 
 from __future__ import annotations
 
-import json
+from ast import literal_eval
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,12 +14,17 @@ from primetime.verify.fact_cache import once
 
 # argv: unit names. Prints {"units": {name: fields of Unit}, "limits": of process 1, "seccomp": whether the kernel has
 # it, "systemd": when it was installed, "sysctls": {key: [value, whether it can be set]}, "declared": lines of the file
-# with declared sysctls}.
+# with declared sysctls} as Python literals. The imports of json, re and subprocess would take longer than the rest.
 _SURVEY = r"""
-import json, os, re, subprocess, sys
+import os, sys
 ASKED = ("ActiveState", "UnitFileState", "MainPID", "ReadWritePaths", "FragmentPath", "DropInPaths")
 def said(*command):
-    return subprocess.run(command, capture_output=True, text=True, errors="replace").stdout
+    ours, theirs = os.pipe()
+    pid = os.posix_spawnp(command[0], command, os.environ, file_actions=[(os.POSIX_SPAWN_DUP2, theirs, 1)])
+    os.close(theirs)
+    output = read(ours)
+    os.waitpid(pid, 0)
+    return output
 def read(path):
     try:
         with open(path, errors="replace") as file:
@@ -38,7 +43,7 @@ def written(pid):
 names, units = sys.argv[1:], {}
 shown = said("systemctl", "show", f"--property={','.join(ASKED)}", "--", *names).strip("\n").split("\n\n")
 security = said("systemd-analyze", "security", "--no-pager", "--", *(n for n in names if n.startswith("primetime-")))
-exposed = dict(re.findall(r"exposure level for (\S+): ([\d.]+)", security))
+exposed = {name[:-1]: level for name, level, *_ in map(str.split, security.split("exposure level for ")[1:])}
 for name, block in zip(names, shown):
     found = dict(line.split("=", 1) for line in block.splitlines() if "=" in line)
     pid = found.get("MainPID", "0")
@@ -55,12 +60,12 @@ for name, block in zip(names, shown):
     }
 declared = read("/etc/sysctl.d/60-primetime.conf")
 sysctls = {}
-for key in re.findall(r"^-([\w.]+) = ", declared, re.MULTILINE):
+for key in (line[1:].partition(" = ")[0] for line in declared.splitlines() if line.startswith("-")):
     path = "/proc/sys/" + key.replace(".", "/")
     sysctls[key] = [read(path).strip(), os.access(path, os.W_OK)]
 seccomp = os.path.exists("/proc/sys/kernel/seccomp/actions_avail")
-print(json.dumps({"units": units, "limits": read("/proc/1/limits"), "seccomp": seccomp, "sysctls": sysctls,
-                  "declared": declared.splitlines(), "systemd": os.stat("/usr/lib/systemd/systemd").st_ctime_ns}))
+print(ascii({"units": units, "limits": read("/proc/1/limits"), "seccomp": seccomp, "sysctls": sysctls,
+             "declared": declared.splitlines(), "systemd": os.stat("/usr/lib/systemd/systemd").st_ctime_ns}))
 """
 
 
@@ -109,7 +114,7 @@ def survey(host: Any, node: Any) -> Survey:
         classes: list[Any] = [settings_classes()[group] for group in node.groups if group in settings_classes()]
         names = dict.fromkeys(full_name(name) for cls in classes for name in getattr(cls, "services", ()))
         words = " ".join(["%s"] * len(names))
-        said = json.loads(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
+        said = literal_eval(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
         units = {name: Unit(**unit) for name, unit in said.pop("units").items()}
         return Survey(units, **said)
 

@@ -52,15 +52,15 @@ def test_disks_have_free_space(host: Any, node: LiveNode) -> None:
 
 def test_data_is_on_the_persistent_disk(host: Any) -> None:
     """If there is one. A host that had data before the disk moves the data at its next start."""
-    unit = host.file("/etc/systemd/system/primetime-disk.service")
-    if unit.exists:
-        [command] = [line for line in unit.content_string.splitlines() if line.startswith("ExecStart=")]
+    path = "/etc/systemd/system/primetime-disk.service"
+    if unit := host.check_output("test ! -e %s || cat %s", path, path):
+        [command] = [line for line in unit.splitlines() if line.startswith("ExecStart=")]
         folders = command.split()[2:]
         assert [folder for folder in folders if host.run("mountpoint -q %s", folder).rc] == []
 
 
 def test_the_journal_has_a_size_limit(host: Any) -> None:
-    assert "SystemMaxUse=" in host.file("/etc/systemd/journald.conf.d/primetime.conf").content_string
+    assert "SystemMaxUse=" in host.check_output("cat /etc/systemd/journald.conf.d/primetime.conf")
 
 
 def test_the_journal_is_within_its_size_limit(host: Any, node: LiveNode) -> None:
@@ -77,7 +77,7 @@ def test_automatic_upgrades_are_off(host: Any, node: LiveNode) -> None:
 
 def test_the_clock_is_synchronised(host: Any) -> None:
     """A container uses the clock of this machine, so it is compared with that."""
-    if host.run("systemd-detect-virt --container --quiet").rc == 0:
+    if host.run("test -s /run/systemd/container || systemd-detect-virt --container --quiet").rc == 0:
         before_s = time.time()
         found_s = int(host.check_output("date -u +%s"))
         assert before_s - CLOCK_S <= found_s <= time.time() + CLOCK_S, (

@@ -276,6 +276,10 @@
   says:
     - 't.yml:13:15: redis_port is the number 70000: write a number from 1 to 65535'
     - 't.yml:14:25: collector_segment_mb is the number -1: write a number of at least 0'
+- claim: regions too small for HBase
+  append: "  hbase_region_mb: 1\n"
+  says:
+    - 't.yml:13:20: hbase_region_mb is the number 1: write a number of at least 2'
 - claim: settings as a list
   replace: ["  redis_maxmemory_mb: 64", "  - redis_maxmemory_mb"]
   says:
