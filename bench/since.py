@@ -226,9 +226,7 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
             for part, what in (("million", million), ("https", million_over_https)):
                 failures += measure(both, what, rounds if part in parts else 0, found)
     if "stored" in parts:
-        # So many events fill Redis. Segments that waited for it would be shipped again, beside the restore.
-        settings = {**load("demo").settings, "shipper_redis_grace_s": 1}
-        with running(sides(settings=settings), DEMO) as both:
+        with running(sides(), DEMO) as both:
             for side in both:
                 rehearse_all(side, count(arguments.stored))
             failures += measure(both, stored, rounds, found)
