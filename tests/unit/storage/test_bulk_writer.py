@@ -43,6 +43,6 @@ def test_a_regionserver_that_keeps_failing_is_not_asked_again(gateway):
 
 
 def test_a_batch_that_neither_takes_is_an_error(gateway):
-    gateway.regionserver.fail_next, gateway.hbase.down = [None], True
+    gateway.regionserver.fail_next, gateway.hbase.down = [None] * len(BATCHES), True
     with pytest.raises(HbaseUnavailable):
         put(gateway)
