@@ -53,7 +53,8 @@ def test_disks_have_free_space(host: Any, node: LiveNode) -> None:
 def test_data_is_on_the_persistent_disk(host: Any) -> None:
     """If there is one. A host that had data before the disk moves the data at its next start."""
     path = "/etc/systemd/system/primetime-disk.service"
-    if unit := host.check_output("test ! -e %s || cat %s", path, path):
+    if host.run_test("test -e %s", path).rc == 0:
+        unit = host.check_output("cat %s", path)
         [command] = [line for line in unit.splitlines() if line.startswith("ExecStart=")]
         folders = command.split()[2:]
         assert [folder for folder in folders if host.run("mountpoint -q %s", folder).rc] == []
