@@ -18,8 +18,9 @@ from pyinfra.api.config import Config
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.facts.files import File
+from pyinfra.operations import files
 
-from primetime.converge.engine.joined_commands import MOST_COMMANDS, join
+from primetime.converge.engine.joined_commands import MOST_COMMANDS, join, joined
 from primetime.converge.facts.fast_ssh import ATTEMPTS, SMALL_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.core.remote_shell import RemoteShell
@@ -252,3 +253,18 @@ def test_files_are_read_in_few_round_trips_and_again_after_a_change(with_real_sh
     command.execute(None, SimpleNamespace(connector=connector), {})
     assert [exists(connector, path) for path in paths] == [True, False, True]
     assert connector._shell.tell.call_count == 3
+
+
+@pytest.mark.parametrize(
+    ("kind", "given", "commands"), [(FastSSH, {}, 1), (FastSSH, {"_sudo": True}, 2), (UncachedSSH, {}, 2)]
+)
+def test_an_operation_on_files_is_joined_with_pyinfra_s_defaults(kind, given, commands) -> None:
+    func = files.put._inner  # pyinfra keeps it in the generator's closure, under this name
+
+    def generator():
+        return iter([StringCommand(func.__name__)] * 2)
+
+    data = SimpleNamespace(command_generator=generator, global_arguments=defaults() | given)
+    with joined(SimpleNamespace(connector=object.__new__(kind)), data):
+        assert len(list(data.command_generator())) == commands
+    assert data.command_generator is generator
