@@ -102,6 +102,7 @@ def test_the_compiled_loops_give_the_results_of_python(shipper: str, tmp_path: P
     (tools / "py.py").symlink_to((tools / "pytest").resolve().with_name("py.py"))
     Path(shipper, "primetime/artifacts").mkdir()
     Path(shipper, "primetime/artifacts/loops.py").write_text("def ensure(): 'The bundle has the library already.'\n")
+    shutil.copytree(REPO / "primetime/backup", Path(shipper, "primetime/backup"))  # which uses the same library
     tests = shutil.copy(REPO / "tests/unit/core/test_loops.py", tmp_path)
     options = ("-q", "-p", "no:cacheprovider", "--assert=plain", "-k", "not AVX2", "--rootdir", str(tmp_path))
     output = arm64.python("-m", "pytest", *options, str(tests), path=f"{shipper}:{tools}")
@@ -127,7 +128,7 @@ def test_each_program_loads_with_its_libraries(program: bundle.Bundle, modules: 
 def test_the_program_that_configures_a_machine_loads(tmp_path: Path) -> None:
     files = config_bundle.files(parse(GRAVITON, "graviton.yml"), tmp_path, lambda _: None)
     path = ":".join(unpack(file.path, tmp_path / file.name) for file in files)
-    modules = "primetime.machines.ec2.self_converge, pyinfra.api, gevent.monkey, paramiko, testinfra"
+    modules = "primetime.machines.ec2.self_converge, pyinfra.api, gevent.monkey, paramiko, testinfra, isal.isal_zlib"
     assert arm64.python("-c", f"import os, {modules}; print(os.uname().machine)", path=path) == "aarch64\n"
 
 
