@@ -24,6 +24,7 @@ from bench import salts
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import qualifier, ulid
 from primetime.core.quantities import count
+from primetime.core.waiting import wait_until
 from primetime.storage.hbase import Cell, Hbase, admin
 
 TABLE = "bench_rowkey"
@@ -210,10 +211,15 @@ def _busiest_region(layout: Layout, stored: list[Event]) -> float:
 def _bytes_stored(regionserver: str) -> float:
     """Return the bytes of the table's files (one replica) from the metrics of the only RegionServer."""
     url = f"http://{regionserver}/jmx?qry=Hadoop:service=HBase,name=RegionServer,sub=Regions"
-    with urllib.request.urlopen(url, timeout=10) as answer:
-        (figures,) = json.load(answer)["beans"]
     of_table = f"_table_{TABLE}_region_"
-    return float(sum(value for key, value in figures.items() if of_table in key and key.endswith("_storeFileSize")))
+
+    def sizes() -> list[int]:
+        with urllib.request.urlopen(url, timeout=10) as answer:
+            figures = [figure for bean in json.load(answer)["beans"] for figure in bean.items()]
+        return [value for key, value in figures if of_table in key and key.endswith("_storeFileSize")]
+
+    # HBase has no metrics while it restarts them to forget closed regions.
+    return float(sum(wait_until(sizes, 60, lambda: f"{regionserver} has no metrics of {TABLE}", every_s=1)))
 
 
 def _best(rounds: list[Measured]) -> list[str]:

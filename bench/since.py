@@ -23,6 +23,7 @@ from typing import Any
 
 from bench.revisions import COMMAND_S, HOUR, Side, revision
 from primetime.cli.ledger import RUNS
+from primetime.core import ssh
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
@@ -142,8 +143,14 @@ def stored(side: Side) -> Took:
         took: Took = {"ledger": side.command("ledger")[:2], "backup": side.command("backup", "--to", place)[:2]}
         size_mb = sum(file.stat().st_size for file in Path(place).rglob("*")) / 1e6
         print(f"{side.name}: the backup has {size_mb:.0f} MB", file=sys.stderr)
-        admin.truncate_table(*gateway_of(live(load(str(side.file)))), "events")
-        took["restore"] = side.command("restore", "--from", place)[:2]
+        inventory = live(load(str(side.file)))
+        on_collector = partial(ssh.run, inventory.located[PATH[0]].ssh_config, PATH[0])
+        on_collector(f"systemctl stop {SHIPPER}")  # it would fill the table with the segments that it still has
+        try:
+            admin.truncate_table(*gateway_of(inventory), "events")
+            took["restore"] = side.command("restore", "--from", place)[:2]
+        finally:
+            on_collector(f"systemctl start {SHIPPER}")
     time.sleep(FLUSHED_S)
     return took
 
