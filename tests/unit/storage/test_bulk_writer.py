@@ -1,6 +1,7 @@
 """Many cells go directly to the RegionServers, and through the gateway if that fails."""
 
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
@@ -46,3 +47,15 @@ def test_a_batch_that_neither_takes_is_an_error(gateway):
     gateway.regionserver.fail_next, gateway.hbase.down = [None] * len(BATCHES), True
     with pytest.raises(HbaseUnavailable):
         put(gateway)
+
+
+def test_several_batches_are_sent_before_the_first_is_awaited():
+    steps = []
+
+    def start_put(table, rows):
+        steps.append("sent")
+        return lambda: steps.append("awaited")
+
+    client = SimpleNamespace(start_put=start_put, close=lambda: None)
+    put_all(SimpleNamespace(direct=lambda: client), "events", BATCHES[:4])
+    assert steps == ["sent", "sent", "sent", "awaited", "sent", "awaited", "awaited", "awaited"]
