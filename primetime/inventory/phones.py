@@ -9,7 +9,6 @@ import socket
 import time
 from typing import TYPE_CHECKING, Any
 
-from primetime.certificates import own_authority, pem
 from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
@@ -48,6 +47,8 @@ def lacks_https(topology: Topology) -> bool:
 
 def trust(topology: Topology) -> Trust | None:
     """What clients must trust to connect to the collectors by HTTPS; None without HTTPS."""
+    from primetime.certificates import own_authority, pem  # imported late, because it slows every start
+
     source = certificate(topology)
     if source == "own":
         return Trust(own_authority.authority().pem)

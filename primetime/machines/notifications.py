@@ -27,7 +27,6 @@ from primetime.rolespec.settings import from_data, settings_classes
 from primetime.topology import Topology
 from primetime.topology.notify import CHANGE, INTEGRATIONS
 from primetime.topology.secrets import topology as stored
-from primetime.verify.prometheus_text import samples
 
 ANSWER_S = 30.0  # of a channel, after Alertmanager's group wait
 _COUNTERS = {
@@ -127,6 +126,8 @@ class Alertmanager:
 
     def _counters(self) -> Counter[tuple[str, str]]:
         """(integration, key of `_COUNTERS`) → Alertmanager's count."""
+        from primetime.verify.prometheus_text import samples  # imported late, because it loads all of verify
+
         with self._answering() as (address, port):
             found = samples(address, port)
         return Counter(

@@ -19,8 +19,16 @@ MODULES = (
 )
 
 
-@pytest.mark.parametrize("module", MODULES)
-def test_a_start_imports_no_library_of_an_optional_part(module: str) -> None:
+def loaded_by(module: str) -> set[str]:
     program = f"import sys, {module}; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert OPTIONAL & set(done.stdout.split()) == set()
+    return set(done.stdout.split())
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_a_start_imports_no_library_of_an_optional_part(module: str) -> None:
+    assert OPTIONAL & loaded_by(module) == set()
+
+
+def test_converge_starts_without_what_only_a_change_needs() -> None:
+    assert {"pyinfra", "cryptography.x509", "primetime.verify"} & loaded_by("primetime.cli.converge") == set()
