@@ -48,6 +48,12 @@ def warehouse() -> Iterator[PostgresServer]:
     server.remove()
 
 
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The warehouse's Parquet files, which must last as long as it does."""
+    return tmp_path_factory.mktemp("warehouse")
+
+
 def tables(server: PostgresServer) -> dict[str, list[Any]]:
     with server.connect() as postgres:
         return {table: postgres.execute(f"SELECT * FROM {table} ORDER BY 1, 2").fetchall() for table in swap.TABLES}
@@ -60,21 +66,21 @@ def spark() -> Iterator[Path]:
         yield wheels(SPARK.lock, builder=SPARK.builder)
 
 
-def test_both_engines_give_the_same_rows(warehouse: PostgresServer, tmp_path: Path, spark: Path) -> None:
+def test_both_engines_give_the_same_rows(warehouse: PostgresServer, folder: Path, spark: Path) -> None:
     declared: dict[str, Any] = {"audiences": AUDIENCES, "suggestions": Suggestions(OPENED, (ITEM, ITEM))}
-    settle(config(warehouse, tmp_path, **declared), [*SHOWS, "quiz-1"])
+    settle(config(warehouse, folder, **declared), [*SHOWS, "quiz-1"])
     by_duckdb = tables(warehouse)
     assert all(by_duckdb.values())
-    assert settle(config(warehouse, tmp_path, spark=spark, **declared), []).wrong == {}
+    assert settle(config(warehouse, folder, spark=spark, **declared), []).wrong == {}
     assert tables(warehouse) == by_duckdb
 
 
 def test_without_java_it_says_so_and_changes_nothing(
-    warehouse: PostgresServer, tmp_path: Path, spark: Path, monkeypatch: pytest.MonkeyPatch
+    warehouse: PostgresServer, folder: Path, spark: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    settle(config(warehouse, tmp_path), [SHOWS[0]])
+    settle(config(warehouse, folder), [SHOWS[0]])
     before = tables(warehouse)
-    monkeypatch.setenv("JAVA_HOME", str(tmp_path))
+    monkeypatch.setenv("JAVA_HOME", str(folder))
     with pytest.raises(PrimetimeError, match=r"Spark: .*all tables are as they were"):
-        settle(config(warehouse, tmp_path, spark=spark), [SHOWS[1]])
+        settle(config(warehouse, folder, spark=spark), [SHOWS[1]])
     assert tables(warehouse) == before
