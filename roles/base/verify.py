@@ -55,8 +55,9 @@ def test_data_is_on_the_persistent_disk(host: Any) -> None:
     path = "/etc/systemd/system/primetime-disk.service"
     if host.run_test("test -e %s", path).rc == 0:
         unit = host.check_output("cat %s", path)
-        [command] = [line for line in unit.splitlines() if line.startswith("ExecStart=")]
-        folders = command.split()[2:]
+        commands = [line for line in unit.splitlines() if line.startswith("ExecStart=")]
+        assert len(commands) == 1, f"{path} has {len(commands)} commands"
+        folders = commands[0].split()[2:]
         assert [folder for folder in folders if host.run("mountpoint -q %s", folder).rc] == []
 
 
