@@ -12,7 +12,9 @@ LUA = (f"collector: {CONVERGED}Copy the Lua modules", RESTART)
 
 BREAKS = {
     "is live": changed(f"{CONF}/nginx.conf", "s#= /live#= /alive#", *NGINX, reload=RELOAD),
-    "is ready for traffic": changed(f"{CONF}/nginx.conf", "s#= /ready#= /not-ready#", *NGINX, reload=RELOAD),
+    "is ready for traffic": changed(
+        f"{CONF}/nginx.conf", "s#= /ready#= /not-ready#", *NGINX, "collector: is ready for https traffic", reload=RELOAD
+    ),
     "is ready for https traffic": Break(
         f"cp -p {PEM} /run/broken-certificate.pem && cd $(mktemp -d) && openssl req -x509 -newkey ec -pkeyopt "
         "ec_paramgen_curve:P-256 -nodes -keyout key -out certificate -days 90 -subj /CN=x "
@@ -60,7 +62,11 @@ BREAKS = {
         ("collector: primetime-collector has its declared open file limit",),
     ),
     # lazily: what was opened meanwhile, a segment in its turn, is the same file without the mount
-    "the spool is on its declared volume": Break(f"mount --bind {SPOOL} {SPOOL}", f"umount -l {SPOOL}"),
+    "the spool is on its declared volume": Break(
+        f"mount --bind {SPOOL} {SPOOL}",
+        # they would keep files of the detached mount open
+        f"umount -l {SPOOL} && systemctl restart primetime-collector primetime-shipper",
+    ),
     "the spool has the right owner and mode": mode(
         SPOOL, "2775", "2770", f"collector: {CONVERGED}Make the spool: *", f"shipper: {CONVERGED}Make the spool where *"
     ),

@@ -69,4 +69,4 @@ def test_without_a_demo_there_is_a_clear_error(tmp_path: Path) -> None:
     with topology(tmp_path, "test-reset-none") as none:
         refused = none.run("demo", "reset", check=False)
     assert refused.returncode == 1
-    assert "there is no test-reset-none to reset: bin/primetime demo -t" in refused.stderr
+    assert "test-reset-none is not running: start it with bin/primetime demo -t" in refused.stderr

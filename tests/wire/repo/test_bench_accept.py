@@ -43,7 +43,7 @@ def test_each_step_of_the_ladder_answers_and_only_the_last_two_write() -> None:
 def test_a_server_that_loses_acknowledged_updates_fails_the_measurement() -> None:
     accept.ready()
     case = accept.Case("liar", lambda: servers.plain(None), batch=1, connections=4, core=None)
-    with pytest.raises(PrimetimeError, match="acknowledged and only 0 stored"):
+    with pytest.raises(PrimetimeError, match="acknowledged, but only 0 stored"):
         accept.measure(case, 1)
 
 
