@@ -50,7 +50,10 @@ BREAKS = {
         "printf '%s\\n' User=www-data Group=primetime-spool",
         "collector: the configuration is valid",
         "collector: is ready for traffic",
-        after=f"chown -R collector {SPOOL}",
+        "collector: is ready for https traffic",
+        f"collector: {CONVERGED}*certificate*",
+        files=f"chown www-data {PEM}",
+        after=f"chown -R collector {SPOOL} {PEM}",
     ),
     "the web server cannot connect to the store": Break(
         "nft delete table inet primetime_users", "systemctl reload primetime-firewall"
