@@ -19,7 +19,7 @@ from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.bulk_writer import put_all
-from primetime.storage.tables import erasures
+from primetime.storage.tables import erasures, restored_shows
 from primetime.storage.tables.erasures import Erasures
 
 __all__ = [
@@ -116,8 +116,10 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
         put_all(hbase, table, map(by_row, map(counted, kept)))
         return replace(part, cells=digest.cells, digest=digest.text())
 
-    shows = {show: put("events", show, part) for show, part in backup.shows.items()}
-    tables = {}
+    shows, tables = {}, {}
+    for show, part in backup.shows.items():
+        with restored_shows.writing(hbase, show):
+            shows[show] = put("events", show, part)
     for table in ("deadletters", "ledger"):
         if table == "deadletters" or not damage:  # the ledger must not count events that are missing
             tables[table] = put(table, "", backup.tables[table])

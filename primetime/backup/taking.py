@@ -22,7 +22,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.progress import Progress
 from primetime.storage.classify import Rejected, select
 from primetime.storage.hbase import Hbase
-from primetime.storage.tables import erasures
+from primetime.storage.tables import erasures, restored_shows
 from primetime.storage.tables.dead_letters import REPLAYED
 
 _STORED = b"stored:"
@@ -141,7 +141,7 @@ class Run:
     def _states(self, ledger: Iterable[StoredCell], letters: Iterable[StoredCell]) -> dict[str, str]:
         """Return {show: digest}. A show that the store does not know any more gets another digest too."""
         facts: dict[str, list[bytes]] = {show: [] for show in self._last.shows}
-        restored_ms = 0  # a restore adds events, and may leave the ledger's counts as they were
+        restored_ms = 0  # the only sign of a restore by a version without `restored_shows`
         for segment, name, number, at_ms in ledger:
             if name.startswith(_STORED):
                 facts.setdefault(name.removeprefix(_STORED).decode(), []).append(segment + b"=" + number)
@@ -151,6 +151,8 @@ class Run:
             values = {name: value for _, name, value, _ in row}
             if REPLAYED in values and not isinstance(event := select(values.get(b"event", b"")), Rejected):
                 facts.setdefault(event["show"], []).append(row[0][0])
+        for show, version in restored_shows.versions(self._hbase).items():
+            facts.setdefault(show, []).append(version)
         common = b"".join([b"%d" % restored_ms, *sorted(self._erased.viewers.hashes)])
         return {
             show: sha256(b"\n".join([common, b"%d" % self._erased.shows.get(show, -1), *lines])).hexdigest()

@@ -20,7 +20,7 @@ from primetime.storage.hbase import Hbase
 
 TABLE = "forgotten"
 SALT = b"salt"  # row that holds the topology's name, so that a recreated store produces the same hashes
-VIEWER = b"viewer:"  # prefix of a viewer's row key, followed by the hash; erasures.py describes the other rows
+VIEWER = b"viewer:"  # starts a viewer's row key, before the hash; other rows: erasures.py, restored_shows.py
 TABLE_POLL_S, FILE_POLL_S = 20.0, 1.0  # HBase lanes poll the table, other lanes poll the file
 PROPAGATION_S = TABLE_POLL_S + FILE_POLL_S + 10  # time until every healthy lane has a new entry
 

@@ -11,12 +11,12 @@ import pytest
 from primetime.archive.places import Folder
 from primetime.backup import drills, erasure_log, snapshot
 from primetime.backup.taking import Options, Shrunk
-from primetime.backup.vault import Vault
+from primetime.backup.vault import Damaged, Vault
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.ledger import dead_letters
 from primetime.storage.hbase import HbaseUnavailable
 from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import erasures
+from primetime.storage.tables import erasures, restored_shows
 from primetime.storage.tables.dead_letters import DeadLetter
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, SOURCE, TOPOLOGY, Store, back_up, restored
@@ -49,7 +49,8 @@ def contents(folder: Path) -> dict[Path, bytes]:
 def test_restored_cells_equal_the_original_ones(store: Store, vault: Vault) -> None:
     backup = back_up(store, vault).backup
     assert (backup.events, snapshot.read(vault, TOPOLOGY)) == (20, backup)
-    assert restored(vault).tables == store.tables
+    for table in ("events", "deadletters", "ledger"):
+        assert restored(vault).tables[table] == store.tables[table]
     assert snapshot.compare(restored(vault), backup, quiet) == []
 
 
@@ -151,6 +152,27 @@ def test_a_store_whose_restore_was_interrupted_is_refused(store: Store, vault: V
     half.tables["ledger"].clear()
     with pytest.raises(Shrunk, match="ledger"):
         back_up(half, vault)
+
+
+def test_events_of_a_failed_restore_are_in_the_next_backup(store: Store, vault: Vault) -> None:
+    old, new = back_up(store, vault).backup, Store()
+    back_up(new, vault, options=Options(accept_loss=True))
+    vault.place.remove(old.shows[SHOWS[0]].pieces[0])
+    with pytest.raises(Damaged):
+        snapshot.restore(new, vault, old, quiet)
+    assert back_up(new, vault).backup.events == 10
+    assert restored(vault).events() == new.events()
+    assert SHOWS[1] not in shows_read(new, vault)
+
+
+def test_events_restored_between_a_backup_and_ctrl_c_are_in_the_next_backup(store: Store, vault: Vault) -> None:
+    [event] = Store().ship(SHOWS[0], "ben")
+    with pytest.raises(KeyboardInterrupt), restored_shows.writing(store, SHOWS[0]):
+        back_up(store, vault)
+        store.store(event)
+        raise KeyboardInterrupt
+    assert shows_read(store, vault) == {SHOWS[0]}
+    assert event in restored(vault).events()
 
 
 def test_an_accepted_loss_prunes_nothing_and_is_noted(store: Store, vault: Vault) -> None:

@@ -1,0 +1,42 @@
+"""The shows into which a restore has written events, as rows of the table `forgotten`.
+
+A restore that fails leaves no trace in the ledger. These rows tell the next backup to read its shows.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables.forgotten import TABLE
+
+_PREFIX, _WRITING = b"restored:", b"writing"
+
+
+@contextmanager
+def writing(hbase: Hbase, show: str) -> Iterator[None]:
+    """Mark a show while its events are written. The mark stays after an error, since a write may still arrive."""
+    _mark(hbase, show, _WRITING)
+    yield
+    _mark(hbase, show, _new_version())
+
+
+def versions(hbase: Hbase) -> dict[str, bytes]:
+    """Show → a value that changes with each restore. It changes with each call while the restore is unfinished."""
+    return {
+        row.removeprefix(_PREFIX).decode(): _new_version() if value == _WRITING else value
+        for row, _, value, _ in hbase.scan(TABLE, _PREFIX, _PREFIX[:-1] + b";")
+    }
+
+
+def _new_version() -> bytes:
+    return secrets.token_hex(8).encode()
+
+
+def _mark(hbase: Hbase, show: str, value: bytes) -> None:
+    row = _PREFIX + show.encode()
+    last_ms = max((at_ms for *_, at_ms in hbase.scan(TABLE, row, row + b"\0")), default=0)  # maybe of another clock
+    hbase.put(TABLE, {row: [(b"version", value, max(time.time_ns() // 1_000_000, last_ms + 1))]})
