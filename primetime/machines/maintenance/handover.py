@@ -18,7 +18,8 @@ TOOL = "/opt/primetime/bin/java-tool"
 HA = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin"
 BEFORE = "/var/lib/primetime-before.tar"  # the host's files from before the roll
 MOVED = "/var/lib/hbase/moved-regions"
-MOVE_S = 300.0
+STEP_S = 300.0
+MOVE_S = 1800.0  # for all regions of a host; HBase has its own limit for each
 
 
 def leads(inventory: Inventory, node: NodeSpec) -> list[str]:
@@ -35,13 +36,12 @@ def leads(inventory: Inventory, node: NodeSpec) -> list[str]:
 
 def hand_over(inventory: Inventory, node: NodeSpec) -> None:
     """Move the host's regions and its role of active NameNode to other hosts, if there are any."""
-    run = _shell(inventory, node)
     others = [each.name for each in inventory.topology.in_group("hdfs_namenode") if each.name != node.name]
     if "hdfs_namenode" in node.groups and others and is_active_namenode(inventory, node):
-        run(f"{HA} -failover {node.name} {others[0]}")
+        _shell(inventory, node)(f"{HA} -failover {node.name} {others[0]}")
     if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
         try:
-            run(f"{MOVER} -r {node.name} -o unload -m 8 -f {MOVED}")
+            _shell(inventory, node, MOVE_S)(f"{MOVER} -r {node.name} -o unload -m 8 -f {MOVED}")
         except PrimetimeError as error:
             raise PrimetimeError(
                 f"{node.name}: HBase could not move all regions to other hosts ({error}): the log of the active HBase "
@@ -52,7 +52,7 @@ def hand_over(inventory: Inventory, node: NodeSpec) -> None:
 def return_regions(inventory: Inventory, node: NodeSpec) -> None:
     """Move the host's regions back to it: on a single RegionServer, the loss of that host would stop everything."""
     if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
-        _shell(inventory, node)(loading(node))
+        _shell(inventory, node, MOVE_S)(loading(node))
 
 
 def loading(node: NodeSpec) -> str:
@@ -82,9 +82,9 @@ def bring_back_files(inventory: Inventory, node: NodeSpec) -> None:
     )
 
 
-def _shell(inventory: Inventory, node: NodeSpec) -> Callable[[str], str]:
+def _shell(inventory: Inventory, node: NodeSpec, within_s: float = STEP_S) -> Callable[[str], str]:
     config = inventory.located[node.name].ssh_config
-    return lambda script: ssh.run(config, node.name, script, MOVE_S)
+    return lambda script: ssh.run(config, node.name, script, within_s)
 
 
 def is_active_namenode(inventory: Inventory, node: NodeSpec) -> bool:
