@@ -45,7 +45,8 @@ def crash(service: str) -> str:
     unit = shlex.quote(f"primetime-{service.removeprefix('primetime-').removesuffix('.service')}.service")
     return f"""
         if ! {_RUNNING} | grep -qxF {unit}; then
-            echo {unit} is not running: choose from $({_RUNNING} | sed -n 's/^primetime-\\(.*\\).service/\\1/p') >&2
+            others=$({_RUNNING} | sed -n 's/^primetime-\\(.*\\).service/\\1/p')
+            echo {unit} is not running${{others:+: choose from $others}} >&2
             exit 1
         fi
         systemctl kill --signal KILL {unit}

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from primetime.core.paths import REPO
+from primetime.inventory.providers import driver_for
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
@@ -43,6 +44,9 @@ class Walked(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.group}: {self.sentence}"
+
+
+unrepaired: dict[str, Walked] = {}  # by topology; each later test would wait in vain
 
 
 def walked() -> dict[str, list[Walked]]:
@@ -209,9 +213,24 @@ def names_exactly(cli: Cli, topology: str, group: str, sentence: str) -> None:
     def named(code: int, failed: list[dict[str, str]]) -> bool:
         return code == 3 and any(map(is_it, failed)) and all(is_it(broken) or follows(broken) for broken in failed)
 
+    assert topology not in unrepaired, f"not run, since this was not repaired: {unrepaired[topology]}"
     try:
         do(wrong.how, cli, node)
         until(named, cli)
     finally:
-        do(wrong.mend, cli, node)
-        until(whole, cli, "--node", node)
+        try:
+            do(wrong.mend, cli, node)
+            until(whole, cli, "--node", node)
+        except AssertionError:
+            unrepaired[topology] = Walked(group, sentence)
+            restart_and_converge(cli, node)
+            del unrepaired[topology]
+            raise
+
+
+def restart_and_converge(cli: Cli, node: str) -> None:
+    """Repair a host for the next test. Most faults are files in /run."""
+    driver = driver_for(load(str(cli.topology)))
+    driver.reboot_node(next(each for each in driver.list_nodes() if each.name == node))
+    cli.run("converge")
+    until(whole, cli)

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -141,7 +142,8 @@ def test_regions_have_split_and_were_compacted(evening: Evening) -> None:
     inventory, group = evening.inventory, "hbase_regionserver"
     name = "Hadoop:service=HBase,name=RegionServer,sub=Server"
     cells = sum(
-        health.bean(inventory, node, group, name)["compactedCellsCount"] for node in inventory.topology.in_group(group)
+        wait_for(partial(health.bean, inventory, node, group, name), "it has metrics")["compactedCellsCount"]
+        for node in inventory.topology.in_group(group)
     )
     print(f"{evening.first_regions} regions became {count_regions(inventory)}; {cells:,} cells were compacted")
     assert count_regions(inventory) > evening.first_regions and cells > UPDATES

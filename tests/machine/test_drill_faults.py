@@ -62,6 +62,7 @@ def test_a_killed_service_starts_again_and_an_unknown_one_is_named(topology: Top
         before = int(ssh.run(config, HOST, restarts))
         changes.crash("collector", HOST)
         wait_for(lambda: int(ssh.run(config, HOST, restarts)) > before, "systemd restarts it", CLUSTER_S)
+        ssh.run(config, HOST, "systemctl start primetime-collector")  # waits for the end of that start
         with pytest.raises(PrimetimeError, match=r"primetime-redis.service is not running: choose from .*collector"):
             changes.crash("redis", HOST)
 

@@ -162,9 +162,10 @@ def test_archived_logs_stay_in_the_archive(logs: Logs, tmp_path: Path) -> None:
     assert "to-be-archived" in logs.cli.run("archive", "read", "logs", "--from", str(tmp_path)).stdout
 
 
-def test_a_stopping_host_first_sends_the_last_lines_of_its_daemons(logs: Logs) -> None:
+def test_a_stopping_host_first_sends_the_last_lines_of_its_daemons(logs: Logs, request: pytest.FixtureRequest) -> None:
     driver = driver_for(load(str(logs.cli.topology)))
     driver.stop_node(next(node for node in driver.list_nodes() if node.name == TALKER))
+    request.addfinalizer(lambda: logs.cli.run("up", "--yes"))
     said = (
         f"journalctl -D {STORE_FOLDER} --quiet -o cat _HOSTNAME={TALKER} -g 'Stopped primetime-redis.service' || true"
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 import fcntl
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import urllib.request
@@ -164,7 +165,7 @@ def test_a_box_with_missing_files_is_repaired(cli: Cli, driver: Any, node: Any) 
 @pytest.mark.parametrize(
     ("provider", "brings"),
     [
-        ("libvirt", "apt-get install vagrant-libvirt"),
+        ("libvirt", "apt-get install -y (vagrant-libvirt|libvirt-daemon-system)"),
         ("vmware_desktop", "vagrant plugin install vagrant-vmware-desktop"),
         ("virtualbox", "install VirtualBox, so that VBoxManage is on the PATH"),
     ],
@@ -177,7 +178,7 @@ def test_a_missing_provider_is_refused_with_the_command_that_installs_it(
     path = tmp_path / "test-vagrant-none.yml"
     path.write_text(TOPOLOGY.replace(NAME, "test-vagrant-none").replace("vagrant:lxc", f"vagrant:{provider}"))
     refused = Cli(path).run("up", "--yes", check=False)
-    assert (refused.returncode, brings in refused.stderr) == (1, True), refused.stderr
+    assert refused.returncode == 1 and re.search(brings, refused.stderr), refused.stderr
     assert gone("test-vagrant-none") == []
 
 

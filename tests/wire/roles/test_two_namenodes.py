@@ -81,6 +81,7 @@ def test_two_namenodes_have_all_data_of_the_first_one_and_either_can_fail(machin
     second.prepare("paired")
     second.start(NAMENODE, RPC)
     first.run(ADMIN, "-transitionToActive", first.address)
+    first.run("org.apache.hadoop.hdfs.tools.DFSAdmin", "-fs", alone, "-safemode", "wait")
     first.run(SHELL, "-fs", "hdfs://primetime", "-mkdir", "/between")
 
     first.running[-1].kill()
