@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO
+from primetime.core.waiting import scale_by_load
 from primetime.rehearsal.plan import Plan
 from tests.conftest import Demo
 from tests.fault import results
@@ -64,7 +65,7 @@ def test_nothing_acknowledged_is_lost(cluster: Cluster, fault: Fault) -> None:
         finally:
             fault.undo(cluster)
         ended = time.monotonic() if fault.lasts_s else began
-        wait_for(lambda: fault.recovered(cluster), f"recovery after: {fault}", fault.recovers_within_s)
+        wait_for(lambda: fault.recovered(cluster), f"recovery after: {fault}", scale_by_load(fault.recovers_within_s))
         recovered_s = time.monotonic() - ended
         certificate = rehearsal.certificate()
         assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.said[-5:]

@@ -7,7 +7,6 @@ Three of these faults run in `bin/primetime test`, all of them with `--all`.
 
 from __future__ import annotations
 
-import os
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 from redis import Redis
 from redis.sentinel import MasterNotFoundError
 
+from primetime.core.waiting import scale_by_load
 from primetime.inventory.providers import driver_for
 from roles.hdfs.settings import HdfsNamenode
 from roles.java.deploy import TOOL
@@ -26,7 +26,6 @@ from tests.support.waiting import wait_for
 
 HOST_LOST_S = 60  # until every region answers again
 PROCESS_KILLED_S = 20
-BUSY = 8.0  # load of a machine that measures nothing
 REPLACED_S = 1800.0  # a new host is made and converged meanwhile
 
 
@@ -57,7 +56,7 @@ def nothing_is_missing(rehearsal: Rehearsal, cluster: Store, fault: str, back_s:
 def regions_back_s(cluster: Store, within_s: float) -> float:
     """How long it takes until every region answers; on a machine with other work, up to ten times what is promised."""
     began = time.monotonic()
-    wait_for(cluster.serves, "every region answers", within_s * (1 if os.getloadavg()[0] < BUSY else 10))
+    wait_for(cluster.serves, "every region answers", scale_by_load(within_s))
     return time.monotonic() - began
 
 
