@@ -27,7 +27,7 @@ CHECKS = (
     ("format", ["ruff", "format", "-q", "--check", "."]),
     ("types", ["mypy"]),
 )
-# Folders of tests/, by cost. Each takes at most 90 minutes with --all, on 2 cores.
+# Folders of tests/, by cost.
 GROUPS = {
     "unit": "functions, without hosts or servers",
     "wire": "programs against real servers on this machine",
