@@ -72,4 +72,4 @@ def test_verify_reports_a_group_without_a_leader_once(quorum: Cli) -> None:
             quorum.ssh(node, "systemctl", "start", "primetime-zookeeper")
     wait_for(lambda: len(leaders(quorum)) == 1, "a leader again")
     promises = [broken["promise"] for broken in done["failed"] + done["following"]]
-    assert sum("one host of its group" in promise for promise in promises) == 1
+    assert sum("exactly one listener" in promise for promise in promises) == 1
