@@ -32,6 +32,7 @@ def new_event(number: int) -> bytes:
 
 
 def test_nothing_is_missing_from_the_demo(demo: Demo) -> None:
+    demo.run("rehearse", "--updates", "100000", "--in", "2s")  # another test may have reset the demo
     said = demo.json("ledger")
     assert said["problems"] == []
     assert said["totals"]["stored"] >= 100_000
