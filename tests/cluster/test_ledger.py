@@ -106,8 +106,8 @@ def flip(sealed: Sealed, thrift: tuple[str, int]) -> None:
     sealed.python(FLIP)
 
 
-def misplace(sealed: Sealed, thrift: tuple[str, int]) -> None:
-    cells = {b"state": b"open", b"bytes": b"99999999"}
+def misplace(sealed: Sealed, thrift: tuple[str, int], position: bytes = b"many") -> None:
+    cells = {b"state": b"open", b"bytes": position}
     now_ms = time.time_ns() // 1_000_000
     Hbase(*thrift).put("ledger", {sealed.name.encode(): [(name, value, now_ms) for name, value in cells.items()]})
 
@@ -160,3 +160,11 @@ def test_certificate_and_ledger_name_a_planted_defect_until_it_is_repaired(
     wait_for(lambda: problems(demo) == {}, "the segment to be shipped after all", CLUSTER_S)
     assert demo.json("rehearse", "--check", sealed.run)["missing"] == 0
     demo.run("ledger", "reconcile", "--apply")  # Redis had gone past the segment
+
+
+@pytest.mark.long
+def test_a_segment_that_is_shorter_than_its_position_is_shipped_again(demo: Demo, thrift: tuple[str, int]) -> None:
+    with not_shipped(demo) as sealed:
+        misplace(sealed, thrift, b"99999999")
+    wait_for(lambda: demo.json("rehearse", "--check", sealed.run, check=False)["missing"] == 0, "all ids", CLUSTER_S)
+    assert problems(demo) == {}

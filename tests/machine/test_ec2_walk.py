@@ -67,6 +67,9 @@ def test_the_page_with_all_groups_of_production(walk: Walk) -> None:
     page.run("primetime up --yes")
     assert (stopped.state, stopped.public_ip != old_address) == ("running", True)
     events += sum(sent) + walk.rehearse("primetime rehearse --updates 1e4 --wait 10m")
+    Cluster.wait_until(
+        lambda: "failed" not in page.run("primetime verify --node store-2 >&2 || echo failed"), "store-2 does not start"
+    )
     assert walk.result("primetime verify")["failed"] == []
     walk.finish(events)
 
