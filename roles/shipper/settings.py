@@ -28,7 +28,7 @@ class Shipper(RoleSettings):
     redis_grace_s: float = 600.0  # time that a segment waits for Redis; then counts are recomputed from HBase
     redis_keep_s: float = 30.0  # time that a counted segment stays, for a replica that takes over; 0 without replicas
     warehouse_lanes: int = 2  # processes for the warehouse, if there is one; each uses a core of its host
-    warehouse_batch_events: int = 30_000  # per request, which takes PostgreSQL about 0.4 s
+    warehouse_batch_events: int = 30_000  # sent in calls of 1 MB; they take PostgreSQL about 0.4 s
     warehouse_grace_s: float = 600.0  # time that a segment waits for the warehouse; then shows are rebuilt from HBase
     poll_active_ms: int = 20
     poll_idle_ms: int = 100

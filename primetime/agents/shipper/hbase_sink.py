@@ -31,7 +31,7 @@ from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_reader import Fault, SegmentReader
+from primetime.storage.spool.segment_reader import MAX_READ_BYTES, Fault, SegmentReader
 from primetime.storage.spool.segment_stream import GRACE_PERIOD_S
 from primetime.storage.tables.batch import Batch
 from primetime.storage.tables.dead_letters import MAX_PER_SOURCE, DeadLetters
@@ -279,8 +279,9 @@ class HbaseSink:
     def _read_batch(self, scanned: _Segments) -> Batch | None:
         """Read the next batch. Sources take turns, and each source's segments are read in order."""
         batch = Batch(self._forgotten.now()) if self._forgotten else Batch()
+        size = 0
         for segment in self._round_robin():
-            if batch.events >= self._batch_events:
+            if batch.events >= self._batch_events or size >= MAX_READ_BYTES // 2:
                 break
             shipment = self._shipments[segment]
             if shipment.ended:
@@ -296,6 +297,7 @@ class HbaseSink:
                 batch.add(segment, [], fault=Fault(shipment.row.bytes, reason))
                 continue
             records = reader.read(state, self._batch_events - batch.events)
+            size += records[-1].end - records[0].payload_at if records else 0
             if records or reader.ended:
                 batch.add(segment, records, finished=reader.finished, fault=reader.fault)
         return batch if batch.progress else None

@@ -30,7 +30,7 @@ from primetime.storage.warehouse.client import (
 
 @dataclass(frozen=True)
 class Batch:
-    """A move, with its events as text in pieces of a few MB."""
+    """A move, with its events as text in pieces of about 1 MB."""
 
     start: str
     end: str
@@ -73,7 +73,7 @@ class WarehouseSink(PositionedSink[Batch]):
             return Batch(move.start, move.end, move.gap, len(events), pieces(events))
 
     def apply(self, source: str, batch: Batch) -> Applied | str | None:
-        """Store a batch, usually in one call. Events stored before the position moves are deduplicated on a retry."""
+        """Store a batch, one call for each piece. Events stored before the position moves are not stored twice."""
         *first, last = batch.pieces or [b""]
         with self._connected() as connection:
             results = [store(connection, source, piece) for piece in first]

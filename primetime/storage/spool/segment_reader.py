@@ -18,7 +18,7 @@ UNREADABLE_S = 10.0  # a transient volume error ends within this time; a bad blo
 _CHUNK_MIN = 16 * 1024  # small, because an idle segment is polled many times a second
 _CHUNK_MAX = 256 * 1024  # larger chunks do not fit in the CPU cache
 _COUNT_LINES_FROM = 1 << 20  # larger than one group commit in most bursts
-_MAX_READ_BYTES = 16 << 20  # per read: a lane holds several copies, and one event may be 256 KB
+MAX_READ_BYTES = 16 << 20  # per read: a lane holds several copies, and one event may be 256 KB
 
 
 @dataclass(frozen=True)
@@ -98,7 +98,7 @@ class SegmentReader:
 
     def _read(self, state: State, max_events: int, records: list[Record]) -> None:
         """Append to `records`. An appended record counts as read, even if a later read raises."""
-        count, until = 0, self.offset + _MAX_READ_BYTES
+        count, until = 0, self.offset + MAX_READ_BYTES
         self._update_state(state)
         while count < max_events and self.offset < until and not self.ended:
             item = parse(self._buffer, self._at, self._base, self.records + 1, self._unsplit)

@@ -416,3 +416,13 @@ def test_a_lane_leaves_other_lanes_workers_alone(tmp_path: Path) -> None:
     shipper = sink(tmp_path, hbase, owns=lambda segment: segment.worker == 1)
     ship(shipper, lambda: len(Spool(tmp_path).scan()) == 1)
     assert hbase.events() == [event(1)]
+
+
+def test_large_events_of_many_segments_are_not_read_at_once(tmp_path: Path) -> None:
+    large = ',"data":"%s"' % ("x" * 200_000)
+    for number in range(1, 11):
+        Writer(tmp_path, number).write(*(event(number * 100 + each, more=large) for each in range(20))).seal()
+    hbase = MemoryHbase()
+    lane = sink(tmp_path, hbase, batch_events=15_000)
+    ship(lane, empty(tmp_path))
+    assert (len(hbase.events()), lane.report()["batches"]) == (200, 4)
