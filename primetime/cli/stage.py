@@ -47,7 +47,11 @@ SCALES = {False: 1, True: 10}  # by "runs on this machine": there a burst is a t
 
 def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
-    parser.add_argument("--port", type=reading(_port), default=PORT, help=f"port to listen on (default: {PORT})")
+    parser.add_argument(
+        "--port",
+        type=reading(_port),
+        help=f"port to listen on (default: {PORT}; without --public, the next free one if it is in use)",
+    )
     parser.add_argument(
         "--share",
         nargs="?",
@@ -85,11 +89,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print("stopped the live page that `demo` had started; this one replaces it")
     with alone(topology.name), ExitStack() as block:
         addresses = [shared] if shared in (LOOPBACK, EVERY_ADDRESS) else [LOOPBACK, shared]
-        listens = [block.enter_context(listening(where, arguments.port)) for where in addresses if where]
+        port = arguments.port
+        if port is None:  # the address of --public leads to a fixed port
+            port = PORT if arguments.public else background.free_port(PORT)
+        listens = [block.enter_context(listening(where, port)) for where in addresses if where]
         public = (
             Public(arguments.public, _certificate(topology, arguments.public, console)) if arguments.public else None
         )
-        vote_at = f"{arguments.public or f'http://{shared}:{arguments.port}'}/vote" if shared else ""
+        vote_at = f"{arguments.public or f'http://{shared}:{port}'}/vote" if shared else ""
         name, show = topology.name, topology.shows[0]
         prices = price_of(topology), bill(topology), capacity(topology)
         billing = Billing(name, show, scale, vote_at, *prices, topology.brand)

@@ -35,7 +35,7 @@ def start(topology: Topology, first_port: int, proved: bool = False) -> str:
     if (told := there.told()) is None:
         if other := session_state.holder(topology.name):
             raise PrimetimeError(f"the live page is already served by {other}")
-        words = ["stage", "-t", topology.argument, "--port", str(_free_port(first_port)), ATTEND]
+        words = ["stage", "-t", topology.argument, "--port", str(free_port(first_port)), ATTEND]
         words += [PROVED] if proved else []
         told = there.begin("primetime", words)
     return f"{told['url']}#{session_state.StateFile.token_of(topology.name)}"
@@ -68,7 +68,7 @@ def attending(name: str, url: str) -> Iterator[None]:
             looking.join()
 
 
-def _free_port(first: int) -> int:
+def free_port(first: int) -> int:
     """The first free port. Raises PrimetimeError if all are in use."""
     for port in range(first, first + PORTS):
         try:
