@@ -36,12 +36,12 @@ class Lookup:
     def connect(self) -> None:
         """Connect, and schedule a retry on failure. Blocking is acceptable, because the socket is local."""
         connection = pq.PGconn.connect(self._database)
-        if connection.status != pq.ConnStatus.OK:
+        # A new warehouse accepts logins before it has its tables.
+        if connection.status != pq.ConnStatus.OK or connection.prepare(NAME, QUERY).status != pq.ExecStatus.COMMAND_OK:
             logging.warning("PostgreSQL: %s", connection.error_message.decode(errors="replace").strip())
             connection.finish()
             self._loop.call_later(RECONNECT_S, self.connect)
             return
-        connection.prepare(NAME, QUERY)
         connection.nonblocking = 1
         self._connection, self._socket = connection, connection.socket
         self._loop.add_reader(self._socket, self._read)

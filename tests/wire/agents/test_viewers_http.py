@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import socket
 import subprocess
@@ -17,6 +18,8 @@ import pytest
 
 from bench.ports import free_port
 from primetime.agents.audience import swap
+from primetime.agents.audience.lookup import RECONNECT_S, Lookup
+from primetime.agents.audience.serve import missing
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.waiting import wait_for
 
@@ -164,3 +167,18 @@ def test_it_reports_an_unreachable_postgresql_and_recovers(server: PostgresServe
     assert get(port, "/live")[0] == 200
     server.start()
     wait_for(lambda: get(port, "/viewers/anna")[0] == 200, "it answers again")
+
+
+def test_the_first_lookup_works_after_a_login_before_the_table_existed(server: PostgresServer) -> None:
+    async def look_up() -> bytes | None:
+        lookup = Lookup(f"{server.conninfo('app')} password='{server.password}'", missing)
+        with server.connect() as connection:
+            connection.execute("ALTER TABLE answers RENAME TO later")
+            lookup.connect()
+            connection.execute("ALTER TABLE later RENAME TO answers")
+        await asyncio.sleep(RECONNECT_S)  # the loop runs its timers in order
+        answer = asyncio.get_running_loop().create_future()
+        lookup.fetch(b"anna", answer.set_result)
+        return await answer
+
+    assert asyncio.run(look_up()) == b'{"viewer": "anna"}'
