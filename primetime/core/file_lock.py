@@ -16,7 +16,7 @@ from pathlib import Path
 
 from primetime.core import identity, waiting
 from primetime.core.errors import PrimetimeError
-from primetime.core.paths import RUN
+from primetime.core.paths import RUN, STATE
 
 
 @contextlib.contextmanager
@@ -54,8 +54,8 @@ def is_locked_by_other(fd: int) -> bool:
 
 
 def remove_empty(folder: Path) -> None:
-    """Remove an empty folder in /run/primetime, or that folder itself."""
-    if folder == RUN or RUN in folder.parents:
+    """Remove an empty folder in /run/primetime, or that folder itself. That of existing hosts stays: ssh needs it."""
+    if folder == RUN or (RUN in folder.parents and not (STATE / folder.relative_to(RUN)).is_dir()):
         with contextlib.suppress(OSError):
             folder.rmdir()
 

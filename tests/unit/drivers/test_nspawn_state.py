@@ -165,3 +165,14 @@ def test_a_released_lock_is_free_and_leaves_no_file(tmp_path: Path) -> None:
 def test_a_lock_file_that_a_dead_process_left_is_free(tmp_path: Path) -> None:
     (tmp_path / "l").write_text('{"pid": 1, "command": "primetime up"}')
     assert not file_lock.is_locked(tmp_path / "l")
+
+
+@pytest.mark.parametrize("name", ["demo", "removed"])
+def test_the_last_lock_leaves_the_folder_for_ssh_sockets_of_an_existing_network(
+    network: Network, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(file_lock, "STATE", state.STATE)
+    monkeypatch.setattr(file_lock, "RUN", state.RUN)
+    with file_lock.locked(Network(name).run / "stage", "stage"):
+        pass
+    assert Network(name).run.is_dir() == (name == network.name)
