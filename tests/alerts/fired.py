@@ -146,8 +146,9 @@ def stop_the_warehouse(cli: Cli) -> None:
 
 def miss_a_segment(cli: Cli) -> None:
     """Its events are in HBase, and it is gone before the warehouse has taken them."""
+    spool.wait_until_empty(cli)
     stop_the_warehouse(cli)
-    wait_for(lambda: spool.stored(cli), "HBase has it", spool.SEALED_S)
+    wait_for(lambda: spool.stored(cli), "HBase has all of it", spool.SEALED_S)
     cli.ssh(spool.NODE, "systemctl", "stop", "primetime-shipper")
     spool.take_away(cli)
     for _ in range(20):  # a connection each: both workers get some

@@ -71,8 +71,8 @@ def kept(cli: Cli) -> list[str]:
 
 def stored(cli: Cli) -> bool:
     """Whether HBase has every segment whole, and others are waited for."""
-    status = json.loads(cli.ssh(NODE, "cat", "/run/primetime-shipper/status.json"))
-    return bool(segments(cli)) and not status["sinks"]["hbase"]["lag_bytes"]
+    totals = cli.json("ledger", check=False)["totals"]
+    return {Path(name).suffix for name in segments(cli)} == {".sealed"} and not totals["open"] and not totals["waiting"]
 
 
 def slip_in(cli: Cli, folder: Path, content: bytes) -> None:
