@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import shutil
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ import pytest
 from primetime.core.event import ulid
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
+from primetime.rehearsal.record import runs
 from primetime.storage.hbase import Hbase
 from primetime.topology import load
 from tests.conftest import Demo
@@ -24,6 +26,15 @@ from tests.support.waiting import CLUSTER_S, wait_for
 
 SHOW = "quiz-20261121"
 FOLDER = "/var/spool/primetime"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def without_failed_runs_afterwards(demo: Demo) -> Iterator[None]:
+    """The live page of a later test would show the missing events of their certificates."""
+    yield
+    for path in list(runs(load(str(demo.topology))).glob("*/certificate.json")):
+        if json.loads(path.read_text())["missing"]:
+            shutil.rmtree(path.parent)
 
 
 def new_event(number: int) -> bytes:
