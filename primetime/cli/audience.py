@@ -101,6 +101,11 @@ def run_job(inventory: Inventory, words: list[str], progress: Progress) -> dict[
         for complaint in process.stderr:
             progress(complaint.strip())
         output = process.stdout.read()
+    if not output and process.returncode > 128:  # a signal, or ssh's 255
+        raise PrimetimeError(
+            f"the job on the warehouse host was killed, or its connection lost (last line: {complaint.strip()})",
+            hint="if the host is up, give it more memory, or lower warehouse_audience_memory_mb",
+        )
     if not output:
         raise PrimetimeError(
             complaint.strip() or f"the job on the warehouse host exited with code {process.returncode}"

@@ -62,7 +62,7 @@ TOPOLOGY: dict[str, Any] = {
         },
         "side": {"roles": ["zookeeper", "hdfs/datanode"], "count": 2, "memory_mb": 640},
         "redis": {"roles": ["redis"], "count": 1, "memory_mb": 320},
-        "warehouse": {"roles": ["warehouse"], "count": 1, "memory_mb": 256},
+        "warehouse": {"roles": ["warehouse"], "count": 1, "memory_mb": 512},
         "collector": {"roles": ["collector", "shipper"], "count": 1, "memory_mb": 512},
         "watch": {"roles": ["monitoring"], "count": 1, "memory_mb": 256},
     },

@@ -12,7 +12,7 @@ from psycopg.pq import Format
 
 from primetime.storage.classify import Rejected, select
 
-PIECE_BYTES = 1 << 20  # per call: PostgreSQL needs many times as much memory, for each lane of each collector
+PIECE_BYTES = 1 << 20  # per call: PostgreSQL needs about 15 times as much memory, for each lane of each collector
 Connection = psycopg.Connection[Any]
 
 

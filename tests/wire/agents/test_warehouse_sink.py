@@ -16,6 +16,7 @@ from primetime.agents.shipper.positioned_sink import Applied
 from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
 from primetime.storage.spool.directory import Spool
+from primetime.storage.warehouse.client import pieces
 from tests.support import client_reports
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, login, resume, ship_events, write_all_kinds
@@ -216,3 +217,8 @@ def test_client_reports_are_neither_rows_nor_duplicates(tmp_path: Path, server: 
         query = "SELECT (SELECT count(*) FROM events), (SELECT count(*) FROM odd), arrived, resent FROM positions"
         assert connection.execute(query).fetchall() == [(2, 0, 2, 0)]
     assert (status["events"], status["resent"]) == (2, 0)
+
+
+def test_large_events_are_sent_in_calls_of_about_a_megabyte() -> None:
+    """A call of 8 MB takes 127 MB in PostgreSQL."""
+    assert [len(piece) // 250_000 for piece in pieces([b"x" * 250_000] * 10)] == [4, 4, 2]
