@@ -109,7 +109,8 @@ class ActionContext:
         began = time.monotonic()
         while not claim():
             if time.monotonic() > began + deadline_s:
-                raise PrimetimeError(f"timeout after {deadline_s:.0f} s: {what}")
+                causes = {f" ({queue.sink}: {queue.failing})" for queue in self.snapshot().queues if queue.failing}
+                raise PrimetimeError(f"timeout after {deadline_s:.0f} s: {what}{''.join(sorted(causes))}")
             self.sleep(POLL_S)
         return time.monotonic() - began
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from pytest_bdd import given, parsers, scenarios, then, when
 
 from tests.conftest import Demo
@@ -24,8 +25,11 @@ def _(demo: Demo) -> Demo:
 
 
 @when(parsers.parse("{people} people answer"), target_fixture="certificate")
-def _(cluster: Demo, people: str) -> dict[str, Any]:
-    return cluster.json("rehearse", "--updates", people.replace(",", ""), "--in", "5s", "--poll", "q1", check=False)
+def _(cluster: Demo, people: str, request: pytest.FixtureRequest) -> dict[str, Any]:
+    voters = people.replace(",", "")
+    if int(voters) >= 1_000_000:  # they fill the demo's Redis
+        request.addfinalizer(lambda: cluster.run("demo", "reset"))
+    return cluster.json("rehearse", "--updates", voters, "--in", "5s", "--poll", "q1", check=False)
 
 
 @then("each answer was acknowledged")

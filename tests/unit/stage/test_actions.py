@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,7 @@ from primetime.stage import act, actions, scale_actions
 from primetime.stage.director import Director
 from primetime.stage.poller import Billing, Watch
 from primetime.stage.session_state import StateFile, alone
-from primetime.stage.snapshot import ActionState, Proof, Snapshot
+from primetime.stage.snapshot import ActionState, Proof, Queue, Snapshot
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.waiting import wait_for
 
@@ -398,3 +399,11 @@ def test_a_topology_has_one_stage_at_a_time(home: Path) -> None:
     assert not (home / "stage").exists()
     with alone("a-test"):
         pass
+
+
+def test_a_timeout_names_the_error_of_a_store(director: Director, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(actions, "COUNTED_S", 0.3)
+    full = replace(director.snapshot(), queues=(Queue("collector-1", "redis", 5, 1.0, 0, "out of memory"),))
+    director.snapshot = lambda: full
+    director.begin("vote")
+    assert ended(director, "vote").line.endswith("count all votes (redis: out of memory)")
