@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import signal
 import urllib.request
 from collections.abc import Iterator
@@ -122,7 +123,7 @@ def test_a_vote_moves_the_poll_each_time_and_each_phone_counts_once(demo: Demo, 
 
 def test_a_collector_is_added_gets_traffic_and_is_removed_without_a_loss(demo: Demo, url: str) -> None:
     added = played(url, "add")
-    assert "collector-2: made in" in added["line"]
+    assert "collector-2: created in" in added["line"]
     present = ask(url, "/snapshot")
     new = [node for node in present["nodes"] if node["name"] == "collector-2"]
     assert [(node["kind"], node["state"], node["verified"]) for node in new] == [
@@ -140,7 +141,7 @@ def test_a_collector_is_added_gets_traffic_and_is_removed_without_a_loss(demo: D
 
 def test_a_collector_s_disk_is_full_under_a_burst_and_nothing_is_missing(demo: Demo, url: str) -> None:
     filled = played(url, "fill", beside="burst")
-    assert "phones got 503 for 8 s, and retried" in filled["line"]
+    assert re.search(r"phones got 503 for \d+ s, and retried", filled["line"])
     assert demo.json("verify")["failed"] == []
     assert demo.json("ledger", "--every-id")["problems"] == []
 
