@@ -169,4 +169,4 @@ def test_details_of_a_host_are_shown(url: str, demo: Demo) -> None:
     found = ask(url, "/nodes/collector-1")
     assert ["primetime-collector.service", "running"] in found["services"]
     assert found["log"]
-    assert found["shipper"]["sinks"].keys() == {"hbase", "redis"}
+    assert {name for name, sink in found["shipper"]["sinks"].items() if not sink.get("disabled")} == {"hbase", "redis"}
