@@ -68,7 +68,7 @@ class Machine:
         site = rendered(namenodes, journalnodes, self.address).replace("/var/lib/hdfs", str(self.folder))
         for key, ours, here in (
             ("dfs.ha.automatic-failover.enabled", "true", "false"),
-            ("dfs.namenode.safemode.min.datanodes", "1", "0"),
+            ("dfs.namenode.safemode.min.datanodes", "1" if len(namenodes) == 1 else "2", "0"),
             ("dfs.namenode.checkpoint.txns", str(HdfsNamenode().merge_edits), "1"),
         ):
             site = site.replace(f"<name>{key}</name><value>{ours}<", f"<name>{key}</name><value>{here}<")
