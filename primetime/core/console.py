@@ -176,12 +176,12 @@ class Console:
 
     def progress(self, text: str) -> None:
         """Show progress: one changing line on a terminal, plain lines elsewhere."""
-        self._doing = _escaped(text)
         if text:
             self._note(f"{self._stage}: {text}" if self._stage else text)
-        if self.quiet:
-            return
         with self._one_at_a_time:
+            self._doing = _escaped(text)
+            if self.quiet:
+                return
             if self._is_structured:
                 print(json.dumps({"stage": self._stage, "step": self._doing}), file=sys.stderr, flush=True)
             elif self._live:

@@ -2,6 +2,8 @@
 
 import json
 import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -50,3 +52,13 @@ def test_a_program_reads_each_step_as_json(capsys, monkeypatch):
         console.progress("redis-1: starting")
     steps = [json.loads(line) for line in capsys.readouterr().err.splitlines()]
     assert steps == [{"stage": "hosts", "step": ""}, {"stage": "hosts", "step": "redis-1: starting"}]
+
+
+def test_each_thread_prints_its_own_progress(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    console, all_there = Console(), threading.Barrier(3)
+    monkeypatch.setattr(console, "_note", lambda text: all_there.wait())
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(console.progress, "abc"))
+    assert sorted(capsys.readouterr().err.split()) == ["a", "b", "c"]
