@@ -105,6 +105,7 @@ def test_a_fourth_host_joins_and_leaves_while_phones_send(ha: Store, tmp_path: P
     four.run("up", "--yes", "--take-over")
     assert four.json("converge")["failed"] == []
     assert four.json("down", "--node", "extra-1")["removed"] == ["extra-1"]
+    ha.demo.run("up", "--yes", "--take-over")
     assert ha.demo.json("converge")["failed"] == []
     certificate = rehearsal.certificate()
     assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.said[-5:]
