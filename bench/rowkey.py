@@ -216,10 +216,11 @@ def _bytes_stored(regionserver: str) -> float:
     def sizes() -> list[int]:
         with urllib.request.urlopen(url, timeout=10) as answer:
             figures = [figure for bean in json.load(answer)["beans"] for figure in bean.items()]
-        return [value for key, value in figures if of_table in key and key.endswith("_storeFileSize")]
+        found = [value for key, value in figures if of_table in key and key.endswith("_storeFileSize")]
+        return found if len(found) == salts.REGIONS and all(found) else []
 
-    # HBase has no metrics while it restarts them to forget closed regions.
-    return float(sum(wait_until(sizes, 60, lambda: f"{regionserver} has no metrics of {TABLE}", every_s=1)))
+    # A region that has just opened has no size, or the size 0.
+    return float(sum(wait_until(sizes, 120, lambda: f"{regionserver} has no metrics of {TABLE}", every_s=1)))
 
 
 def _best(rounds: list[Measured]) -> list[str]:
@@ -263,7 +264,7 @@ def main(words: list[str]) -> None:
     rounds: dict[Layout, list[Measured]] = {layout: [] for layout in LAYOUTS}
     for turn in range(options.rounds):
         for layout in LAYOUTS if turn % 2 == 0 else reversed(LAYOUTS):
-            rounds[layout].append(measure(thrift, layout, stored, options.regionserver))
+            rounds[layout].append(measure(thrift, layout, stored, None if turn else options.regionserver))
             print(f"{layout.name}: round {turn + 1} of {options.rounds}", file=sys.stderr, flush=True)
     print()
     _show([["row key", *HEADS.values()], *([layout.name, *_best(rounds[layout])] for layout in LAYOUTS)])
