@@ -36,6 +36,8 @@ REGION = "eu-central-1"
 COLUMNS = ("what", "with", "calls", "seconds", "CPU s", "seconds, ratio", "resources")
 CALL = re.compile(r'"(?:GET|PUT|POST|HEAD|DELETE) /(?!moto-api)')
 DEADLINE_S = 600
+MOTO_WITH_DEBIAN = "import tests.support.aws.moto_server, moto.server; moto.server.main()"
+UP = ("up", "--yes", "--during-show", "--no-wait")  # moto boots no instances
 
 
 @dataclass(frozen=True)
@@ -172,10 +174,10 @@ class Ours(Tool):
     def __init__(self, moto: Moto, folder: Path, topology: str) -> None:
         super().__init__(moto, folder)
         self.topology = topology
-        self._verb("bundle", "up", "--yes", "--during-show")  # builds the cached artifacts, which is not measured
+        self._verb("bundle", *UP)  # builds the cached artifacts, which is not measured
 
     def turn(self, plans: int) -> Iterator[Turn]:
-        up, said = self._verb("from nothing", "up", "--yes", "--during-show", "--json")
+        up, said = self._verb("from nothing", *UP, "--json")
         self.resources = json.loads(said.splitlines()[-1])["changed"]
         yield up
         for _ in range(plans):
@@ -217,10 +219,10 @@ class Terraform(Tool):
 def _moto(folder: Path) -> Iterator[Moto]:
     port = free_port()
     moto = Moto(folder, port)
-    command = [sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(port)]
+    command = [sys.executable, "-c", MOTO_WITH_DEBIAN, "-H", "127.0.0.1", "-p", str(port)]
     with moto.log.open("w") as log:
         process = subprocess.Popen(
-            dies_with_parent(command), stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=folder
+            dies_with_parent(command), stdout=log, stderr=log, stdin=subprocess.DEVNULL, cwd=REPO
         )
     try:
         deadline = time.monotonic() + 60
