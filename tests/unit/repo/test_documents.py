@@ -102,11 +102,11 @@ def test_every_verb_is_in_the_reference() -> None:
 
 def test_the_headline_figures_are_those_of_the_measurement() -> None:
     readme = " ".join((REPO / "README.md").read_text().split())
-    accepted, first, last = re.findall(r"accepted in ([\d.]+) s and readable (\d+) to (\d+) s", readme)[0]
+    [headline] = re.findall(r"over HTTPS are accepted in (\S+) to (\S+) s and readable (\S+) to (\S+) s", readme)
     rows = re.findall(r"^10 +\d+ +([\d.]+) .* ([\d.]+) +0$", (REPO / "docs/measurements/burst.md").read_text(), re.M)
     assert len(rows) >= 5
-    assert {round(float(row[0]), 1) for row in rows} == {float(accepted)}
-    assert int(first) <= min(float(row[1]) for row in rows) and max(float(row[1]) for row in rows) <= int(last)
+    columns = zip(*rows, strict=True)
+    assert headline == tuple(f"{end(map(float, column)):.1f}" for column in columns for end in (min, max))
 
 
 def test_no_change_is_listed_twice() -> None:
