@@ -141,7 +141,8 @@ def test_a_collector_is_added_gets_traffic_and_is_removed_without_a_loss(demo: D
 
 def test_a_collector_s_disk_is_full_under_a_burst_and_nothing_is_missing(demo: Demo, url: str) -> None:
     filled = played(url, "fill", beside="burst")
-    assert re.search(r"phones got 503 for \d+ s, and retried", filled["line"])
+    [seconds] = re.findall(r"phones got 503 for (\d+) s, and retried", filled["line"])
+    assert int(seconds) >= 8  # longer on a busy machine
     assert demo.json("verify")["failed"] == []
     assert demo.json("ledger", "--every-id")["problems"] == []
 
