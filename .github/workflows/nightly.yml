@@ -14,7 +14,7 @@ jobs:
   all:
     # root on a Debian machine: the suite makes hosts of its own, in namespaces
     runs-on: [self-hosted, debian]
-    timeout-minutes: 240
+    timeout-minutes: 720  # on two cores, the group `machine` takes many hours
     strategy:
       fail-fast: false
       max-parallel: 1  # one cluster at a time fits a machine

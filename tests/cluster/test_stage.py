@@ -6,6 +6,7 @@ import json
 import os
 import re
 import signal
+import socket
 import urllib.request
 from collections.abc import Iterator
 from typing import Any
@@ -14,6 +15,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from bench.ports import free_port
+from primetime.cli.stage import PORT
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import home
 from primetime.inventory.live import live
@@ -69,6 +71,13 @@ def test_the_demo_s_live_page_is_served_until_another_one_replaces_it(demo: Demo
     with by_hand(demo) as second:
         assert ask(second, "/snapshot")["topology"] == "test-demo"
         assert background.background_process("test-demo").told() is None
+
+
+def test_the_live_page_takes_another_port_if_its_own_is_in_use(demo: Demo) -> None:
+    taken = background.free_port(PORT)
+    with socket.create_server(("127.0.0.1", taken)), by_hand(demo) as url:
+        assert urlsplit(url).port != taken
+        assert ask(url, "/snapshot")["topology"] == "test-demo"
 
 
 def test_the_demo_s_live_page_can_be_stopped_and_leaves_no_token_after_a_kill(demo: Demo) -> None:

@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
-from bench.ports import free_port
 from tests.conftest import Cli
 
 SCALE = 50
@@ -23,7 +22,7 @@ GOAL = 1_000_000 // SCALE  # updates of a burst
 def by_hand(cli: Cli) -> Iterator[str]:
     """The address of the page. After the block, Ctrl-C ends it with exit code 0."""
     command = [str(cli.repository / "bin" / "primetime"), "stage", "-t", str(cli.topology), "--json"]
-    words = ["--port", str(free_port()), "--scale", f"1:{SCALE}"]
+    words = ["--scale", f"1:{SCALE}"]
     with subprocess.Popen([*command, *words], stdout=subprocess.PIPE, text=True, env=dict(os.environ)) as process:
         assert process.stdout
         try:

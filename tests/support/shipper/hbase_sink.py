@@ -38,3 +38,17 @@ def ship(shipper: HbaseSink, until: Callable[[], bool]) -> None:
 
 def empty(spool: Path) -> Callable[[], bool]:
     return lambda: not Spool(spool).scan()
+
+
+def ended(hbase: MemoryHbase, name: str) -> Callable[[], bool]:
+    return lambda: hbase.ledger(name).get("state", "open") != "open"
+
+
+def outcome(hbase: MemoryHbase) -> dict[str, tuple[str, ...]]:
+    """The final ledger, by segment; what is read and stored of the show is what is read and stored at all."""
+    found = {}
+    for name in hbase.tables["ledger"]:
+        row = hbase.ledger(name.decode())
+        assert [row.get(f"{key}:{SHOW}", "0") for key in ("read", "stored")] == [row["read"], row["stored"]]
+        found[name.decode()] = tuple(row[key] for key in ("state", "read", "stored", "dead", "records"))
+    return found
