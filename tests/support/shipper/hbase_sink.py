@@ -11,7 +11,7 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.segment_cleanup import Awaited
 from primetime.storage.hbase import HbaseUnavailable
 from primetime.storage.spool.directory import SegmentId, Spool
-from tests.support.shipping import SPOOL, MemoryHbase
+from tests.support.shipping import SHOW, SPOOL, MemoryHbase
 
 FIRST, SECOND, THIRD = (f"{SPOOL}-w00-{number:010d}" for number in (1, 2, 3))
 
