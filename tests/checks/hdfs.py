@@ -2,7 +2,7 @@
 
 from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
-from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, configured, heap, mode
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
@@ -85,6 +85,8 @@ ZKFC = {
 }
 
 DATANODE = {
+    # HBase stops as soon as it needs a new block
+    "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", ("hbase/*: *",)),
     "is registered with every namenode": configured(
         "hdfs_datanode",
         SITE,
