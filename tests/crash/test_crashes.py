@@ -19,6 +19,7 @@ import yaml
 
 from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn import leftovers
+from primetime.stage.background import ATTEND
 from tests.conftest import Cli
 from tests.support.waiting import TIMEOUT_S
 
@@ -139,10 +140,16 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Crashing]:
 def end_and_go_on(crashing: Crashing, moment: int) -> None:
     if moment // len(crashing.seconds) % 2 == 0:  # from nothing; else on the cluster of the moment before
         assert crashing.cli.json("down", "--yes")["left"] == []
+        eventually(lambda: not crashing.running(), lambda: f"still there after `down`: {crashing.running()}")
         for path in (crashing.folder / "cache" / "bundles").glob("*.tar"):
             path.unlink()
     ended = crashing.end(moment)
-    eventually(lambda: not crashing.running(), lambda: f"{ended}: still there: {crashing.running()}")
+
+    def only_the_live_page_runs() -> bool:
+        """That of a demo which came to its end stays until `down`."""
+        return [ATTEND in title.split() for title in crashing.running()] in ([], [True])
+
+    eventually(only_the_live_page_runs, lambda: f"{ended}: still there: {crashing.running()}")
     again = crashing.cli.run("demo", check=False)
     assert again.returncode == 0, f"{ended}: {again.stdout[-2000:]}{again.stderr[-4000:]}"
     print(ended)
