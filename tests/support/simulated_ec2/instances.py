@@ -220,7 +220,12 @@ class SimulatedEc2:
     def _boot(self, instance: Any, is_first: bool = False) -> None:
         """Wait for a host. At its first boot, cloud-init runs the user-data."""
         node = self.hosts[instance.id]
-        hypervisor.wait_for_boot(node)
+        try:
+            hypervisor.wait_for_boot(node)
+        except subprocess.CalledProcessError:
+            if instance.id in self.hosts:
+                raise
+            return  # it was terminated meanwhile
         if is_first and (put_in := self.put_in.get(instance.image_id)):
             hypervisor.output(node, put_in)
         self.reached.add(instance.id)
