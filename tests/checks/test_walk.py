@@ -57,6 +57,8 @@ def walked() -> dict[str, list[Walked]]:
     places: dict[str, list[Walked]] = {}
     for topology in ("demo", BESIDE, STAND_IN, "ha", BACKUP):
         groups = set(load(topology).all_groups()) - {walk.group for walks in places.values() for walk in walks}
+        if not load(topology).timed:
+            groups.discard("monitoring_calendar")  # it would have no show to leave out
         places[topology] = [walk for walk in found if walk.group in groups]
     return places
 
