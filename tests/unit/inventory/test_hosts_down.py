@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import subprocess
 from dataclasses import replace
@@ -67,15 +68,18 @@ def test_a_host_that_hangs_is_down_and_one_that_refuses_is_not(tmp_path: Path, m
         assert [node.name for node in answering.answering(hosts, "hdfs_namenode")] == ["store-2"]
 
 
-@pytest.mark.parametrize(("factor", "down"), [("1", {"store-1": SILENT}), ("100", {})])
-def test_a_slow_login_is_an_answer_on_a_slow_machine(factor: str, down: dict, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("factor", "load", "down"), [("1", 0, {"store-1": SILENT}), ("100", 0, {}), ("1", 1e4, {})])
+def test_a_slow_login_is_an_answer_on_a_slow_or_busy_machine(
+    factor: str, load: float, down: dict, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def login(command: list[str], timeout: float, **_: object) -> subprocess.CompletedProcess:
-        if timeout < 2 * availability.LOGIN_S:
+        if timeout < 2 * availability.LOGIN_S or f"ConnectTimeout={availability.CONNECT_S}" in command:
             raise subprocess.TimeoutExpired(command, timeout)
         return subprocess.CompletedProcess(command, 0, "", "")
 
     hosts = inventory("demo")
     monkeypatch.setattr(subprocess, "run", login)
+    monkeypatch.setattr(os, "getloadavg", lambda: (load, 0.0, 0.0))
     monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
     assert availability.probed(hosts, hosts.topology.in_group("hdfs_namenode")).down == down
 
