@@ -16,7 +16,11 @@ def words(allowed: str) -> str:
     return f"s/^4lw.commands.whitelist=.*/4lw.commands.whitelist={allowed}/"
 
 
-HALTED = ("zookeeper: answers ruok", "zookeeper: refuses commands outside the allowlist")
+HALTED = (
+    "zookeeper: answers ruok",
+    "zookeeper: refuses commands outside the allowlist",
+    "zookeeper/exporter: exports zookeeper metrics",
+)
 
 
 def deaf(port: int) -> Break:
