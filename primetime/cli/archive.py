@@ -15,7 +15,6 @@ from primetime.core import ssh
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
-from primetime.core.waiting import stretch
 from primetime.inventory.answering import answering
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
@@ -30,7 +29,6 @@ from primetime.topology import load
 from primetime.topology.flows import stream_of
 
 LOGS = "logs"  # in place of a show
-CONNECT_S = 10
 # The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
 # because that configuration sends warnings to standard output, between the bytes of a file.
 FS_SHELL = (
@@ -107,7 +105,7 @@ def hadoop_of(inventory: Inventory) -> Shell:
     def quoted(words: Sequence[str]) -> str:
         return ssh.as_root(inventory.located[node].ssh_config, f"{FS_SHELL} {shlex.join(words)}")
 
-    return through(ssh.command(inventory.located[node].ssh_config, node, connect_s=round(stretch(CONNECT_S))), quoted)
+    return through(ssh.command(inventory.located[node].ssh_config, node, connect_s=ssh.login_limit()), quoted)
 
 
 def _send(arguments: argparse.Namespace, stream: str, console: Console) -> int:

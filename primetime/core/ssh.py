@@ -6,11 +6,17 @@ import shlex
 import subprocess
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.waiting import scale_by_load, stretch
+from primetime.core.waiting import load_factor, stretch
 
-CONNECT_S, SCRIPT_S = 5, 60.0
+CONNECT_S, SCRIPT_S = 10, 60.0
+ORDINARY_LOAD = 2  # for each core
 SUDO_ENDING = ".sudo"  # of an ssh configuration whose user is not root
 _SUDO = "sudo -n -H env -C /root PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def login_limit(seconds: float = CONNECT_S) -> int:
+    """How long a host may take to answer. Above an ordinary load this grows, since local hosts share the cores."""
+    return round(stretch(seconds) * max(1.0, load_factor() / ORDINARY_LOAD))
 
 
 def command(config: str, node: str, remote: str = "", connect_s: int | None = None) -> list[str]:
@@ -28,7 +34,7 @@ def as_root(config: str, remote: str) -> str:
 
 def run(config: str, node: str, script: str, within_s: float = SCRIPT_S) -> str:
     """Run a script on a host and return its output. Raises PrimetimeError if one of its commands fails."""
-    words = command(config, node, f"sh -ec {shlex.quote(script)}", connect_s=round(scale_by_load(CONNECT_S)))
+    words = command(config, node, f"sh -ec {shlex.quote(script)}", connect_s=login_limit())
     within_s = stretch(within_s)
     try:
         done = subprocess.run(words, capture_output=True, text=True, timeout=within_s, check=False)

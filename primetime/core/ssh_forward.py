@@ -14,9 +14,8 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-from primetime.core.waiting import stretch
+from primetime.core.ssh import login_limit
 
-CONNECT_S = 10
 END_S = 1  # between signals to an ssh that has not ended
 MAX_FOLDER_BYTES = 60  # the path of a Unix socket has at most 104 bytes on macOS, and 108 on Linux
 
@@ -39,7 +38,7 @@ class Forward:
     """
 
     def __init__(self, config: str, node: str, listen: str, target: tuple[str, int], folder: str = "") -> None:
-        options = ("ExitOnForwardFailure=yes", "ControlPath=none", f"ConnectTimeout={stretch(CONNECT_S):.0f}")
+        options = ("ExitOnForwardFailure=yes", "ControlPath=none", f"ConnectTimeout={login_limit()}")
         ssh = ["ssh", "-F", config, *(f"-o{option}" for option in options), "-L", f"{listen}:{target[0]}:{target[1]}"]
         # The trap lets the shell outlive a SIGTERM to its group, which ends ssh.
         script = f"trap : TERM; {shlex.join([*ssh, node, '--', _REMOTE])}"

@@ -12,14 +12,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from primetime.core import notices, ssh
-from primetime.core.waiting import load_factor, stretch
+from primetime.core.waiting import stretch
 from primetime.inventory.model import SILENT, Inventory
 from primetime.topology import NodeSpec
 
 SHARED_S = 2.0  # a shared connection to a lost host hangs for 20 s, so a slow one is replaced by a new login
 CONNECT_S = 10
 LOGIN_S = 30.0  # of a host that has accepted the connection
-ORDINARY_LOAD = 2  # for each core; above it, these two limits grow with the load
 AT_ONCE = 32
 _NO_ANSWER = ("timed out", "No route to host", "is unreachable")
 
@@ -44,9 +43,8 @@ def announce(down: dict[str, str]) -> None:
 
 
 def _answers(config: str, node: str) -> bool:
-    slower = max(1.0, load_factor() / ORDINARY_LOAD)
-    program, *words = ssh.command(config, node, "true", connect_s=round(stretch(CONNECT_S) * slower))
-    for options, within_s in (([], stretch(SHARED_S)), (["-o", "ControlPath=none"], stretch(LOGIN_S) * slower)):
+    program, *words = ssh.command(config, node, "true", connect_s=ssh.login_limit(CONNECT_S))
+    for options, within_s in (([], stretch(SHARED_S)), (["-o", "ControlPath=none"], ssh.login_limit(LOGIN_S))):
         with suppress(subprocess.TimeoutExpired):
             done = subprocess.run(
                 [program, *options, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=within_s

@@ -84,5 +84,5 @@ def job(inventory: Inventory, *words: str) -> list[str]:
     _endpoint(inventory)
     node = answering(inventory, "warehouse")[0].name
     return ssh.command(
-        inventory.located[node].ssh_config, node, shlex.join([PROGRAM, *words]), connect_s=round(stretch(CONNECT_S))
+        inventory.located[node].ssh_config, node, shlex.join([PROGRAM, *words]), connect_s=ssh.login_limit()
     )

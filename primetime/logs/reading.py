@@ -12,11 +12,9 @@ from queue import SimpleQueue
 
 from primetime.core import ssh
 from primetime.core.subprocesses import dies_with_parent
-from primetime.core.waiting import stretch
 from primetime.logs.line import Line, parse
 from primetime.logs.query import Query
 
-CONNECT_S = 10
 NO_MATCH = 1  # journalctl's exit code when --grep finds nothing
 NO_UNIT = "Failed to add filter for units: No data available"  # with that code, if no unit matches a pattern
 # Every healthy host logs these as errors or warnings, so they count as `info`: a test of the ssh port, as by `up` and
@@ -35,7 +33,7 @@ class Journals:
         self._query = query
         self._processes = {
             node: subprocess.Popen(
-                dies_with_parent(ssh.command(config, node, query.command(), connect_s=round(stretch(CONNECT_S)))),
+                dies_with_parent(ssh.command(config, node, query.command(), connect_s=ssh.login_limit())),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,

@@ -14,7 +14,6 @@ from typing import Any, TypeVar
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.subprocesses import dies_with_parent
-from primetime.core.waiting import stretch
 from primetime.inventory import maintenance
 from primetime.inventory.availability import probed
 from primetime.inventory.model import HostsDown, Inventory
@@ -37,7 +36,7 @@ class Process:
     def command(self, *words: str) -> list[str]:
         """Command line that runs app-slots on the host."""
         return ssh.command(
-            self.ssh_config, self.node, shlex.join([TOOL, self.name, *words]), connect_s=round(stretch(10))
+            self.ssh_config, self.node, shlex.join([TOOL, self.name, *words]), connect_s=ssh.login_limit()
         )
 
     def tell(self, *words: str, say: Callable[[str], None] = lambda _: None, tar: Path | None = None) -> str:

@@ -23,7 +23,6 @@ from primetime.inventory.live import live
 from primetime.topology import Topology
 
 AT_ONCE = 16
-CONNECT_S = 10
 RELOAD_S = 60.0
 
 
@@ -71,7 +70,9 @@ def _copy(topology: str, collector: Collector, bundle: Bundle, progress: Progres
     """Write the file and reload nginx, or converge a collector that has no HTTPS yet. Return the error, if any."""
     if not collector.address:
         return "the host does not exist"
-    command = ssh.command(collector.ssh_config, collector.name, f"sh -c {shlex.quote(serving.INSTALL)}", CONNECT_S)
+    command = ssh.command(
+        collector.ssh_config, collector.name, f"sh -c {shlex.quote(serving.INSTALL)}", ssh.login_limit()
+    )
     try:
         done = subprocess.run(
             dies_with_parent(command), input=bundle.text, capture_output=True, text=True, timeout=stretch(RELOAD_S)

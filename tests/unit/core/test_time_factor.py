@@ -22,8 +22,10 @@ def slow_machine(monkeypatch, tmp_path):
     monkeypatch.setenv(waiting.FACTOR_VARIABLE, "3")
 
 
-def test_a_forwarded_port_waits_longer_for_its_login():
-    with pytest.raises(ConnectionError, match="ConnectTimeout=30 "):
+@pytest.mark.parametrize(("load_per_core", "seconds"), [(0, 30), (2, 30), (6, 90), (1000, 150)])
+def test_a_forwarded_port_waits_longer_for_its_login(load_per_core, seconds, monkeypatch):
+    monkeypatch.setattr(os, "getloadavg", lambda: (load_per_core * os.cpu_count(), 0.0, 0.0))
+    with pytest.raises(ConnectionError, match=f"ConnectTimeout={seconds} "):
         Forward(os.devnull, "store-1", "127.0.0.1:1", ("127.0.0.1", 1))
 
 
