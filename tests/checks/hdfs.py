@@ -54,17 +54,17 @@ NAMENODE = {
 
 
 def unled(cli: Cli) -> None:
-    """Without failover controllers a NameNode that starts stays standby."""
+    """While the failover controllers are halted, a NameNode that starts stays standby."""
     nodes = [node.name for node in load(str(cli.topology)).in_group("hdfs_namenode")]
     for node in nodes:
-        cli.ssh(node, "systemctl", "stop", "primetime-hdfs-zkfc")
+        cli.ssh(node, "systemctl", "kill", "-s", "STOP", "primetime-hdfs-zkfc")
     for node in nodes:
         cli.ssh(node, "systemctl", "restart", "primetime-hdfs-namenode")
 
 
 def led(cli: Cli) -> None:
     for node in load(str(cli.topology)).in_group("hdfs_zkfc"):
-        cli.ssh(node.name, "systemctl", "start", "primetime-hdfs-zkfc")
+        cli.ssh(node.name, "systemctl", "kill", "-s", "CONT", "primetime-hdfs-zkfc")
 
 
 JOURNALNODE = {
