@@ -29,6 +29,8 @@ from tests.support.qemu.image import ROOT_LABEL, Image
 TIMEOUT_S = 3600.0  # emulation on a busy machine
 MAC = "52:54:00:12:34:56"
 SSH = 22
+# Under emulation, programs start a third faster at fixed addresses.
+KERNEL_OPTIONS = f"root=LABEL={ROOT_LABEL} rw net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 quiet"
 _RELAY = Path(__file__).with_name("relay.py")
 _CPU = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
 
@@ -87,7 +89,7 @@ class Guest:
         command = ["qemu-system-x86_64", "-accel", "tcg", "-cpu", _CPU, "-m", str(hardware.memory_mb), "-nodefaults"]
         command += ["-display", "none", "-serial", "stdio", "-device", "virtio-rng-pci"]
         command += ["-kernel", str(self._image.kernel), "-initrd", str(self._image.initrd)]
-        command += ["-append", f"root=LABEL={ROOT_LABEL} rw console=ttyS0 net.ifnames=0 mitigations=off quiet"]
+        command += ["-append", f"{KERNEL_OPTIONS} console=ttyS0"]
         if hardware.smbios:
             command += ["-smbios", ",".join(["type=1", *(f"{key}={value}" for key, value in hardware.smbios.items())])]
         for number, (serial, path) in enumerate(disks.items()):

@@ -19,8 +19,8 @@ from primetime.core.files import write_text
 from primetime.core.subprocesses import dies_with_parent
 from primetime.machines.doctor import prerequisites
 from tests.support.qemu.control_machine import USER
-from tests.support.qemu.guest import TIMEOUT_S
-from tests.support.qemu.image import ROOT_LABEL, Image
+from tests.support.qemu.guest import KERNEL_OPTIONS, TIMEOUT_S
+from tests.support.qemu.image import Image
 
 _START = r"""
 mount -t sysfs sysfs /sys; mount -t tmpfs tmpfs /run; ip link set lo up
@@ -49,7 +49,7 @@ Vagrant.configure("2") do |config|
     libvirt.driver, libvirt.cpu_mode, libvirt.cpu_model = "qemu", "custom", "Nehalem"
     libvirt.graphics_type, libvirt.video_type = "none", "none"
     libvirt.kernel, libvirt.initrd = "{kernel}", "{initrd}"
-    libvirt.cmd_line = "root=LABEL={label} rw net.ifnames=0 mitigations=off quiet"
+    libvirt.cmd_line = "{options}"
     libvirt.disk_driver cache: "unsafe"
     libvirt.management_network_mode = "none"
   end
@@ -106,7 +106,7 @@ def libvirt(folder: Path, disk: Image) -> Iterator[Libvirt]:
         (folder / name).mkdir()
     for name in ("virt-sysprep", "virt-sparsify"):
         write_text(folder / "bin" / name, "#!/bin/sh\n", mode=0o755)
-    values = {"kernel": disk.kernel, "initrd": disk.initrd, "label": ROOT_LABEL, "timeout_s": int(TIMEOUT_S)}
+    values = {"kernel": disk.kernel, "initrd": disk.initrd, "options": KERNEL_OPTIONS, "timeout_s": int(TIMEOUT_S)}
     (folder / ".vagrant.d" / "Vagrantfile").write_text(_SETTINGS.format(**values))
     alone = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     command = dies_with_parent([*alone, "sh", "-ec", _START, "libvirt", str(folder)])
