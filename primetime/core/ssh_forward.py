@@ -16,6 +16,7 @@ from pathlib import Path
 
 from primetime.core.ssh import login_limit
 
+LOGINS_AT_ONCE = 4  # to one host; sshd drops logins when ten are under way, and commands have others too
 END_S = 1  # between signals to an ssh that has not ended
 MAX_FOLDER_BYTES = 60  # the path of a Unix socket has at most 104 bytes on macOS, and 108 on Linux
 
@@ -23,6 +24,7 @@ MAX_FOLDER_BYTES = 60  # the path of a Unix socket has at most 104 bytes on macO
 _REMOTE = "echo; exec cat"
 # ssh's messages after those of a proxy command that has failed
 _AFTER_PROXY = ("kex_exchange_identification: Connection closed", "Connection closed by UNKNOWN", "stdio forwarding")
+_logins: dict[tuple[str, str], threading.Semaphore] = {}  # by ssh configuration and node
 
 
 def reason(errors: str) -> str:
@@ -91,6 +93,7 @@ class SocketForward:
     def __init__(self, config: str, node: str, target: tuple[str, int]) -> None:
         self._config, self._node, self._target = config, node, target
         self._lock = threading.Lock()
+        self._logins = _logins.setdefault((config, node), threading.Semaphore(LOGINS_AT_ONCE))
         self._running: tuple[Forward, Path] | None = None
 
     def ensure(self) -> Path:
@@ -98,9 +101,10 @@ class SocketForward:
         with self._lock:
             if self._running is None or not self._running[0].is_running():
                 self.close()
-                folder = _private_folder()
-                path = Path(folder) / f".s.PGSQL.{self._target[1]}"  # libpq needs this name; other clients take any
-                self._running = Forward(self._config, self._node, str(path), self._target, folder), path
+                with self._logins:
+                    folder = _private_folder()
+                    path = Path(folder) / f".s.PGSQL.{self._target[1]}"  # libpq needs this name; other clients take any
+                    self._running = Forward(self._config, self._node, str(path), self._target, folder), path
                 atexit.register(self.close)
             return self._running[1]
 

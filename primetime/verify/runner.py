@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 S = TypeVar("S", bound=RoleSettings)
 R = TypeVar("R")
 
-AT_ONCE = 32  # checks in parallel, for any number of hosts
+AT_ONCE = 32  # checks in parallel with a shell, and as many without, for any number of hosts
 SSH_CHECK = "answers ssh"
 
 
@@ -144,14 +144,12 @@ def _run_checks(
     in_maintenance: frozenset[str] = frozenset(),
 ) -> list[Result]:
     nodes = [replace(_node(inventory, spec), in_maintenance=in_maintenance - {spec.name}) for spec in specs]
-    with (
-        ThreadPoolExecutor(max_workers=min(AT_ONCE, ssh_backend.SHELLS * len(nodes))) as pool,
-        _hosts(nodes, pool, inventory.down) as seen,
-    ):
+    workers = min(AT_ONCE, ssh_backend.SHELLS * len(nodes))
+    with ThreadPoolExecutor(workers) as pool, _hosts(nodes, pool, inventory.down) as seen:
         answering = [node for node in nodes if not isinstance(seen[node.name], ssh_backend.Unreachable)]
         results = [_ssh_result(node, seen[node.name]) for node in nodes if node.name in names]
         results = [each for each in results if wanted("base") or not each.passed]
-        with ThreadPoolExecutor(max_workers=1) as prober:
+        with ThreadPoolExecutor(max_workers=1) as prober, ThreadPoolExecutor(workers) as clients:
             network = prober.submit(_probe_network, inventory, answering, names)
             here = [node for node in answering if node.name in names]
             by_node = [
@@ -159,7 +157,15 @@ def _run_checks(
             ]
             checks = [pair for turn in zip_longest(*by_node) for pair in turn if pair]  # all hosts work at once
             checks.sort(key=lambda pair: _rank(pair[1]))
-            results += pool.map(lambda pair: _run(pair[0], pair[1], seen[pair[0].name], network), checks)
+            running: list[Future[Result]] = []
+            try:
+                for node, check in checks:  # those that need no shell do not wait for one
+                    threads = pool if "host" in check.arguments else clients
+                    running.append(threads.submit(_run, node, check, seen[node.name], network))
+                results += [each.result() for each in running]
+            finally:  # after Ctrl-C
+                for each in running:
+                    each.cancel()
             network.result()
     return results
 

@@ -47,21 +47,21 @@ def gateway(node: LiveNode) -> tuple[str, int]:
 
 
 @master
-def test_one_master_is_active(host: Any, node: LiveNode) -> None:
+def test_one_master_is_active(node: LiveNode) -> None:
     data = json.loads(java.fetch(active_web(node), "/api/v1/admin/cluster_metrics"))["data"]
     active = data["master_name"]["server_name"].split(",")[0]
     assert active in {peer.name for peer in node.peers("hbase_master")}
 
 
 @master
-def test_every_regionserver_is_live(host: Any, node: LiveNode) -> None:
+def test_every_regionserver_is_live(node: LiveNode) -> None:
     answer = json.loads(java.fetch(active_web(node), "/api/v1/admin/cluster_metrics/live_servers"))
     live = {server["server_name"]["server_name"].split(",")[0] for server in answer["data"]}
     assert live - node.in_maintenance == {peer.name for peer in node.serving_peers("hbase_regionserver")}
 
 
 @master
-def test_tables_have_the_declared_regions(host: Any, node: LiveNode) -> None:
+def test_tables_have_the_declared_regions(node: LiveNode) -> None:
     """Tables from when there were fewer RegionServers keep their regions, but each server must get some events."""
     where = (node.address, node.settings(HbaseThrift).port) if "hbase_thrift" in node.groups else gateway(node)
     there = {table: set(admin.regions(*where, table)) for table in tables(1, 1)}
@@ -79,17 +79,17 @@ def test_snapshots_are_scheduled(host: Any, node: LiveNode) -> None:
 
 
 @regionserver
-def test_tables_cannot_load_coprocessors(host: Any, node: LiveNode) -> None:
+def test_tables_cannot_load_coprocessors(node: LiveNode) -> None:
     assert java.effective(regionserver_web(node), "hbase.coprocessor.user.enabled") == "false"
 
 
 @regionserver
-def test_the_write_ahead_log_is_synced_to_disk(host: Any, node: LiveNode) -> None:
+def test_the_write_ahead_log_is_synced_to_disk(node: LiveNode) -> None:
     assert java.effective(regionserver_web(node), "hbase.wal.hsync") == "true"
 
 
 @regionserver
-def test_files_have_the_declared_replication(host: Any, node: LiveNode) -> None:
+def test_files_have_the_declared_replication(node: LiveNode) -> None:
     wanted = min(node.settings(Hdfs).replication, len(node.peers("hdfs_datanode")))
     assert java.effective(regionserver_web(node), "dfs.replication") == str(wanted)
 
@@ -103,13 +103,13 @@ def _server_name(node: LiveNode) -> str:
 
 
 @regionserver
-def test_is_registered_under_its_host_name(host: Any, node: LiveNode) -> None:
+def test_is_registered_under_its_host_name(node: LiveNode) -> None:
     name = wait_for(lambda: _server_name(node), NAMED_S, 0.5)
     assert name.split(",")[0] == node.name
 
 
 @thrift
-def test_lists_all_tables(host: Any, node: LiveNode) -> None:
+def test_lists_all_tables(node: LiveNode) -> None:
     found = admin.tables(node.address, node.settings(HbaseThrift).port)
     assert {"events", "deadletters", "ledger"} <= set(found)
 

@@ -42,14 +42,14 @@ def webhdfs(where: tuple[str, int], node: LiveNode) -> int:
 
 
 @journalnode
-def test_has_all_edits(host: Any, node: LiveNode) -> None:
+def test_has_all_edits(node: LiveNode) -> None:
     name = "Hadoop:service=JournalNode,name=Journal-*"
     state = java.bean((node.address, node.settings(HdfsJournalnode).http_port), name)
     assert (state["LastWrittenTxId"] > 0, state["CurrentLagTxns"]) == (True, 0)
 
 
 @zkfc
-def test_one_namenode_is_active(host: Any, node: LiveNode) -> None:
+def test_one_namenode_is_active(node: LiveNode) -> None:
     port = node.settings(HdfsNamenode).http_port
     beans = [
         java.bean((peer.address, port), "Hadoop:service=NameNode,name=NameNodeStatus")
@@ -59,33 +59,33 @@ def test_one_namenode_is_active(host: Any, node: LiveNode) -> None:
 
 
 @namenode
-def test_accepts_writes(host: Any, node: LiveNode) -> None:
+def test_accepts_writes(node: LiveNode) -> None:
     state = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=FSNamesystemState")
     assert state["FSState"] == "Operational"
 
 
 @namenode
-def test_every_datanode_is_live(host: Any, node: LiveNode) -> None:
+def test_every_datanode_is_live(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
     live = {name.rsplit(":", 1)[0] for name in json.loads(info["LiveNodes"])}
     assert live - node.in_maintenance == {peer.name for peer in node.serving_peers("hdfs_datanode")}
 
 
 @namenode
-def test_no_blocks_are_missing(host: Any, node: LiveNode) -> None:
+def test_no_blocks_are_missing(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
     assert info["NumberOfMissingBlocks"] == 0
 
 
 @namenode
-def test_has_the_declared_minimum_replication(host: Any, node: LiveNode) -> None:
+def test_has_the_declared_minimum_replication(node: LiveNode) -> None:
     datanodes, hdfs = len(node.peers("hdfs_datanode")), node.settings(Hdfs)
     wanted = min(hdfs.min_replication, hdfs.replication, datanodes)
     assert java.effective(namenode_web(node), "dfs.namenode.replication.min") == str(wanted)
 
 
 @datanode
-def test_is_registered_with_every_namenode(host: Any, node: LiveNode) -> None:
+def test_is_registered_with_every_namenode(node: LiveNode) -> None:
     info = java.bean(datanode_web(node), "Hadoop:service=DataNode,name=DataNodeInfo")
     states = [actor["ActorState"] for actor in json.loads(info["BPServiceActorInfo"])]
     assert len(states) == len(node.peers("hdfs_namenode"))
@@ -93,13 +93,13 @@ def test_is_registered_with_every_namenode(host: Any, node: LiveNode) -> None:
 
 
 @datanode
-def test_no_disk_has_failed(host: Any, node: LiveNode) -> None:
+def test_no_disk_has_failed(node: LiveNode) -> None:
     state = java.bean(datanode_web(node), "Hadoop:service=DataNode,name=FSDatasetState*")
     assert state["NumFailedVolumes"] == 0
 
 
 @datanode
-def test_closed_blocks_are_synced_to_disk(host: Any, node: LiveNode) -> None:
+def test_closed_blocks_are_synced_to_disk(node: LiveNode) -> None:
     assert java.effective(datanode_web(node), "dfs.datanode.synconclose") == "true"
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+import threading
 from concurrent.futures import Future
 from pathlib import Path
 
@@ -12,7 +13,7 @@ import pytest
 from primetime.inventory.firewall import Flow
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import parse
-from primetime.verify import port_matrix
+from primetime.verify import port_matrix, runner
 from primetime.verify.collect import Check
 from primetime.verify.port_matrix import CONTROLLER, NoTime, Prober
 from primetime.verify.run import is_unreachable
@@ -47,6 +48,24 @@ def test_an_unreachable_host_is_reported_for_every_role(tmp_path: Path) -> None:
     [silence] = run_checks(inventory, ["redis-1"], lambda role: role == "redis")
     assert (silence.check, silence.passed, is_unreachable(silence)) == (SSH_CHECK, False, True)
     assert "refused" in silence.why
+
+
+def test_a_check_without_a_shell_does_not_wait_for_those_with_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    has_run = threading.Event()
+
+    def slow(host) -> None:
+        assert has_run.wait(60)
+
+    checks = [Check("redis", "is slow", slow, {})] * runner.ssh_backend.SHELLS + [
+        Check("redis", "asks", has_run.set, {})
+    ]
+    monkeypatch.setattr(runner, "_checks_of", lambda *_: checks)
+    monkeypatch.setattr(runner, "_probe_network", lambda *_: None)
+    monkeypatch.setattr(runner.starting, "wait_for_ports", lambda *_: None)
+    located = {"redis-1": HostAccess("127.0.0.2", "", "", "")}
+    inventory = Inventory(parse(TOPOLOGY, "a.yml"), located, "127.0.0.0/8", ("127.0.0.1",))
+    results = run_checks(inventory, ["redis-1"], lambda role: role == "redis")
+    assert [(each.check, each.passed) for each in results] == [(check.text, True) for check in checks]
 
 
 def test_a_check_that_expects_an_error_fails_without_one() -> None:
