@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 import time
@@ -37,6 +38,12 @@ def test_daemons_use_the_class_archive_and_the_shipper_its_compiled_loops(demo: 
 
     assert mapping("store-1", "all.jsa") == 6
     assert mapping("collector-1", "libloops.so") > 0
+
+
+def test_the_readme_s_example_prints_events(demo: Demo) -> None:
+    [words] = re.findall(r"`bin/primetime (events [^`]*)`", (REPO / "README.md").read_text())
+    lines = demo.run(*words.split()).stdout.splitlines()
+    assert {json.loads(line)["show"] for line in lines} == {words.split()[1]}
 
 
 def test_a_posted_event_is_read_back_byte_for_byte(demo: Demo) -> None:
