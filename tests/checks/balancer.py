@@ -6,13 +6,14 @@ CONFIG = "/etc/primetime/balancer/haproxy.cfg"
 RELOAD = "systemctl reload primetime-balancer"
 WRITTEN = f"balancer: {CONVERGED}Write haproxy.cfg"
 LOADED = f"balancer: {CONVERGED}Load the balancer's changed configuration"
+UNANSWERED = (WRITTEN, LOADED, "*: nagios: listening services are reported as ok")
 
 BREAKS = {
     "forwards to a collector": changed(
-        CONFIG, "s/^    use_backend .*//; /^backend none_is_ready/,$ s/:8080$/:8079/", WRITTEN, LOADED, reload=RELOAD
+        CONFIG, "s/^    use_backend .*//; /^backend none_is_ready/,$ s/:8080$/:8079/", *UNANSWERED, reload=RELOAD
     ),
-    "forwards to the app": changed(CONFIG, "s/:8100$/:8099/", WRITTEN, LOADED, reload=RELOAD),
-    "forwards https to a collector": changed(CONFIG, "s/:8443$/:8442/", WRITTEN, LOADED, reload=RELOAD),
+    "forwards to the app": changed(CONFIG, "s/:8100$/:8099/", *UNANSWERED, reload=RELOAD),
+    "forwards https to a collector": changed(CONFIG, "s/:8443$/:8442/", *UNANSWERED, reload=RELOAD),
     "every collector is a healthy backend": changed(CONFIG, "s#/ready#/nothing#", WRITTEN, LOADED, reload=RELOAD),
     "the configuration is valid": changed(CONFIG, "$ a nonsense", WRITTEN, LOADED),
     "runs as its own user": overridden(

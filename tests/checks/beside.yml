@@ -6,6 +6,9 @@ shows:
   - rehearsal
   - {name: quiz, start: "2026-11-28 20:35", time_zone: Europe/Berlin, lasts: 90m, updates: 1e6, within: 5s, repeat: daily}
 partial: true
+settings:
+  collector_certificate: own  # without one, the balancer forwards no HTTPS
+  nagios_interval_s: 20  # a failing check of Nagios waits this long
 app:
   name: sample
   source: ../../templates/app/sample
