@@ -20,7 +20,7 @@ for file in $(find /etc/primetime /etc/hosts /etc/sysctl.d/*primetime* primetime
     stat -c '%n %U %G %a' $file
     case $(stat -c %a $file) in ?00) ;; *) cat $file ;; esac
 done
-nft --stateless list ruleset
+nft --stateless --numeric-protocol list ruleset
 awk -F: '{ print "user", $3, $1 }' /etc/passwd
 """
 
