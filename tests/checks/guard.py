@@ -5,7 +5,11 @@ from tests.checks.breaking import CONVERGED, Break, changed, mode, overridden
 UNIT = "/etc/systemd/system/primetime-guard.service"
 
 BREAKS = {
-    "runs as the collector's user": overridden("primetime-guard", "printf '%s\\n' User=nobody Group=nogroup"),
+    "runs as the collector's user": overridden(
+        "primetime-guard",
+        "printf '%s\\n' User=nobody Group=nogroup",
+        "guard: can request the spool of a terminated instance",  # systemd gives its folder to that user
+    ),
     "can read the spool": Break(
         "chmod o-rwx,u-rwx /var/spool/primetime",
         "chmod 2770 /var/spool/primetime",
