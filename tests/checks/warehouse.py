@@ -4,7 +4,8 @@ from roles.warehouse.settings import WarehouseAudience, WarehouseExporter
 from tests.checks.breaking import CONVERGED, KEPT, UNDECLARED, Break, changed, commanded, mode, moved, overridden
 
 FOLDER = "/etc/primetime/warehouse"
-LOGINS, DATA = f"{FOLDER}/server/pg_ident.conf", "/var/lib/primetime-warehouse"
+LOGINS = f"{FOLDER}/server/pg_ident.conf"
+PRIVATE = f"/var/lib/primetime-warehouse {FOLDER}/server/certificate.pem"
 AS_SERVER = "runuser -u postgres -- psql -q -h /run/primetime-warehouse -v ON_ERROR_STOP=1 warehouse -c"
 CONFIGURED = (
     f"warehouse: {CONVERGED}Write postgresql.conf",
@@ -58,8 +59,8 @@ BREAKS = {
         "printf '%s\\n' User=games Group=postgres",
         f"warehouse: {CONVERGED}*",
         files=f"install -D /dev/null {KEPT}{LOGINS} && cp -a {LOGINS} {KEPT}{LOGINS} && "
-        f"echo host games postgres >> {LOGINS}; systemctl stop primetime-warehouse; chown -R games {DATA}",
-        after=f"cp -a {KEPT}{LOGINS} {LOGINS}; chown -R postgres {DATA}",
+        f"echo host games postgres >> {LOGINS}; systemctl stop primetime-warehouse; chown -R games {PRIVATE}",
+        after=f"cp -a {KEPT}{LOGINS} {LOGINS}; chown -R postgres {PRIVATE}",
     ),
     "the distribution's postgresql service is disabled": Break(
         "systemctl start postgresql && systemctl start 'postgresql@15-main'",
