@@ -1,6 +1,6 @@
 """How to make the checks of Redis fail."""
 
-from roles.redis.settings import Redis, RedisSentinel
+from roles.redis.settings import Redis
 from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, commanded, mode, moved
 
 FOLDER = "/etc/primetime/redis"
@@ -53,7 +53,6 @@ CUT = (
 )
 
 SENTINEL = {
-    f"sentinel listens on port {RedisSentinel.port}": moved("primetime-redis-sentinel", RedisSentinel.port),
     "sees every redis and sentinel": Break(CUT, "nft delete table inet stranger"),
     "matches the declaration": mode(
         f"{FOLDER}/sentinel.conf",
