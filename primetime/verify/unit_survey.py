@@ -33,8 +33,12 @@ def read(path):
         return ""
 def written(pid):
     pids = [pid, *read(f"/proc/{pid}/task/{pid}/children").split()]
-    for folder in (f"/proc/{each}/fd" for each in pids if os.path.isdir(f"/proc/{each}/fd")):
-        for name in os.listdir(folder):
+    for folder in (f"/proc/{each}/fd" for each in pids):
+        try:
+            names = os.listdir(folder)
+        except (FileNotFoundError, ProcessLookupError):  # it has just ended
+            continue
+        for name in names:
             try:
                 if os.lstat(f"{folder}/{name}").st_mode & 0o200 and (to := os.readlink(f"{folder}/{name}"))[0] == "/":
                     yield to
