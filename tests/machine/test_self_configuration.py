@@ -336,7 +336,9 @@ def test_members_from_a_baked_image_start_fast_and_without_its_identity(cluster:
         disk = cluster.aws.disk(image)
         holding = [(path, each) for path in disk for each in told if each in bytes(path) + b"\n" + path.read_bytes()]
         assert holding == []
-        assert [path for path in disk if {"ssh_host_ed25519_key", "authorized_keys", "spool.ulid"} & {path.name}] == []
+        assert [path for path in disk if path.name in ("ssh_host_ed25519_key", "spool.ulid")] == []
+        # After the user-data, cloud-init's ssh-authkey-fingerprints creates an empty file.
+        assert [path for path in disk if path.name == "authorized_keys" and path.read_bytes()] == []
         assert any(path.name == "nginx.conf" for path in disk)  # it looked where something is
 
         cluster.cli.run("scale", "collector", str(len(before) + 1))
