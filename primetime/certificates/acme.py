@@ -27,7 +27,7 @@ from primetime.certificates.pem import Bundle, read
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
-from primetime.core.waiting import pause
+from primetime.core.waiting import attempts, pause
 
 TIMEOUT_S = 300
 POLL_S = 2
@@ -82,7 +82,7 @@ class Issuer:
                 if authorization.body.status != messages.STATUS_VALID:
                     prove(acme, authorization)
             progress(f"waiting for the signed certificate for {', '.join(str(name.value) for name in names)}")
-            chain = acme.poll_and_finalize(order, _deadline()).fullchain_pem
+            chain = acme.poll_and_finalize(order, datetime.now() + timedelta(seconds=TIMEOUT_S)).fullchain_pem
         except errors.ValidationError as error:
             raise PrimetimeError(f"{self.directory} refused the certificate: {_why(error.failed_authzrs)}") from error
         except (errors.Error, messages.Error) as error:
@@ -153,16 +153,13 @@ class Issuer:
     def _wait_for_check(
         self, acme: client.ClientV2, authorization: messages.AuthorizationResource, what: str, every_s: float
     ) -> None:
-        until = _deadline()
-        while True:
+        for _ in attempts(TIMEOUT_S, every_s):
             authorization, _ = acme.poll(authorization)
             if authorization.body.status == messages.STATUS_VALID:
                 return
             if authorization.body.status != messages.STATUS_PENDING:
                 raise errors.ValidationError([authorization])
-            if datetime.now() > until:
-                raise PrimetimeError(f"{self.directory} did not check {what} within {TIMEOUT_S} s")
-            pause(every_s)
+        raise PrimetimeError(f"{self.directory} did not check {what} within {TIMEOUT_S} s")
 
     @contextmanager
     def _noted(self, record: str, value: str) -> Iterator[None]:
@@ -170,10 +167,6 @@ class Issuer:
         files.write_text(self.keys / record, value)
         yield
         (self.keys / record).unlink()
-
-
-def _deadline() -> datetime:
-    return datetime.now() + timedelta(seconds=TIMEOUT_S)
 
 
 def _why(failed: Sequence[messages.AuthorizationResource]) -> str:

@@ -127,8 +127,8 @@ def install(
         subprocess.Popen(command, stdin=files, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process,
     ):
         for line in map(str.strip, process.stdout or ()):
-            if line.startswith("live page: "):
-                page = line.removeprefix("live page: ")
+            if with_token := re.search(rf"https://{re.escape(address)}/#\S+", line):
+                page = with_token[0]
             else:
                 last.append(line)
                 progress(line)
