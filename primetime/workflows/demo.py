@@ -260,7 +260,7 @@ def _reset_hosts(topology: Topology, seeded: Future[Seeded], reporter: Reporter)
         keys, planted, report = _reseed(inventory, seeded, reporter)
     if report.failures:
         with reporter.stage("remake"):
-            broken = list(dict.fromkeys(failure.host for failure in report.failures))
+            broken = {failure.host: str(failure) for failure in reversed(report.failures)}
             healed += demo_reset.remake(topology, broken, reporter.progress)
             inventory = live(topology)
             demo_reset.clear_hosts(inventory, reporter.progress)  # spools may hold events of the deleted store

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import functools
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from typing import Any
@@ -20,7 +20,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.core.waiting import pause
+from primetime.core.waiting import load_factor, pause
 from primetime.inventory import cluster_record
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
@@ -99,16 +99,16 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
     return done
 
 
-def remake(topology: Topology, names: Sequence[str], progress: Progress) -> list[str]:
-    """Create unusable hosts again from their image. Returns a sentence for each."""
+def remake(topology: Topology, broken: Mapping[str, str], progress: Progress) -> list[str]:
+    """Create hosts (name → what is wrong) again from their image. Returns a sentence for each."""
     driver, done = driver_for(topology), []
     nodes = {node.name: node for node in driver.list_nodes()}
-    for name in names:
-        progress(f"deleting {name}, which is beyond repair")
+    for name, problem in broken.items():
+        progress(f"deleting {name}, which is beyond repair: {problem}")
         driver.destroy_node(nodes[name])
         done.append(f"{name} created again")
     if done:
-        allow_hdfs_format(topology, names)
+        allow_hdfs_format(topology, broken)
         hosts.up(topology, progress)
     return done
 
@@ -120,34 +120,28 @@ def allow_hdfs_format(topology: Topology, made: Iterable[str]) -> None:
         cluster_record.write(topology, "hdfs", cluster_record.NEW)
 
 
-def _silent(driver: Any) -> list[str]:
-    """Running hosts whose ssh does not answer."""
-
-    def is_silent(node: Any) -> bool:
-        try:
-            driver.ex_wait_for_ssh([node], RESPONSE_TIMEOUT_S)
-            return False
-        except PrimetimeError:
-            return True
-
-    nodes = driver.list_nodes()
-    return [node.name for node, silent in zip(nodes, in_parallel(is_silent, nodes), strict=True) if silent]
+def _silent(driver: Any) -> dict[str, str]:
+    """Running hosts whose ssh does not answer, with the error."""
+    return _errors(lambda node: driver.ex_wait_for_ssh([node], RESPONSE_TIMEOUT_S * load_factor()), driver.list_nodes())
 
 
-def clear_hosts(inventory: Inventory, progress: Progress) -> list[str]:
-    """Empty spools, queues, buckets and metrics, and restart their services. Returns the hosts where this failed."""
+def clear_hosts(inventory: Inventory, progress: Progress) -> dict[str, str]:
+    """Empty spools, queues, buckets and metrics, and restart their services. Returns the errors by host."""
     progress("clearing spools and metrics")
+    return _errors(functools.partial(_clear_host, inventory), inventory.topology.nodes)
 
-    def cannot(node: NodeSpec) -> bool:
+
+def _errors(work: Callable[[Any], None], nodes: Iterable[Any]) -> dict[str, str]:
+    """Work on all nodes at once, and return the errors by node."""
+
+    def attempt(node: Any) -> tuple[str, str]:
         try:
-            _clear_host(inventory, node)
-            return False
+            work(node)
         except PrimetimeError as error:
-            progress(str(error))
-            return True
+            return node.name, str(error)
+        return node.name, ""
 
-    nodes = inventory.topology.nodes
-    return [node.name for node, broken in zip(nodes, in_parallel(cannot, nodes), strict=True) if broken]
+    return {name: error for name, error in in_parallel(attempt, list(nodes)) if error}
 
 
 def _clear_host(inventory: Inventory, node: NodeSpec) -> None:
