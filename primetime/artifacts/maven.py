@@ -18,6 +18,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 
 _GLOBAL_SETTINGS = Path("/etc/maven/settings.xml")
+_QUICK_COMPILER = "-XX:TieredStopAtLevel=1"  # the optimizing compiler would take half of the CPU time
 _STORE_PASSWORD = "changeit"  # Java's default; the store has only public certificates
 
 
@@ -29,7 +30,7 @@ def is_available() -> bool:
 def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
     """Return the words that start Maven, valid while `scratch` exists. Raises PrimetimeError."""
     if shutil.which("mvn"):
-        return ["mvn"]
+        return ["env", f"MAVEN_OPTS={_QUICK_COMPILER} {os.environ.get('MAVEN_OPTS', '')}", "mvn"]
     if not is_available():
         raise PrimetimeError("mvn is not installed on this machine", "run brew, dnf or apt install maven")
     folder = programs.JAVA.ensure(progress)
@@ -46,7 +47,7 @@ def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
         **_proxy_properties(),
     }
     return [
-        *(str(folder / "bin/java"), "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"),
+        *(str(folder / "bin/java"), _QUICK_COMPILER, "-XX:-UsePerfData"),
         *(f"-D{name}={value}" for name, value in properties.items()),
         *shlex.split(os.environ.get("MAVEN_OPTS", "")),
         *("-cp", f"{home}/boot/*", "org.codehaus.plexus.classworlds.launcher.Launcher"),

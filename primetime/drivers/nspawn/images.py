@@ -7,6 +7,7 @@ built in a temporary folder and then renamed, so it is always complete.
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import subprocess
 import time
@@ -128,7 +129,7 @@ def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, l
     (folder / "sources.list").write_text("".join(f"{line}\n" for line in recipe.sources))
     command = [*_ALONE, "mmdebstrap", "--mode=root", "--format=directory"]
     command += ["--variant=minbase", f"--include={','.join(recipe.packages)}"]
-    command += [f"--dpkgopt={option}" for option in recipe.dpkg]
+    command += [f"--extract-hook={_configure_dpkg(recipe)}"]
     command += [f"--aptopt={option.rstrip(';')}" for option in recipe.apt]
     command += ["--skip=cleanup/apt/lists"]  # so that `apt-get install` in a host works without an update
     command += [release, str(folder / "root"), *([str(folder / "sources.list")] if recipe.sources else [])]
@@ -148,6 +149,16 @@ def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, l
                 report(line.removeprefix("I: ").strip())
     if process.returncode != 0:
         raise PrimetimeError(f"Building the {release} image failed: {commands.last_output(''.join(log), 8)}")
+
+
+def _configure_dpkg(recipe: Recipe) -> str:
+    """A hook with the effect of --dpkgopt, with which mmdebstrap would start a slow filter for each package.
+
+    dpkg unpacks the extracted packages again, and so restores the files of `path-include`.
+    """
+    excluded = [option.partition("=/")[2] for option in recipe.dpkg if option.startswith("path-exclude=/")]
+    write = f"printf '%s\\n' {shlex.join(recipe.dpkg)} >etc/dpkg/dpkg.cfg.d/99mmdebstrap"
+    return f'cd "$1" && rm -rf {" ".join(excluded)} && {write}'
 
 
 def _adapt(root: Path, recipe: Recipe) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -101,7 +102,7 @@ def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool
     image = driver.ex_ensure_image(topology.image, progress=progress) if steps else None
     with ThreadPoolExecutor(max_workers=8) as pool:
         if isinstance(driver, Prepares) and not plain:
-            prepared = _prepare(driver, steps, image, pool, progress)
+            prepared = _prepare(driver, steps, image, progress)
             _apply_steps(driver, steps, image, pool, progress, prepared)
         else:
             fetched = pool.submit(_fetch_debs, steps, image, progress)
@@ -144,24 +145,21 @@ def prepare(topology: Topology, progress: Progress) -> None:
     driver.ex_ensure_image(topology.image, progress=progress)
 
 
-def _prepare(
-    driver: Any, steps: list[Step], image: Any, pool: ThreadPoolExecutor, progress: Progress
-) -> dict[tuple[str, ...], list[str]]:
+def _prepare(driver: Any, steps: list[Step], image: Any, progress: Progress) -> dict[tuple[str, ...], list[str]]:
     """Return image layers with the packages and archives of each host's roles, so that no converge waits for them."""
     from primetime.artifacts import jvm_class_archive  # imported late, for a quick start
 
-    kinds = {step.node.groups for step in steps if step.action == "create"}
-    if not kinds:
-        return {}
-    built = artifacts.ensure({group for groups in kinds for group in groups}, image.id, progress)
+    new = {step.node.groups for step in steps if step.action == "create"}
+    kinds = sorted(new, key=lambda groups: not jvm_class_archive.units(groups))  # hosts with Java take longest
 
     def prepare(groups: tuple[str, ...]) -> list[str]:
-
+        built = artifacts.ensure(groups, image.id, progress)
         wanted = packages(groups, distributions.release(image.id))
         tars, jvms = artifacts.unpacked(groups, built), jvm_class_archive.units(groups)
         return list(driver.ex_prepare(image, wanted, tars, jvms, progress))
 
-    return dict(zip(kinds, pool.map(prepare, kinds), strict=True))
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        return dict(zip(kinds, pool.map(prepare, kinds), strict=True))
 
 
 def _apply_steps(
