@@ -16,7 +16,7 @@ from primetime.converge.engine.run import Runner, started
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import SILENT, Reporter
-from primetime.core.waiting import scale_by_load
+from primetime.core.waiting import load_factor, scale_by_load
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import choose, provider_of
@@ -277,20 +277,15 @@ def _reset_hosts(topology: Topology, seeded: Future[Seeded], reporter: Reporter)
 
 
 def _reseed(inventory: Inventory, seeded: Future[Seeded], reporter: Reporter) -> tuple[int, Planted, ConvergeReport]:
-    """Clear and seed the stores while a converge runs. Returns the number of Redis keys removed and the seeded state.
+    """Converge, then clear and seed the stores. Returns the number of Redis keys removed and the seeded state.
 
-    A failed converge is in its report; the stores then never become ready, so their errors are dropped.
+    Not side by side: a table is disabled for clearing, and a converge enables disabled tables.
     """
-    with ThreadPoolExecutor(max_workers=1) as pool:
-        converged = pool.submit(converge, inventory.topology.given, progress=reporter.progress)
-        should_give_up = demo_reset.give_up_after(converged)
-        try:
-            keys = demo_reset.clear_data(inventory, should_give_up, reporter.progress)
-            return keys, _plant(inventory, seeded.result(), reporter, should_give_up), converged.result()
-        except PrimetimeError:
-            if not converged.result().failures:
-                raise
-            return 0, None, converged.result()
+    report = converge(inventory.topology.given, progress=reporter.progress)
+    if report.failures:
+        return 0, None, report
+    keys = demo_reset.clear_data(inventory, plant_seed.after(demo_reset.SERVES_S * load_factor()), reporter.progress)
+    return keys, _plant(inventory, seeded.result(), reporter), report
 
 
 def _require_no_failures(report: ConvergeReport) -> None:

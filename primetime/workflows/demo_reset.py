@@ -7,15 +7,13 @@ It clears the stores and sends the seed events again, which is faster than snaps
 from __future__ import annotations
 
 import functools
-import time
 from collections.abc import Callable, Iterable, Mapping
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from typing import Any
 
 import redis
 
-from primetime.converge.engine.report import ConvergeReport
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
@@ -174,20 +172,6 @@ def _restart_empty(units: str, folder: str) -> str:
     """A command that restarts units with an empty folder. Missing or failing units are left to the next converge."""
     clear = f"test ! -d {folder} || find {folder} -mindepth 1 -delete"
     return f"systemctl stop {units} || true; {clear}; systemctl start --no-block {units} || true"
-
-
-def give_up_after(converged: Future[ConvergeReport]) -> ShouldGiveUp:
-    """A function that tells when to stop waiting for a store: the converge failed, or ended more than SERVES_S ago."""
-    ended: list[float] = []
-    converged.add_done_callback(lambda _: ended.append(time.monotonic()))
-
-    def should_give_up() -> bool:
-        if not ended:
-            return False
-        failed = converged.exception() is not None or bool(converged.result().failures)
-        return failed or time.monotonic() > ended[0] + SERVES_S
-
-    return should_give_up
 
 
 def clear_data(inventory: Inventory, should_give_up: ShouldGiveUp, progress: Progress) -> int:

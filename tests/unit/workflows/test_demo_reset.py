@@ -1,40 +1,28 @@
-"""How long a reset waits for services that its converge starts."""
-
-from __future__ import annotations
+"""The order of a reset's steps. tests/cluster/test_demo_reset.py has its results."""
 
 from concurrent.futures import Future
+from threading import Event
+from types import SimpleNamespace
 
 import pytest
 
 from primetime.converge.engine.report import ConvergeReport, Failure
-from primetime.core.errors import PrimetimeError
-from primetime.workflows import demo_reset
-
-WELL = ConvergeReport(changed=0, operations=1, changes=(), failures=())
-BADLY = ConvergeReport(changed=0, operations=1, changes=(), failures=(Failure("store-1", "Install Java", ""),))
+from primetime.core.progress import SILENT
+from primetime.topology import load
+from primetime.workflows import demo, demo_reset
 
 
-def test_a_reset_waits_during_the_converge_and_some_time_after_it() -> None:
-    converged: Future[ConvergeReport] = Future()
-    should_give_up = demo_reset.give_up_after(converged)
-    assert not should_give_up()
-    converged.set_result(WELL)
-    assert not should_give_up()
+@pytest.mark.parametrize("failures", [(), (Failure("store-1", "Install Java", ""),)])
+def test_tables_are_cleared_only_after_a_converge_has_succeeded(failures, monkeypatch):
+    clearing, seeded = Event(), Future()
+    seeded.set_result(None)
 
+    def converge(*_, **__):
+        assert not clearing.wait(0.1), "it would enable a table that is being truncated"
+        return ConvergeReport(changed=0, operations=1, changes=(), failures=failures)
 
-def test_a_reset_stops_waiting_some_time_after_the_converge(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(demo_reset, "SERVES_S", -1.0)
-    converged: Future[ConvergeReport] = Future()
-    should_give_up = demo_reset.give_up_after(converged)
-    assert not should_give_up()
-    converged.set_result(WELL)
-    assert should_give_up()
-
-
-def test_a_reset_does_not_wait_after_a_failed_converge() -> None:
-    failed: Future[ConvergeReport] = Future()
-    failed.set_result(BADLY)
-    broken: Future[ConvergeReport] = Future()
-    broken.set_exception(PrimetimeError("converge did not finish"))
-    assert demo_reset.give_up_after(failed)()
-    assert demo_reset.give_up_after(broken)()
+    monkeypatch.setattr(demo, "converge", converge)
+    monkeypatch.setattr(demo, "_plant", lambda *_: None)
+    monkeypatch.setattr(demo_reset, "clear_data", lambda *_: clearing.set())
+    *_, report = demo._reseed(SimpleNamespace(topology=load("demo")), seeded, SILENT)
+    assert (report.failures, clearing.is_set()) == (failures, not failures)
