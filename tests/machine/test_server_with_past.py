@@ -8,31 +8,38 @@ from dataclasses import dataclass
 import pytest
 
 from primetime.core.paths import REPO
+from primetime.inventory.live import live
+from primetime.inventory.warehouse_client import warehouse_of
+from primetime.project.role_matrix.hosts import HOSTS, SECRETS
 from primetime.rolespec.settings import packages
 from primetime.topology import load
+from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
+from tests.support.broadcasts import event, put
 from tests.support.checkouts import checkout
-from tests.support.hosts.company_servers import GATE, PORT, company
+from tests.support.hosts.company_servers import FIRST, GATE, PORT, company
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.server_with_past import Past
+from tests.support.servers import hudson
 from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.random_order(disabled=True)
 
 PREFIX, NODE = "10.47.187", "show-1"
 SMALL = ["collector", "redis", "monitoring"]
-# The others need AWS, or the repository of Jenkins.
 EVERY = [
     *(*SMALL, "shipper", "balancer", "warehouse", "nagios", "collectd/receiver", "logs/store", "moto", "app/web"),
     *("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"),
+    *("app/worker", "stream", "guard", "redis/sentinel"),
 ]
+WITH_JENKINS = [*SMALL, "jenkins"]  # on Debian 13, as Jenkins and its stand-in need
 RELEASE_0_3_0 = "d1d28467"
 
 
 def topology(roles, ssh_config):
     gate, mail = f"{PREFIX}.10", {"to": "ops@example.org", "from": "tv@example.org", "tls": False}
-    group = {"roles": roles, "memory_mb": 4096 if roles == EVERY else 768, "hosts": [{"address": f"{PREFIX}.21"}]}
-    return {
+    group = {"roles": roles, "memory_mb": 768, "hosts": [{"address": f"{PREFIX}.21"}]}
+    document = {
         **{"name": "test-past", "provider": "ssh", "partial": True, "shows": ["quiz"], "groups": {"show": group}},
         **{"network": f"{PREFIX}.0/24", "controllers": [f"{gate}/32"]},
         "ssh": {"user": "ops", "port": PORT, "jump": "gate.example.org", "config": str(ssh_config)},
@@ -41,13 +48,22 @@ def topology(roles, ssh_config):
             **{"hdfs_replication": 1, "monitoring_group_wait_s": 1, "monitoring_resend_s": 3},
         },
         **({"notify": {"page": "mail", "mail": {**mail, "server": f"{gate}:587"}}} if "monitoring" in roles else {}),
-        **({"app": {"name": "page", "source": "page"}} if roles == EVERY else {}),
     }
+    if roles == EVERY:
+        group["memory_mb"] = 6144
+        document["app"] = {"name": "page", "source": "page", "queues": {"jobs": None}}
+        document["backup"] = {"to": "s3://backups/nightly", "every": "1d"}
+        document["audiences"] = {"voters": {"did": "vote", "in": "this one"}}
+        document["settings"]["warehouse_engine"] = "spark"
+    if "jenkins" in roles:
+        group["memory_mb"], document["image"] = 2048, hudson.RELEASE
+        document["settings"] |= hudson.settings() | {"jenkins_http_port": 8088}
+    return document
 
 
 @dataclass(frozen=True)
 class Site:
-    """`audit` has the findings of lynis before the claim, if all roles are tested."""
+    """`audit` has the findings of lynis before the claim, in the slow cases."""
 
     past: Past
     cli: Edited
@@ -61,23 +77,41 @@ class Site:
 
 @contextmanager
 def prepared(roles, folders):
+    release, is_audited = hudson.RELEASE if "jenkins" in roles else "bookworm", roles in (EVERY, WITH_JENKINS)
     with (
-        company("test-past-company", PREFIX, folders.mktemp("company"), count=1, memory_mb=6144) as made,
+        company(
+            "test-past-company", PREFIX, folders.mktemp("company"), count=1, memory_mb=8192, release=release
+        ) as made,
         pytest.MonkeyPatch.context() as patch,
     ):
         patch.setenv("PRIMETIME_HOME", str(folders.mktemp("home")))
         patch.setattr("primetime.topology.enter_project_of", lambda file: None)
         operators = {"ops": (made.folder / "key.pub").read_text().strip()}
         cli = Edited.of(folders.mktemp("project"), topology(roles, made.ssh_config) | {"operators": operators})
-        past = Past(made)
-        past.build(packages(load(str(cli.topology)).nodes[0].groups, "bookworm"), ["lynis"] * (roles == EVERY))
-        yield Site(past, cli, past.audit() if roles == EVERY else None)
+        declared, past = load(str(cli.topology)), Past(made)
+        if roles == EVERY:
+            patch.setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:9")  # the server is gone before the first backup
+            secrets.store(declared).set(SECRETS["backup"])
+        past.build(packages(declared.nodes[0].groups, release), ["lynis"] * is_audited)
+        yield Site(past, cli, past.audit() if is_audited else None)
 
 
-@pytest.fixture(scope="class", params=["small", pytest.param("all_roles", marks=pytest.mark.long)])
+@pytest.fixture(
+    scope="class",
+    params=[
+        pytest.param(SMALL, id="small"),
+        pytest.param(EVERY, id="all_roles", marks=pytest.mark.long),
+        pytest.param(WITH_JENKINS, id="jenkins", marks=pytest.mark.long),
+    ],
+)
 def site(request, tmp_path_factory):
-    with prepared(SMALL if request.param == "small" else EVERY, tmp_path_factory) as made:
+    with prepared(request.param, tmp_path_factory) as made:
         yield made
+
+
+def test_every_role_is_tried_on_such_a_server():
+    roles = {role.partition("/")[0] for role in (*EVERY, *WITH_JENKINS)}
+    assert HOSTS.keys() - roles == {"base", "backup"}  # these come without being listed
 
 
 class TestFromClaimToPurge:
@@ -103,7 +137,13 @@ class TestFromClaimToPurge:
 
     def test_they_pass_after_the_converge(self, site):
         site.cli.run("up")
+        if "jenkins_war" in site.cli.document["settings"]:
+            site.past.company.console(FIRST, hudson.home_script(site.cli))
         site.cli.run("converge")
+        if "audiences" in site.cli.document:  # Spark starts only for a job
+            with warehouse_of(live(load(str(site.cli.topology)))) as postgres:
+                put(postgres, [event(0, "quiz", "anna", "vote")])
+            assert site.cli.json("audience", "settle", "quiz")["audiences"] == {"voters": 1}
         assert site.past.failed_checks() == []
         assert site.cli.json("converge")["changes"] == []
 

@@ -103,7 +103,8 @@ def main(job_file: Path) -> None:
     settings = {
         "spark.driver.memory": f"{job.memory_mb}m",
         "spark.driver.host": "127.0.0.1",
-        "spark.driver.extraJavaOptions": "-Djava.net.preferIPv4Stack=true",
+        # Parquet's codecs are unpacked into this folder, and a server's /tmp may have noexec.
+        "spark.driver.extraJavaOptions": f'-Djava.net.preferIPv4Stack=true "-Djava.io.tmpdir={job_file.parent}"',
         "spark.local.dir": job.spill,
         "spark.sql.warehouse.dir": job.spill,
         "spark.log.level": "ERROR",

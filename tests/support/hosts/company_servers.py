@@ -26,7 +26,7 @@ GATE, FIRST, SECOND, GUEST = "gate-1", "rack-1", "rack-2", "guest"
 STOP_SSHD = "systemctl stop ssh; ss -Htnp sport = :2222 | grep -oP 'pid=\\K\\d+' | xargs -r kill || true"
 _TOPOLOGY = """name: {name}
 provider: nspawn
-image: bookworm
+image: {release}
 network: {prefix}.0/24
 shows: [quiz]
 partial: true
@@ -81,6 +81,7 @@ class Company:
     folder: Path
     count: int = 2
     memory_mb: int = 768
+    release: str = "bookworm"
 
     @property
     def servers(self) -> dict[str, str]:
@@ -171,9 +172,9 @@ class Company:
 
 
 @contextmanager
-def company(name: str, prefix: str, folder: Path, **sizes: int) -> Iterator[Company]:
+def company(name: str, prefix: str, folder: Path, **options: int | str) -> Iterator[Company]:
     """Servers and their jump host, for the time of the block."""
-    made = Company(name, prefix, folder, **sizes)
+    made = Company(name, prefix, folder, **options)
     try:
         made.build()
         yield made

@@ -23,7 +23,8 @@ for deb in *.deb; do
     dpkg-deb -f $file; printf "Filename: ./$file\nSize: $(stat -c %s $file)\nSHA256: %.64s\n\n" "$(sha256sum $file)"
 done >Packages
 for port in 3142 8080; do systemd-run -q python3 -m http.server -d /srv/mirror $port; done
-systemd-run -q --unit mail python3 -um smtpd -n -c DebuggingServer 0.0.0.0:587
+apt-get -qq install --no-install-recommends python3-aiosmtpd
+systemd-run -q --unit mail python3 -um aiosmtpd -n -l 0.0.0.0:587
 systemd-run -q systemd-socket-activate --inetd -a -l 514 sh -c 'cat >>/srv/syslog'
 """
 _FILES = {

@@ -130,14 +130,16 @@ def topology(name: str) -> str:
 def up(cli: Cli) -> None:
     """A host with Hudson's files on it, before anything is converged: it is never open to everybody."""
     cli.run("up", "--yes")
+    cli.ssh("jenkins-1", "sh", "-c", home_script(cli))
+
+
+def home_script(cli: Cli) -> str:
+    """A script that creates Hudson's user and files."""
     made = load(str(cli.topology))
     content = base64.b64encode(home(lambda user: secrets.value(made, f"jenkins_{user}").text)).decode()
-    cli.ssh(
-        "jenkins-1",
-        "sh",
-        "-c",
+    return (
         f"useradd --system --user-group -d {HOME} -s /usr/sbin/nologin jenkins && install -d -m 750 {HOME} && "
-        f"echo {content} | base64 -d | tar -x -C {HOME} && chown -R jenkins:jenkins {HOME}",
+        f"echo {content} | base64 -d | tar -x -C {HOME} && chown -R jenkins:jenkins {HOME}"
     )
 
 
