@@ -53,7 +53,7 @@ class ThisMachineProvider(DriverProvider):
     def doctor(self) -> list[Finding]:
         from primetime.machines import doctor  # imported late: every command that locks loads this module
 
-        return doctor.findings(self.topology, self.topology.given)
+        return doctor.findings(self.topology, self.topology.given, try_mirror=True)
 
     def is_disposable(self) -> bool:
         return not remembered(self.topology.name)

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn.commands import linux_hint
-from primetime.machines.doctor import fallback, host, processes
+from primetime.machines.doctor import fallback, host, mirror, processes
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding, all_of, blocking, privileges
 from primetime.machines.doctor.facts import gather
 from primetime.topology import Topology
@@ -20,19 +20,19 @@ from primetime.topology.abilities import Ability
 __all__ = ["BROKEN", "OK", "WARNING", "Finding", "all_of", "blocking", "findings", "gather", "require"]
 
 
-def findings(topology: Topology, named: str) -> list[Finding]:
+def findings(topology: Topology, named: str, *, try_mirror: bool = False) -> list[Finding]:
     """The results of all checks for a cluster on this machine."""
     if platform.system() != "Linux":
         return [Finding("system", f"{platform.system()}, but local hosts need Linux", BROKEN, linux_hint())]
     try:
-        return list(_local_findings(topology, named))
+        chosen, reason = fallback.choose(topology)
+        return [*_local_findings(topology, chosen, reason, named), *(mirror.findings(chosen) if try_mirror else ())]
     except (PrimetimeError, OSError, subprocess.SubprocessError) as error:
         return [Finding("machine", f"cannot be examined: {error}", BROKEN)]
 
 
-def _local_findings(topology: Topology, named: str) -> Iterator[Finding]:
-    """The checks for the provider that `demo` would use."""
-    chosen, reason = fallback.choose(topology)
+def _local_findings(topology: Topology, chosen: Topology, reason: str, named: str) -> Iterator[Finding]:
+    """The checks for the topology as `demo` has `chosen` to run it. `reason` says why that is with processes."""
     if topology.can(Ability.LOG_IN):
         root = privileges(host.why_no_hosts(), os.geteuid() == 0, named)
         for_hosts = [root, *(all_of(gather(topology, named)) if root.verdict == OK else ())]

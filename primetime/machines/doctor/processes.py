@@ -21,9 +21,7 @@ PROGRAM_SET_MB, DATA_MB = 350, 200  # on disk
 
 def findings(topology: Topology) -> list[Finding]:
     """Every check."""
-    groups = topology.all_groups()
-    needed = [item for item in (programs.SERVERS, programs.JAVA) if set(item.groups) & set(groups)]
-    missing = [item.title for item in needed if not item.folder.exists()]
+    groups, missing = topology.all_groups(), missing_programs(topology)
     if missing and (reason := programs.obstacle()):
         return [
             Finding("programs", f"cannot be fetched: {reason}", BROKEN, f"use the container of {page('start/demo.md')}")
@@ -39,6 +37,11 @@ def findings(topology: Topology) -> list[Finding]:
         _loopback(),
         checks.judge_clock(time.time(), host.built_s(REPO), None),
     ]
+
+
+def missing_programs(topology: Topology) -> list[str]:
+    needed = [item for item in (programs.SERVERS, programs.JAVA) if set(item.groups) & set(topology.all_groups())]
+    return [item.title for item in needed if not item.folder.exists()]
 
 
 def _programs(missing: list[str]) -> Finding:
