@@ -43,6 +43,7 @@ class Side:
         declared |= {"name": self.network, "shows": [*declared["shows"], HOUR], **changes}
         self.file = scratch / f"{self.network}.yml"
         self.file.write_text(yaml.safe_dump(declared, sort_keys=False))
+        self.variables: dict[str, str] = {}  # for its commands
         self.progress: list[tuple[float, str]] = []  # of the last command: seconds before its end, line
 
     @cached_property
@@ -58,7 +59,7 @@ class Side:
         with (
             subprocess.Popen(
                 [self.code / "bin/primetime", *words, "-t", self.file],
-                env=environment,
+                env=environment | self.variables,
                 cwd=self.code,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.PIPE,

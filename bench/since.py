@@ -1,7 +1,7 @@
 """Compares waiting times of commands with an earlier revision in the same run: `bench since cbf971f`.
 
 Each revision creates its own hosts of the demo with its own code. The commands alternate, so that other load slows down
-both. CPU seconds include the command and its hosts. Caches are filled first.
+both. CPU seconds include the command and its hosts. Caches are filled beforehand, except for the part `first`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from bench.revisions import COMMAND_S, HOUR, Side, revision
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
-from primetime.core.paths import REPO, child_environment
+from primetime.core.paths import REPO, cache, child_environment
 from primetime.core.quantities import count
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.hbase_client import gateway_of
@@ -37,7 +37,7 @@ from primetime.storage.hbase import admin
 from primetime.topology import load
 from primetime.workflows.ledger import RUNS
 
-PARTS = ("demo", "commands", "million", "https", "stored", "hosts")
+PARTS = ("first", "demo", "commands", "million", "https", "stored", "hosts")
 DEMO = ("demo", "--no-stage")
 MANY = 40
 STORED_PER_S = 100_000
@@ -66,6 +66,15 @@ def demo(side: Side) -> Took:
     result = json.loads(said.splitlines()[-1])
     stages = {stage["name"]: stage["seconds"] for stage in result["stages"]}
     return {"demo, everything cached": (seconds, cpu_s), "of it the first converge": (stages["converge"], None)}
+
+
+def first_demo(side: Side) -> Took:
+    """Measure the demo with all its downloads. The cache is not in /tmp, which may be in memory."""
+    with tempfile.TemporaryDirectory(dir=cache()) as empty:
+        side.variables = {"PRIMETIME_CACHE": empty, "PIP_CACHE_DIR": f"{empty}/pip"}
+        with running([side]):
+            took = side.command(*DEMO)[:2]
+    return {"demo, empty cache": took}
 
 
 def look(side: Side) -> Took:
@@ -219,6 +228,8 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
     def sides(**changes: Any) -> list[Side]:
         return [Side(name, code, scratch, **changes) for name, code in codes.items()]
 
+    if "first" in parts:
+        failures += measure(sides(), first_demo, arguments.demos, found)
     if "demo" in parts:
         with running(sides(), ["up", "--yes"], ["down", "--yes"]) as both:  # this fills the caches
             failures += measure(both, demo, arguments.demos, found)
