@@ -48,6 +48,7 @@ def is_in_use(name: str) -> bool:
     prefixes = [name[:position] for position, character in enumerate(name) if character == "-"]
     locks = [
         Network(name).command_lock,
+        Network(name).lock,  # a program that calls the driver has only this one
         *(run_lock(each) for each in prefixes if NETWORK_NAME.fullmatch(f"{each}-all")),
     ]
     return any(map(file_lock.is_locked, locks))

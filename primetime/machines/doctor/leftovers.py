@@ -19,9 +19,10 @@ from primetime.drivers.vagrant import containers, project
 
 def list_leftovers(topology: str, named: str) -> list[tuple[str, str]]:
     """(description, command) of each leftover. The command names a topology as the user wrote it, or by its network."""
-    everything = (
-        [] if os.geteuid() else [pair for name in leftovers.networks() for pair in _leftovers(name, topology, named)]
-    )
+    everything = []
+    for name in [] if os.geteuid() else leftovers.networks():
+        if suspects := list(_leftovers(name, topology, named)):  # a change may have begun or ended meanwhile
+            everything += [leftover for leftover in _leftovers(name, topology, named) if leftover in suspects]
     for name in containers.topologies():
         if not project.recorded(name):
             everything.append(
@@ -42,8 +43,8 @@ def _leftovers(name: str, topology: str, named: str) -> Iterator[tuple[str, str]
     down = program.command("down", topology=named if name == topology else name)
     records = network.records()
     if not records:
-        remains = leftovers.find(name)
-        yield f"{name} has no hosts, but {plural(len(remains), 'leftover')}: {', '.join(remains[:1])}", down
+        if remains := leftovers.find(name):
+            yield f"{name} has no hosts, but {plural(len(remains), 'leftover')}: {', '.join(remains[:1])}", down
         return
     for path in (network.going, *network.nodes.glob(".new-*"), *network.nodes.glob(".gone-*")):
         if path.exists():

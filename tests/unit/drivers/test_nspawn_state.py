@@ -10,6 +10,7 @@ from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn import cgroup, commands, machine, ssh, state
 from primetime.drivers.nspawn.state import Network, NodeRecord
+from primetime.machines.doctor.leftovers import list_leftovers
 
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 V1 = """\
@@ -176,3 +177,18 @@ def test_the_last_lock_leaves_the_folder_for_ssh_sockets_of_an_existing_network(
     with file_lock.locked(Network(name).run / "stage", "stage"):
         pass
     assert Network(name).run.is_dir() == (name == network.name)
+
+
+def test_a_host_is_no_leftover_while_a_program_removes_it(network, monkeypatch):
+    def is_reported():
+        return any(".gone-redis-2" in text for text, _ in list_leftovers("demo", "demo"))
+
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setattr("primetime.drivers.nspawn.leftovers.networks", lambda: ["demo"])
+    monkeypatch.setattr("primetime.drivers.vagrant.containers.topologies", list)
+    monkeypatch.setattr("primetime.drivers.vagrant.project.recorded", lambda name: None)
+    network.add(record("redis-1", "10.137.9.10"), {})
+    with network.changing("destroying redis-2"):
+        (network.nodes / ".gone-redis-2").mkdir()
+        assert not is_reported()
+    assert is_reported()
