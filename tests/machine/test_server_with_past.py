@@ -40,7 +40,7 @@ def topology(roles, ssh_config):
     gate, mail = f"{PREFIX}.10", {"to": "ops@example.org", "from": "tv@example.org", "tls": False}
     group = {"roles": roles, "memory_mb": 768, "hosts": [{"address": f"{PREFIX}.21"}]}
     document = {
-        **{"name": "test-past", "provider": "ssh", "partial": True, "shows": ["quiz"], "groups": {"show": group}},
+        **{"name": "test-past", "provider": "ssh", "partial": True, "shows": ["quiz-1"], "groups": {"show": group}},
         **{"network": f"{PREFIX}.0/24", "controllers": [f"{gate}/32"]},
         "ssh": {"user": "ops", "port": PORT, "jump": "gate.example.org", "config": str(ssh_config)},
         "settings": {
@@ -142,8 +142,8 @@ class TestFromClaimToPurge:
         site.cli.run("converge")
         if "audiences" in site.cli.document:  # Spark starts only for a job
             with warehouse_of(live(load(str(site.cli.topology)))) as postgres:
-                put(postgres, [event(0, "quiz", "anna", "vote")])
-            assert site.cli.json("audience", "settle", "quiz")["audiences"] == {"voters": 1}
+                put(postgres, [event(0, "quiz-1", "anna", "vote")])
+            assert site.cli.json("audience", "settle", "quiz-1")["audiences"] == {"voters": 1}
         assert site.past.failed_checks() == []
         assert site.cli.json("converge")["changes"] == []
 
