@@ -64,7 +64,7 @@ def history(topology: Topology) -> History:
     text = state_of(topology).read_releases()
     stored = json.loads(text) if text else {}
     current = Deployed(**stored["current"]) if stored.get("current") else None
-    before = tuple(Deployed(**each) for each in stored.get("before", ()))
+    before = tuple(Deployed(**release) for release in stored.get("before", ()))
     return History(current, before, tuple(stored.get("withdrawn", ())), stored.get("is_rolling_back", False))
 
 

@@ -280,7 +280,7 @@ def _tallies_in(client: redis.Redis, shows: Iterable[str]) -> set[str]:
 
 
 def _votes(
-    client: redis.Redis, token: str, shows: Sequence[str], ballots: Ballots, found: Reconciled, apply: bool
+    client: redis.Redis, token: str, shows: Sequence[str], ballots: Ballots, reconciled: Reconciled, apply: bool
 ) -> dict[str, Value]:
     """Compare all votes, correct different ones if `apply` is set, and return the tallies as they should be."""
     for show, verified in product(shows, (True, False)):
@@ -297,7 +297,7 @@ def _votes(
         kept = (vote._replace(hbase=None) if vote.show in past_shows else vote for vote in votes)
         wrong = [vote for vote in kept if vote.redis != vote.hbase]
         for vote in wrong:
-            found.differs(vote.keys[0], vote.user, vote.redis, vote.hbase)
+            reconciled.differs(vote.keys[0], vote.user, vote.redis, vote.hbase)
         if apply:
             _set_votes(client, token, wrong)
     return {key: {choice: str(users) for choice, users in tally.items()} for key, tally in tallies.items()}

@@ -51,10 +51,10 @@ class BackgroundProcess:
         if not file_lock.is_locked(self.file):
             return None
         try:
-            told = json.loads(self.file.read_text())
+            status = json.loads(self.file.read_text())
         except (OSError, ValueError):
             return None
-        return told if "attends" in told else None
+        return status if "attends" in status else None
 
     def begin(self, module: str, words: Sequence[str]) -> dict[str, Any]:
         """Start `python -m module words`, replacing a running one, and return its status.
@@ -63,14 +63,14 @@ class BackgroundProcess:
         """
         self.end()
         self.log.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-        with self.log.open("w") as said:
+        with self.log.open("w") as log:
             process = subprocess.Popen(
                 [*_own_scope(), sys.executable, "-P", "-m", module, *words],
                 cwd="/",
                 env=child_environment(),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
-                stderr=said,
+                stderr=log,
                 start_new_session=True,
             )
         wait_for(lambda: self.told() or process.poll() is not None, START_TIMEOUT_S * load_factor(), POLL_S)
@@ -87,21 +87,21 @@ class BackgroundProcess:
         except FileNotFoundError:
             return False
         try:
-            told = self.told()
+            status = self.told()
             self.file.unlink(missing_ok=True)
             file_lock.remove_empty(self.file.parent)
             until = time.monotonic() + self.ends_s
             while file_lock.is_locked_by_other(fd):
-                if told and time.monotonic() > until:
+                if status and time.monotonic() > until:
                     with contextlib.suppress(ProcessLookupError):  # it still holds the lock, so the pid is not reused
-                        os.kill(told["pid"], signal.SIGKILL)
+                        os.kill(status["pid"], signal.SIGKILL)
                 time.sleep(POLL_S)
-            return told is not None
+            return status is not None
         finally:
             os.close(fd)
 
     @contextlib.contextmanager
-    def attending(self, command: str, **told: Any) -> Iterator[int]:
+    def attending(self, command: str, **status: Any) -> Iterator[int]:
         """Act as the background process within the block. Yields the descriptor of its file; `told` is its status."""
         # a process that tests the lock holds it for a moment
         with file_lock.locked(self.file, command, START_TIMEOUT_S) as held:
@@ -110,7 +110,7 @@ class BackgroundProcess:
                 "command": command,
                 "since": time.time(),
                 "attends": self.topology,
-                **told,
+                **status,
             }
             os.truncate(held, 0)
             os.pwrite(held, json.dumps(everything).encode(), 0)

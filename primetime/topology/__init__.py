@@ -265,9 +265,9 @@ def parse(text: str, where: str, fresh: bool = False) -> Topology:
     groups: list[Declared] = []
     provider = source.data.get("provider") if isinstance(source.data, dict) else None
     on_ec2, on_servers = provider == "ec2", provider == "ssh"
-    found = [*keys.check(source, groups, fresh), *validate_cluster.check(source, groups)]
-    if found:
-        raise UsageError(joined(sorted(found, key=lambda problem: _position(problem.message, where))))
+    problems = [*keys.check(source, groups, fresh), *validate_cluster.check(source, groups)]
+    if problems:
+        raise UsageError(joined(sorted(problems, key=lambda problem: _position(problem.message, where))))
     optional = [group.name for group in groups if group.optional]
     if optional:
         chosen = optional_groups.chosen(source.data["name"])

@@ -62,8 +62,8 @@ def survey(host: Host, node: Any) -> Survey:
         classes: list[Any] = [settings_classes()[group] for group in node.groups if group in settings_classes()]
         names = dict.fromkeys(full_name(name) for cls in classes for name in getattr(cls, "services", ()))
         words = " ".join(["%s"] * len(names))
-        said = parse_literal(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
-        units = {name: Unit(**unit) for name, unit in said.pop("units").items()}
-        return Survey(units, **said)
+        report = parse_literal(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
+        units = {name: Unit(**unit) for name, unit in report.pop("units").items()}
+        return Survey(units, **report)
 
     return once(host, "units", ask)

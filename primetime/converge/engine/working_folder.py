@@ -24,7 +24,7 @@ def working_folder(*more: Path) -> Path:
     folders = [path for place in places for path in sorted((place / "templates").glob("[!.]*"))]
     for folder in folders:
         name = f"templates/{folder.name}"
-        if folder.is_file() or [each.name for each in folders].count(folder.name) == 1:
+        if folder.is_file() or [other.name for other in folders].count(folder.name) == 1:
             links[name] = folder
         else:  # copies, because pyinfra's files.sync would create links on the host
             copies |= {f"{name}/{path.relative_to(folder)}": path for path in folder.rglob("*") if path.is_file()}

@@ -89,10 +89,12 @@ def wait(network: Network, records: Sequence[NodeRecord], timeout_s: float) -> N
     """Wait until sshd of every host answers. PrimetimeError with the end of the console log of each other host."""
     timeout_s = stretch(timeout_s)
     deadline = time.monotonic() + timeout_s
-    found = in_parallel(lambda record: _wait_for(network, record, deadline, timeout_s), records, max(1, len(records)))
-    failed = [text for text in found if text]
+    problems = in_parallel(
+        lambda record: _wait_for(network, record, deadline, timeout_s), records, max(1, len(records))
+    )
+    failed = [text for text in problems if text]
     if failed:
-        up = ", ".join(record.name for record, text in zip(records, found, strict=True) if not text)
+        up = ", ".join(record.name for record, text in zip(records, problems, strict=True) if not text)
         raise PrimetimeError(
             "\n".join([*failed, f"{up or 'no other host'} answered; fix the others, then run the command again"])
         )

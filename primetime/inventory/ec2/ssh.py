@@ -74,7 +74,7 @@ def write_ssh_files(
     folder.mkdir(parents=True, exist_ok=True, mode=0o700)
     key, known, config = (folder / name for name in ("ssh_key", "known_hosts", "ssh_config"))
     write_text(key, key_pair(private_key(text), "")[0], mode=0o600)
-    host_keys = in_parallel(lambda each: _host_key(services, topology, each), machines)
+    host_keys = in_parallel(lambda machine: _host_key(services, topology, machine), machines)
     hosts = [
         Host(each.name, reached[each.name], found, proxy_command(topology, each, reached[each.name]))
         for each, found in zip(machines, host_keys, strict=True)

@@ -55,10 +55,12 @@ def _recorded(found: Mapping[Key, ExistingResource], topology: Topology, group: 
     return image if recorded == tag_value(topology.image, image, group.sizes[0]) else ""
 
 
-def other_release(topology: Topology, found: Mapping[Key, ExistingResource]) -> Iterator[str]:
+def other_release(topology: Topology, existing: Mapping[Key, ExistingResource]) -> Iterator[str]:
     """A sentence if fixed nodes run another release than the declared one. Nothing replaces them."""
-    groups = {name.rpartition("-")[0] for kind, name in found if kind == "node"}
-    tags = [found["template", group].extra.tags.get(IMAGE, "") for group in groups if ("template", group) in found]
+    groups = {name.rpartition("-")[0] for kind, name in existing if kind == "node"}
+    tags = [
+        existing["template", group].extra.tags.get(IMAGE, "") for group in groups if ("template", group) in existing
+    ]
     running = {distributions.release(tag.partition(" ")[0]) for tag in tags}
     for release in running - {distributions.release(topology.image)}:
         yield f"the fixed nodes run {release}: keep that image, or restore a backup into a new cluster"

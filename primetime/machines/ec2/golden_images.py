@@ -41,8 +41,8 @@ def bake(services: Aws, topology: Topology, progress: Progress, renew: Callable[
     PrimetimeError if a machine fails its checks or misses the deadline. The next call continues.
     """
     groups = [group for group in cloud_of(topology).groups if group.scales]
-    found = find(services, topology.name) if topology.image in RELEASES else {}
-    begun = bases(services, topology, found)
+    existing = find(services, topology.name) if topology.image in RELEASES else {}
+    begun = bases(services, topology, existing)
     return [_Baker(services, topology, group, begun[group.name], progress, renew).bake() for group in groups]
 
 

@@ -104,7 +104,7 @@ def lacking(services: Aws, topology: Topology) -> list[str]:
     """One sentence for each group with fewer members in service than desired."""
     found = []
     for group in services.scaling.list_auto_scale_groups(ex_tags={OWNER: topology.name}):
-        serving = [each for each in group.members if each.state == "InService" and each.health != "Unhealthy"]
+        serving = [member for member in group.members if member.state == "InService" and member.health != "Unhealthy"]
         if len(serving) < group.desired:
             name = group.tags[NAME]
             few = f"group {name} has {len(serving)} of {group.desired} members in service"

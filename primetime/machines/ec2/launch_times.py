@@ -50,17 +50,19 @@ def of_collectors(services: Aws, topology: Topology) -> Launches:
     group = topology.scaling_collectors
     marks = {OWNER: topology.name, NAME: group.name} if group else {}
     found = services.scaling.list_auto_scale_groups(ex_tags=marks)[:1] if group else []
-    return launch_times([each for one in found for each in activities(services, one.name)])
+    return launch_times([activity for one in found for activity in activities(services, one.name)])
 
 
 def launch_times(recent: Iterable[Mapping[str, Any]]) -> Launches:
     """The launch times among a group's activities."""
     return Launches(
         [
-            (datetime.fromisoformat(each["EndTime"]) - datetime.fromisoformat(each["StartTime"])).total_seconds()
-            for each in recent
-            if str(each.get("Description")).startswith("Launching")
-            and each.get("StatusCode") == "Successful"
-            and each.get("EndTime")
+            (
+                datetime.fromisoformat(activity["EndTime"]) - datetime.fromisoformat(activity["StartTime"])
+            ).total_seconds()
+            for activity in recent
+            if str(activity.get("Description")).startswith("Launching")
+            and activity.get("StatusCode") == "Successful"
+            and activity.get("EndTime")
         ]
     )

@@ -129,15 +129,15 @@ def plan(wanted: Iterable[Resource], found: Mapping[Key, ExistingResource], now:
     return Plan((*steps, *gone), tuple(undeclared), tuple(conflicts))
 
 
-def _closed_listeners(wanted: list[Resource], found: Mapping[Key, ExistingResource]) -> list[Key]:
+def _closed_listeners(wanted: list[Resource], existing: Mapping[Key, ExistingResource]) -> list[Key]:
     """The undeclared listeners of a load balancer that has or gets TLS. They must go before another takes the port."""
     groups = {resource.details["target"] for resource in wanted if "certificate" in resource.values}
-    groups |= {thing.extra for thing in found.values() if "certificate" in thing.values}
+    groups |= {thing.extra for thing in existing.values() if "certificate" in thing.values}
     declared = {resource.key for resource in wanted}
     targets = {
         f"{group}{endpoint}" for group in groups if ("balancer", group) in declared for endpoint in ("", "/https")
     }
-    surplus = [thing for key, thing in found.items() if thing.kind == "listener" and key not in declared]
+    surplus = [thing for key, thing in existing.items() if thing.kind == "listener" and key not in declared]
     return [thing.key for thing in surplus if thing.extra in targets]
 
 

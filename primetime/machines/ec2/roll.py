@@ -77,17 +77,17 @@ def roll(
     PrimetimeError if a new member fails, or from `before_move`, which runs before every step. The roll can then be
     resumed or undone. NotAsDeclared if an earlier roll stopped and neither `resume` nor `back` is set.
     """
-    found = find(services, topology.name)
-    groups = [thing for thing in found.values() if thing.kind == "group" and only in ("", thing.name)]
+    existing = find(services, topology.name)
+    groups = [thing for thing in existing.values() if thing.kind == "group" and only in ("", thing.name)]
     if not groups:
         raise PrimetimeError(f"{topology.name} is not up", hint=f"start it with {topology.command('up', '--yes')}")
-    rolls = [Roll(services, topology, each, found, progress) for each in groups]
+    rolls = [Roll(services, topology, group, existing, progress) for group in groups]
     _require_chosen(rolls, resume, back)
     if not (resume or back):
         _require_applied(services, topology)
     joined = []
-    for each in rolls:
-        joined += each.run(back, before_move)
+    for group_roll in rolls:
+        joined += group_roll.run(back, before_move)
     return joined
 
 

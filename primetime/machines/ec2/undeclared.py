@@ -66,17 +66,17 @@ def remove(
 
     UsageError, before any change, if the cluster needs a node, or if one has a last copy and `purge` is not set.
     """
-    found = find(services, topology.name)
-    leaving = resources(topology, found, names)
-    nodes = [_spec(services, topology, found, name) for name in sorted(_nodes(leaving))]
+    existing = find(services, topology.name)
+    leaving = resources(topology, existing, names)
+    nodes = [_spec(services, topology, existing, name) for name in sorted(_nodes(leaving))]
     for node in nodes:
         _require_spare(topology, node, purge)
-    others = [_spec(services, topology, found, name) for name in sorted(_nodes(found) - _nodes(leaving))]
-    running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(found, node.name)]
+    others = [_spec(services, topology, existing, name) for name in sorted(_nodes(existing) - _nodes(leaving))]
+    running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(existing, node.name)]
     for node in nodes:
-        _remove_node(services, topology, running, node, found, progress)
+        _remove_node(services, topology, running, node, existing, progress)
         running = [other for other in running if other != node]
-    _remove_groups(services, topology.name, found, leaving, progress)
+    _remove_groups(services, topology.name, existing, leaving, progress)
 
 
 def _group(node: str) -> str:

@@ -125,12 +125,12 @@ def down(
     """
     lock.require_free(services.ec2, topology, "down", lock.REHEARSAL)
     generators.remove(services, topology, progress)
-    found = find(services, topology)
-    waiting, names = _protected(found), dns_record.names(services, topology, found, dns)
+    existing = find(services, topology)
+    waiting, names = _protected(existing), dns_record.names(services, topology, existing, dns)
     if not leave_spools:
-        _require_shipped(services, topology, found, _with_spools(waiting, found))
+        _require_shipped(services, topology, existing, _with_spools(waiting, existing))
         _drain(
-            [thing for thing in found.values() if thing.kind == "group" and thing.name in guarded],
+            [thing for thing in existing.values() if thing.kind == "group" and thing.name in guarded],
             services,
             progress,
         )
@@ -138,8 +138,8 @@ def down(
         services.scaling.ex_protect_members(group, members, False)
     for name in names:  # before the load balancer, whose tag names it
         progress(f"remove dns {name}")
-        dns_record.remove(services, topology, name, found)
-    Remover(services, progress).all(found)
+        dns_record.remove(services, topology, name, existing)
+    Remover(services, progress).all(existing)
     golden_images.remove_snapshots(services, topology)
     orphaned_spools.delete_shipped(services, topology, progress)
 

@@ -34,10 +34,10 @@ TOO_OLD = {
 }
 
 
-def check(topology: Topology, found: Sequence[Found], is_doctor: bool = False) -> list[Finding]:
+def check(topology: Topology, surveys: Sequence[Found], is_doctor: bool = False) -> list[Finding]:
     """The findings of all declared servers, each with its node's name in `check`."""
-    by_name = {each.server.name: each for each in found}
-    answering = [each.server.address for each in found if each.state != UNREACHABLE]
+    by_name = {each.server.name: each for each in surveys}
+    answering = [each.server.address for each in surveys if each.state != UNREACHABLE]
 
     def of_node(node: NodeSpec) -> list[Finding]:
         findings = _check_server(
@@ -54,19 +54,21 @@ def of_servers(topology: Topology) -> list[Finding]:
     return check(topology, topology.servers.site.survey(), is_doctor=True)
 
 
-def _check_server(topology: Topology, node: NodeSpec, found: Found, peers: list[str], is_doctor: bool) -> list[Finding]:
-    if found.state == UNREACHABLE:
+def _check_server(
+    topology: Topology, node: NodeSpec, server: Found, peers: list[str], is_doctor: bool
+) -> list[Finding]:
+    if server.state == UNREACHABLE:
         fix = "ssh needs a key without a prompt, a known host key, and root or sudo without a password"
-        return [Finding("login", found.problem, BROKEN, fix)]
-    if found.state == FOREIGN:
+        return [Finding("login", server.problem, BROKEN, fix)]
+    if server.state == FOREIGN:
         fix = "take another server, or run down --purge with its topology"
-        if found.is_renamed:
+        if server.is_renamed:
             fix = "give it that name again, by its group's name and its number; a new name needs down --purge first"
-        return [Finding("claim", found.problem, BROKEN, fix)]
-    if not found.has_python:
+        return [Finding("claim", server.problem, BROKEN, fix)]
+    if not server.has_python:
         return [Finding("python", "python3 is missing", BROKEN, "apt-get install python3")]
     try:
-        subject = subjects.read(topology, node, found, peers, is_doctor)
+        subject = subjects.read(topology, node, server, peers, is_doctor)
     except PrimetimeError as error:
         return [Finding("release", f"cannot be read: {error}", BROKEN, "use Debian 12 or 13")]
     return list(judge(subject, is_doctor))

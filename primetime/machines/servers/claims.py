@@ -51,7 +51,9 @@ def plan(topology: Topology) -> Plan:
     """Check every server. Changes nothing."""
     found, names = site_of(topology).survey_all(), {node.name for node in topology.nodes}
     findings = checks.check(topology, found)
-    refused = [Problem(f"{each.check}: {each.found}", each.mend) for each in findings if each.verdict == BROKEN]
+    refused = [
+        Problem(f"{finding.check}: {finding.found}", finding.mend) for finding in findings if finding.verdict == BROKEN
+    ]
     refused += [*_replaced(topology, found), *_lost_secrets(topology, found)]
     new = [each for each in found if each.state in (FREE, RELEASED)]
     return Plan(found, new, [each.server.name for each in found if each.server.name not in names], findings, refused)
@@ -118,10 +120,10 @@ def to_release(found: Sequence[Found], purge: bool) -> list[Found]:
     return [each for each in found if each.state == OURS or (purge and each.state == RELEASED)]
 
 
-def _replaced(topology: Topology, found: Sequence[Found]) -> list[Problem]:
+def _replaced(topology: Topology, surveys: Sequence[Found]) -> list[Problem]:
     """A server whose name goes to another one would keep running its roles, and be forgotten."""
     declared = {server.name: server.address for server in site_of(topology).servers}
-    earlier = [each for each in recorded_servers(found) if declared.get(each.name, each.address) != each.address]
+    earlier = [each for each in recorded_servers(surveys) if declared.get(each.name, each.address) != each.address]
     return [
         Problem(
             f"{each.server.name} is still the server {each.server.address}, not {declared[each.server.name]}",
@@ -132,9 +134,9 @@ def _replaced(topology: Topology, found: Sequence[Found]) -> list[Problem]:
     ]
 
 
-def _lost_secrets(topology: Topology, found: Sequence[Found]) -> list[Problem]:
+def _lost_secrets(topology: Topology, surveys: Sequence[Found]) -> list[Problem]:
     """New secrets would replace those of a running cluster, which an earlier version kept on one machine only."""
-    used = json.loads(newest(each for each in found if each.state == OURS).get(SECRETS, (0, "[]"))[1])
+    used = json.loads(newest(each for each in surveys if each.state == OURS).get(SECRETS, (0, "[]"))[1])
     if lost := sorted(set(used).intersection(secrets.missing(topology))):
         hint = f"let the operator who has them run {topology.command('up')}, or set new ones with secret set"
         return [Problem(f"{topology.name} has secrets that this machine lacks ({', '.join(lost)})", hint)]

@@ -51,37 +51,37 @@ class Findings:
 
 def read() -> Findings:
     """Everything depends on the roles' settings and group_data, so an error in them ends the check."""
-    found = Findings()
-    with found.collecting(project() / PROJECT_FILE):
+    findings = Findings()
+    with findings.collecting(project() / PROJECT_FILE):
         default = project_file.read().get("topology")
         settings_classes()
         group_data()
-    with found.collecting(project() / role_packages.FILE):
+    with findings.collecting(project() / role_packages.FILE):
         role_packages.activate()
-    if found.problems:
-        return found
+    if findings.problems:
+        return findings
     if default and not (path_of(default).is_file() or (project() / default).is_file()):
-        found.problems.append(str(Problem(f"{PROJECT_FILE}: no topology {default}", _instead(default, names()))))
-    _roles(found)
-    _deploy(found)
-    _topologies(found)
-    _group_data(found)
-    return found
+        findings.problems.append(str(Problem(f"{PROJECT_FILE}: no topology {default}", _instead(default, names()))))
+    _roles(findings)
+    _deploy(findings)
+    _topologies(findings)
+    _group_data(findings)
+    return findings
 
 
-def _roles(found: Findings) -> None:
-    found.roles = [name for name, file in role_files("settings.py").items() if file.parents[2] == project()]
-    found.roles = sorted([*found.roles, *role_folders.without_settings()])
+def _roles(findings: Findings) -> None:
+    findings.roles = [name for name, file in role_files("settings.py").items() if file.parents[2] == project()]
+    findings.roles = sorted([*findings.roles, *role_folders.without_settings()])
     for file in sorted(project().glob("roles/*/*.py")):
-        with found.collecting(file):
+        with findings.collecting(file):
             _import(file)
     for name in filter(daemons, hosts.own_roles()):
-        with found.collecting(project() / "roles" / name / "settings.py"):
-            found.problems += map(
+        with findings.collecting(project() / "roles" / name / "settings.py"):
+            findings.problems += map(
                 str, problems(hosts.host_of(name).settings, f"roles/{name}/settings.py: validate_settings")
             )
     for name, file in role_files("alerts.py").items():
-        with found.collecting(file):
+        with findings.collecting(file):
             alerts.rules(importlib.import_module(f"roles.{name}.alerts").ALERTS)
 
 
@@ -102,10 +102,10 @@ def _run_imports(module: ast.Module, file: Path, package: str = "") -> None:
     exec(compile(ast.Module(imports, []), str(file), "exec"), {"__package__": package})
 
 
-def _deploy(found: Findings) -> None:
+def _deploy(findings: Findings) -> None:
     """Its imports work, it names only groups that exist, and each role of the project is applied."""
     file = project() / "deploy.py"
-    with found.collecting(file):
+    with findings.collecting(file):
         module = ast.parse(file.read_bytes() if file.exists() else "", str(file))
         _run_imports(module, file)
         known = {*settings_classes(), *map(role, settings_classes()), "all"}
@@ -114,16 +114,16 @@ def _deploy(found: Findings) -> None:
                 case ast.Compare(ast.Constant(str(group)), [ast.In()], [ast.Attribute(attr="groups")]):
                     if group not in known:
                         hint = _instead(group, sorted(known))
-                        found.problems.append(str(Problem(f"{file}:{node.lineno}: no role {group}", hint)))
+                        findings.problems.append(str(Problem(f"{file}:{node.lineno}: no role {group}", hint)))
         texts = {role(str(node.value)) for node in ast.walk(module) if isinstance(node, ast.Constant)}
         for name in filter(daemons, hosts.own_roles()):
             if needs_no_line(name):
                 if name not in role_folders.named_in_deploy() and not role_folders.is_library(name):
-                    with found.collecting(role_folders.deploy_file(name)):
+                    with findings.collecting(role_folders.deploy_file(name)):
                         role_folders.entry_point(name)
             elif name not in texts:
                 hint = f'add if "{name}" in host.groups: {name}()'
-                found.problems.append(str(Problem(f"{file}: the role {name} is never applied", hint)))
+                findings.problems.append(str(Problem(f"{file}: the role {name} is never applied", hint)))
 
 
 def _topology_files(folder: Path) -> list[Path]:
@@ -131,18 +131,18 @@ def _topology_files(folder: Path) -> list[Path]:
     return [file for file in files if file.suffix in (".yml", ".yaml") and not file.stem.endswith(".exceptions")]
 
 
-def _topologies(found: Findings) -> None:
+def _topologies(findings: Findings) -> None:
     for file in _topology_files(project()):
-        with found.collecting(file):
+        with findings.collecting(file):
             topology = load(str(file))
             drift.read(drift.exceptions_file(topology.file))
             if changed := overrides(["monitoring"], topology.settings).get("monitoring_alerts"):
                 alerts.of((), changed)
-            found.providers[file.stem] = topology.provider
+            findings.providers[file.stem] = topology.provider
             topology.require_no_conflicts()
 
 
-def _group_data(found: Findings) -> None:
+def _group_data(findings: Findings) -> None:
     """Other commands ignore a file with a misspelt name, since it may be for a topology in another folder."""
     known = {"all", *settings_classes(), *map(role, settings_classes())}
     for file in (*_topology_files(REPO), *_topology_files(project())):
@@ -153,7 +153,9 @@ def _group_data(found: Findings) -> None:
     for file in sorted(project().glob("group_data/*.py")):
         if file.stem not in known:
             hint = suggestion(file.stem, sorted(known)) or "rename or delete it"
-            found.problems.append(str(Problem(f"{file}: no role or topology has this name, so no host reads it", hint)))
+            findings.problems.append(
+                str(Problem(f"{file}: no role or topology has this name, so no host reads it", hint))
+            )
 
 
 def _instead(word: str, known: list[str]) -> str:

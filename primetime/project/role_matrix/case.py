@@ -102,16 +102,18 @@ def run(case: Case, progress: Progress, keep: bool, stopped: Callable[[], bool])
             continue
         progress(f"{case}: {name}")
         began = time.monotonic()
-        verdict, said = step(case)
-        steps.append(Step(name, verdict, round(time.monotonic() - began, 1), tuple(said)))
+        verdict, messages = step(case)
+        steps.append(Step(name, verdict, round(time.monotonic() - began, 1), tuple(messages)))
     outcome = Outcome(case, tuple(steps))
     if keep and outcome.verdict != OK and not stopped():
         case.kept_mark.touch()
         return replace(outcome, steps=(*steps, Step("destroy", SKIPPED)), kept=True)
     progress(f"{case}: destroy")
     began = time.monotonic()
-    verdict, said = destroy(case)
-    return replace(outcome, steps=(*steps, Step("destroy", verdict, round(time.monotonic() - began, 1), tuple(said))))
+    verdict, messages = destroy(case)
+    return replace(
+        outcome, steps=(*steps, Step("destroy", verdict, round(time.monotonic() - began, 1), tuple(messages)))
+    )
 
 
 def _create(case: Case) -> StepResult:
@@ -132,8 +134,8 @@ def _converge(case: Case) -> StepResult:
 
 
 def _secrets(case: Case) -> StepResult:
-    found = secret_leaks.find(case.network, secret_leaks.values(case.home, case.network), case.log)
-    return (FAILED if found else OK), found
+    leaks = secret_leaks.find(case.network, secret_leaks.values(case.home, case.network), case.log)
+    return (FAILED if leaks else OK), leaks
 
 
 def _remove(case: Case) -> StepResult:
@@ -150,8 +152,10 @@ def _remove(case: Case) -> StepResult:
     node, reference = f"{case.role}-1", f"{REFERENCE}-1"
     disks = [Network(case.network).node(name) / "upper" for name in (node, reference)]
     image = next(Path(record.image_folder, "root") for record in Network(case.network).records() if record.name == node)
-    found = remains.active(active[node], active[reference]) + remains.files(disks[0], disks[1], case.host.stays, image)
-    return (FAILED if found else OK), [f"{node}: {sentence}" for sentence in found]
+    leftovers = remains.active(active[node], active[reference]) + remains.files(
+        disks[0], disks[1], case.host.stays, image
+    )
+    return (FAILED if leftovers else OK), [f"{node}: {sentence}" for sentence in leftovers]
 
 
 _STEPS: dict[str, Callable[[Case], StepResult]] = {

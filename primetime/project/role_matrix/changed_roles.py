@@ -87,8 +87,8 @@ def _changed_in_deploy(before: str, now: str) -> set[str]:
     changed = set()
     for kind, start, end, new_start, new_end in difflib.SequenceMatcher(None, old, new).get_opcodes():
         for statement in () if kind == "equal" else {*old[start:end], *new[new_start:new_end]}:
-            if found := _OF_ONE_ROLE.match(statement):
-                changed.add(role_of(found[1] or found[2]))
+            if match := _OF_ONE_ROLE.match(statement):
+                changed.add(role_of(match[1] or match[2]))
             elif statement != "from pyinfra import host":
                 changed.add(EVERY)
     return changed
@@ -100,13 +100,13 @@ def _is_docstring(node: ast.stmt) -> bool:
 
 def depends_on(role: str) -> set[str]:
     """A role and its transitive dependencies: roles named in its files, and roles on the same host."""
-    found: set[str] = set()
+    reached: set[str] = set()
     waiting = {EVERY, role, *(role_of(name.replace("/", "_")) for name in host_of(role).roles)}
     while waiting:
         name = waiting.pop()
-        found.add(name)
-        waiting |= set(_NAMED.findall(_source(name))) - found
-    return found
+        reached.add(name)
+        waiting |= set(_NAMED.findall(_source(name))) - reached
+    return reached
 
 
 def _source(role: str) -> str:

@@ -107,22 +107,22 @@ def _groups_with(role: str) -> list[str]:
             f"roles/{role}/settings.py: no host can have this role",
             hint=f'declare a class with group = "{role}", and write roles/{role}/deploy.py',
         )
-    found: list[str] = []
+    groups: list[str] = []
     while waiting:
-        if (group := waiting.pop(0)) in found:
+        if (group := waiting.pop(0)) in groups:
             continue
-        found.append(group)
+        groups.append(group)
         cls = settings_classes()[group]
         waiting += needs(group)
         waiting += [*daemons(cls.watches), *daemons(cls.watched_for)] if cls.watches else []
         waiting += [other for name in cls.validated_with for other in _named(name, role_of(group))]
-    return found
+    return groups
 
 
 def _named(name: str, declared_by: str) -> list[str]:
     group = name.replace("/", "_")
-    if found := [group] if group in daemons(group) else daemons(group):
-        return found
+    if groups := [group] if group in daemons(group) else daemons(group):
+        return groups
     known = [label(group) for group in settings_classes() if daemons(group)]
     raise UsageError(
         f"roles/{declared_by}/settings.py: validated_with has {name}, which is no role",

@@ -16,7 +16,9 @@ _NOT_XML = re.compile("[^\t\n\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 def report(outcomes: Sequence[Outcome]) -> str:
     """The XML document."""
-    return document([(str(each.case), f"{each.case.release}.{each.case.role}", each.steps) for each in outcomes])
+    return document(
+        [(str(outcome.case), f"{outcome.case.release}.{outcome.case.role}", outcome.steps) for outcome in outcomes]
+    )
 
 
 def document(suites: Sequence[tuple[str, str, Sequence[Step]]], title: str = "validate") -> str:
@@ -46,9 +48,9 @@ def _counts(steps: Sequence[Step]) -> dict[str, str]:
 
 def _test(suite: ElementTree.Element, where: str, step: Step) -> None:
     test = ElementTree.SubElement(suite, "testcase", classname=where, name=step.name, time=f"{step.seconds:.1f}")
-    said = [_NOT_XML.sub("?", masked(sentence)) for sentence in step.said]
+    messages = [_NOT_XML.sub("?", masked(sentence)) for sentence in step.said]
     if step.verdict in _TAGS:
-        told = ElementTree.SubElement(test, _TAGS[step.verdict], message=said[0] if said else "not run")
-        told.text = "\n".join(said)
-    elif said:
-        ElementTree.SubElement(test, "system-out").text = "\n".join(said)
+        element = ElementTree.SubElement(test, _TAGS[step.verdict], message=messages[0] if messages else "not run")
+        element.text = "\n".join(messages)
+    elif messages:
+        ElementTree.SubElement(test, "system-out").text = "\n".join(messages)

@@ -40,7 +40,7 @@ def sweep(prefix: str, cases: Sequence[Case]) -> list[str]:
     removed = []
     there = leftovers.networks()
     # also of roles that another project or branch has
-    others = [found[1] for name in there if (found := re.fullmatch(rf"{prefix}-([a-z0-9]+)-[a-z]+", name))]
+    others = [match[1] for name in there if (match := re.fullmatch(rf"{prefix}-([a-z0-9]+)-[a-z]+", name))]
     wanted = {case.network for case in cases}
     for role in dict.fromkeys([*all_roles(), *others]):
         for release in images.RELEASES:
@@ -79,11 +79,11 @@ def run(cases: Sequence[Case], progress: Progress, keep: bool = False) -> list[O
     with ThreadPoolExecutor(max_workers=at_once(cases)) as pool:
         pending = {case: pool.submit(work, case) for case in order}
         try:
-            found = {case: future.result() for case, future in pending.items()}
+            outcomes = {case: future.result() for case, future in pending.items()}
         except BaseException:
             stop.set()
             raise
-    return [outcome for case in cases if (outcome := found[case])]
+    return [outcome for case in cases if (outcome := outcomes[case])]
 
 
 def at_once(cases: Sequence[Case]) -> int:

@@ -45,7 +45,7 @@ def files(disk: Path, reference: Path, accepted: Sequence[str] = (), image: Path
     lists = (disk / "var/lib/dpkg/info").glob("*.list")
     known = {path for file in lists for path in file.read_text(errors="replace").splitlines()}
     known |= {name for name, _ in _changed(reference)}
-    found = []
+    leftovers = []
     for name, path in _changed(disk):
         status = path.lstat()
         is_mask = path.is_symlink() and path.readlink() == Path("/dev/null")
@@ -53,8 +53,10 @@ def files(disk: Path, reference: Path, accepted: Sequence[str] = (), image: Path
         if image and _is_same(path, image / path.relative_to(disk)):  # it was replaced, and put back
             continue
         if status.st_ctime_ns > installed_ns and not (name in known or is_mask or is_accepted):
-            found.append(f"{name} is {'deleted' if stat.S_ISCHR(status.st_mode) else 'left'}")  # overlayfs' whiteout
-    return sorted(found)
+            leftovers.append(
+                f"{name} is {'deleted' if stat.S_ISCHR(status.st_mode) else 'left'}"
+            )  # overlayfs' whiteout
+    return sorted(leftovers)
 
 
 def _is_same(path: Path, original: Path) -> bool:

@@ -20,15 +20,15 @@ OTHERS = stat.S_IRWXG | stat.S_IRWXO
 def values(home: Path, network: str) -> dict[bytes, str]:
     """All secrets of a topology in a PRIMETIME_HOME: value → name."""
     store = Store(home / "secrets" / f"{network}.secrets", Key(home / "keys" / f"{network}.key"))
-    found = {name: store.get(name) for name in store.entries()}
-    return {value.text.strip().encode(): name for name, value in found.items() if value}
+    stored = {name: store.get(name) for name in store.entries()}
+    return {value.text.strip().encode(): name for name, value in stored.items() if value}
 
 
-def find(network: str, secrets: Mapping[bytes, str], said: Path) -> list[str]:
+def find(network: str, secrets: Mapping[bytes, str], log: Path) -> list[str]:
     """A sentence for each leak. `said` is the log with the output of all commands."""
     if not secrets:
         return []
-    leaks = [f"{name} is in the output of a command" for name in _names(said, secrets)]
+    leaks = [f"{name} is in the output of a command" for name in _names(log, secrets)]
     for record in Network(network).records():
         disk = Network(network).node(record.name) / "upper"
         for path in _readable(disk):

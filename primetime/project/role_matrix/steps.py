@@ -100,7 +100,9 @@ def converge_again(cluster: Cluster) -> StepResult:
     if done.returncode:
         return ERROR, failures(done)
     changes = result_of(done)["changes"]
-    return (FAILED if changes else OK), [f"{each['node']}: changed again: {each['operation']}" for each in changes]
+    return (FAILED if changes else OK), [
+        f"{change['node']}: changed again: {change['operation']}" for change in changes
+    ]
 
 
 def verify(cluster: Cluster) -> StepResult:
@@ -148,21 +150,21 @@ def result_of(done: subprocess.CompletedProcess[str]) -> dict[str, Any]:
     """The JSON object on the last line of standard output, or an empty one."""
     lines = done.stdout.splitlines()
     try:
-        found = json.loads(lines[-1]) if lines else {}
+        document = json.loads(lines[-1]) if lines else {}
     except ValueError:
         return {}
-    return found if isinstance(found, dict) else {}
+    return document if isinstance(document, dict) else {}
 
 
 def failures(done: subprocess.CompletedProcess[str]) -> Sequence[str]:
     """Failed operations with their errors, or else the last lines of the output."""
     failed = result_of(done).get("failed", [])
-    return [f"{each['host']}: {each['operation']}: {each['said']}" for each in failed] or error_lines(done)
+    return [f"{failure['host']}: {failure['operation']}: {failure['said']}" for failure in failed] or error_lines(done)
 
 
 def error_lines(done: subprocess.CompletedProcess[str]) -> Sequence[str]:
     """The last lines on standard error, starting with the error message if there is one."""
     lines = [line for line in done.stderr.splitlines() if line.strip()]
     complaints = [number for number, line in enumerate(lines) if line.startswith("primetime: ")]
-    told = lines[complaints[0] :] if complaints else lines[-LAST_LINES:]
-    return [line.removeprefix("primetime: ") for line in told[:LAST_LINES]] or [f"exit code {done.returncode}"]
+    relevant = lines[complaints[0] :] if complaints else lines[-LAST_LINES:]
+    return [line.removeprefix("primetime: ") for line in relevant[:LAST_LINES]] or [f"exit code {done.returncode}"]

@@ -24,26 +24,27 @@ CONNECT_S, HBASE_S = 2.0, 15.0
 
 def entrances(copies: Iterable[Copy]) -> list[Entrance]:
     """The public endpoints of any version. Raises PrimetimeError if there is none."""
-    found, token = dict[tuple[str, int, bool], None](), ""
+    targets, token = dict[tuple[str, int, bool], None](), ""
     for copy in copies:
         role = "balancer" if copy.hosts("balancer") else "collector"
         settings = _settings(copy, role)
         port = settings.https_port if settings.certificate else settings.port
-        found |= dict.fromkeys((*each, bool(settings.certificate)) for each in _not_dropped(copy, role, port))
+        targets |= dict.fromkeys((*address, bool(settings.certificate)) for address in _not_dropped(copy, role, port))
         token = token or _token(copy)
-    if not found:
+    if not targets:
         raise PrimetimeError("no collector can be reached")
     return [
-        Entrance(host, port, Trust(own_authority.authority().pem) if tls else None, token) for host, port, tls in found
+        Entrance(host, port, Trust(own_authority.authority().pem) if tls else None, token)
+        for host, port, tls in targets
     ]
 
 
 def hbase(copies: Iterable[Copy]) -> Hbase:
     """A client for the gateways of any version. Raises PrimetimeError if there is none."""
-    found = [each for copy in copies for each in _not_dropped(copy, GATEWAY, _settings(copy, GATEWAY).port)]
-    if not found:
+    gateways = [gateway for copy in copies for gateway in _not_dropped(copy, GATEWAY, _settings(copy, GATEWAY).port)]
+    if not gateways:
         raise PrimetimeError("no gateway of HBase can be reached")
-    first, *others = dict.fromkeys(found)
+    first, *others = dict.fromkeys(gateways)
     return Hbase(*first, HBASE_S, others)
 
 
@@ -62,11 +63,11 @@ def _token(copy: Copy) -> str:
 
 def _not_dropped(copy: Copy, role: str, port: int) -> list[tuple[str, int]]:
     """A firewall drops packets to the ports of the other version, and waiting for them would count as a pause."""
-    found = []
+    addresses = []
     for record in Network(copy.data["name"]).records():
         if record.name in copy.hosts(role):
             with suppress(OSError):
                 with suppress(ConnectionRefusedError):  # its service restarts
                     connections.connect((record.address, port), CONNECT_S).close()
-                found.append((record.address, port))
-    return found
+                addresses.append((record.address, port))
+    return addresses

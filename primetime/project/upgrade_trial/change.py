@@ -108,8 +108,8 @@ def _earlier_primetime(base: Base, own: Path, venv: Path, notes: list[str], prog
             dies_with_parent(words), cwd=own, env=environment, capture_output=True, text=True, stdin=subprocess.DEVNULL
         )
         if done.returncode:
-            said = "\n".join((done.stdout + done.stderr).splitlines()[-LAST_LINES:])
-            raise PrimetimeError(f"{REQUIREMENTS} of commit {base.commit[:12]} cannot be installed:\n{said}")
+            output = "\n".join((done.stdout + done.stderr).splitlines()[-LAST_LINES:])
+            raise PrimetimeError(f"{REQUIREMENTS} of commit {base.commit[:12]} cannot be installed:\n{output}")
     notes.append(f"the earlier cluster is built by the primetime in the earlier {REQUIREMENTS}")
     return Program((python, *THIS[1:]), environment)
 

@@ -122,7 +122,7 @@ def _is_local(original: Original) -> bool:
 def _replaced_settings(original: Original) -> dict[str, Any]:
     """Only settings that are set, since an earlier primetime may not know the others."""
     places = [{**original.group_data.get(group, {}), **original.settings} for group in ("all", *settings_classes())]
-    return {key: new for key, new in REPLACED.items() if any(each.get(key) and each[key] != new for each in places)}
+    return {key: new for key, new in REPLACED.items() if any(place.get(key) and place[key] != new for place in places)}
 
 
 def _group(name: str, original: Original, other: Original) -> dict[str, Any] | None:
@@ -154,8 +154,10 @@ def _memory_mb(roles: list[str], settings: Sequence[Mapping[str, Any]]) -> int:
     """Memory for a host with these roles and little traffic."""
     roles = [role for role in dict.fromkeys(roles) if role not in LEFT_OUT_ROLES]
     classes, total = settings_classes(), heap.OPERATING_SYSTEM_MB
-    added = [validate_cluster.watched([Declared("", roles)], {"hdfs/journalnode"}, each)[""] for each in settings]
-    groups = [classes[name] for name in inventory_groups([role for each in added for role in each]) if name in classes]
+    added = [validate_cluster.watched([Declared("", roles)], {"hdfs/journalnode"}, layer)[""] for layer in settings]
+    groups = [
+        classes[name] for name in inventory_groups([role for watchers in added for role in watchers]) if name in classes
+    ]
     total += sum(heap.JVM_OVERHEAD_MB + HEAP_MB * cls.heap_weight for cls in groups if cls.heap_weight)
     for role in roles:
         cls = classes.get(role.replace("/", "_"))

@@ -29,10 +29,10 @@ class Report:
     @property
     def proof(self) -> Verdict:
         """The verdict on "nothing lost"."""
-        found = self.found
-        doubts = [f"the change deletes the data of {' and '.join(found.purged)}"] if found.purged else []
-        doubts += ["losses were not tested"] if found.missing is None or not found.acknowledged else []
-        of_steps = proof(found.steps)
+        findings = self.found
+        doubts = [f"the change deletes the data of {' and '.join(findings.purged)}"] if findings.purged else []
+        doubts += ["losses were not tested"] if findings.missing is None or not findings.acknowledged else []
+        of_steps = proof(findings.steps)
         return replace(of_steps, unknowns=(*of_steps.unknowns, *doubts))
 
     @property
@@ -55,12 +55,18 @@ class Report:
         return [*lines, *(f"note: {note}" for note in self.notes), f"{self._title('')}: {self.outcome}"]
 
     def markdown(self) -> str:
-        found, lines = self.found, [f"### {self._title('`')}: {self.outcome}", ""]
-        if found.steps:
-            lost = "not measured" if found.missing is None else f"{len(found.missing):,} of {found.acknowledged:,}"
+        findings, lines = self.found, [f"### {self._title('`')}: {self.outcome}", ""]
+        if findings.steps:
+            lost = (
+                "not measured"
+                if findings.missing is None
+                else f"{len(findings.missing):,} of {findings.acknowledged:,}"
+            )
             lines += ["| longest pause in accepting | longest pause in storing | missing events |", "|---|---|---|"]
-            lines += [f"| {_time(found.accepting_pause_s)} | {_time(found.storing_pause_s)} | {lost} |", ""]
-            rows = [f"| {each.action} `{each.service}` | {', '.join(each.hosts)} |" for each in found.actions]
+            lines += [f"| {_time(findings.accepting_pause_s)} | {_time(findings.storing_pause_s)} | {lost} |", ""]
+            rows = [
+                f"| {action.action} `{action.service}` | {', '.join(action.hosts)} |" for action in findings.actions
+            ]
             lines += ["| services | hosts |", "|---|---|", *rows, ""] if rows else []
             lines += [markdown.code_block(self.text_lines()[:-1]), ""]
         return "\n".join([*lines, ""])
@@ -70,11 +76,11 @@ class Report:
 
     def as_json(self) -> dict[str, Any]:
         head = {"topology": self.topology, "from": self.revision, "commit": self.commit, "verdict": self.verdict}
-        found = asdict(self.found)
+        findings = asdict(self.found)
         return {
             **head,
-            "services": found.pop("actions"),
-            **found,
+            "services": findings.pop("actions"),
+            **findings,
             "notes": list(self.notes),
             "proof": self.proof.as_json(),
         }

@@ -85,31 +85,31 @@ class Trial:
 
     def run(self, keep: bool) -> Findings:
         """Run all steps, then destroy the hosts, also after Ctrl-C, unless a step failed and `keep` is set."""
-        found = self.found
+        findings = self.found
         self.hosts.folder.mkdir(parents=True, mode=0o700)
         try:
             with _home(self.hosts):
                 if self._step("create", self._create) and self._change_while_phones_send():
                     self._step("idempotence", partial(steps.converge_again, self.hosts))
                     self._step("verify", partial(steps.verify, self.hosts))
-            found.kept = keep and steps.worst(found.steps) != OK
+            findings.kept = keep and steps.worst(findings.steps) != OK
         finally:
-            if found.kept:
+            if findings.kept:
                 self.hosts.kept_mark.touch()
             else:
                 self._step("destroy", self._destroy)
-        done = {step.name: step for step in found.steps}
-        found.steps = [done.get(name, Step(name, SKIPPED)) for name in STEPS]
-        return found
+        done = {step.name: step for step in findings.steps}
+        findings.steps = [done.get(name, Step(name, SKIPPED)) for name in STEPS]
+        return findings
 
     def _step(self, name: str, step: Callable[[], StepResult]) -> bool:
         self.progress(name)
         began = time.monotonic()
         try:
-            verdict, said = step()
+            verdict, messages = step()
         except PrimetimeError as error:
-            verdict, said = ERROR, [str(error)]
-        self.found.steps.append(Step(name, verdict, round(time.monotonic() - began, 1), tuple(said)))
+            verdict, messages = ERROR, [str(error)]
+        self.found.steps.append(Step(name, verdict, round(time.monotonic() - began, 1), tuple(messages)))
         return verdict == OK
 
     def _declare(self, copy: Copy) -> None:
@@ -207,25 +207,25 @@ def purged(before: Copy, after: Copy) -> list[str]:
     ]
 
 
-def judge_accepting(phones: SteadyPhones, began: float, limits: Limits, found: Findings) -> StepResult:
+def judge_accepting(phones: SteadyPhones, began: float, limits: Limits, findings: Findings) -> StepResult:
     """Wait for an acknowledgement after the change, and stop the phones."""
     has_resumed = phones.wait_until_accepted(limits.accepted_within)
     phones.stop_sending()
     pause = phones.accepting_pause(began)
-    found.acknowledged, found.accepting_pause_s = len(phones.acknowledged) * phones.batch, round(pause.seconds, 2)
-    found.failed_attempts = sum(
+    findings.acknowledged, findings.accepting_pause_s = len(phones.acknowledged) * phones.batch, round(pause.seconds, 2)
+    findings.failed_attempts = sum(
         sent.failed_attempts for sent in phones.sent if (sent.acknowledged_at or began) >= began
     )
-    said = [f"longest pause {pause.seconds:.2f} s, {plural(found.failed_attempts, 'failed attempt')}"]
+    messages = [f"longest pause {pause.seconds:.2f} s, {plural(findings.failed_attempts, 'failed attempt')}"]
     if not has_resumed:
-        return FAILED, [f"no event is accepted after the change: {phones.problem}", *said]
+        return FAILED, [f"no event is accepted after the change: {phones.problem}", *messages]
     if pause.seconds > limits.accepted_within:
-        return FAILED, [f"{said[0]}: more than {limits.accepted_within:g} s"]
-    return OK, said
+        return FAILED, [f"{messages[0]}: more than {limits.accepted_within:g} s"]
+    return OK, messages
 
 
 def judge_storing(
-    phones: SteadyPhones, began: float, limits: Limits, found: Findings, hbase: Callable[[], Hbase] | None
+    phones: SteadyPhones, began: float, limits: Limits, findings: Findings, hbase: Callable[[], Hbase] | None
 ) -> StepResult:
     """Wait until HBase has all acknowledged events. Raises PrimetimeError if it cannot be read at the end."""
     if not hbase:
@@ -244,14 +244,14 @@ def judge_storing(
                 raise
         waiting.pause(1)
     pause = phones.storing_pause(began)
-    found.missing, found.storing_pause_s = missing, round(pause.seconds, 2)
-    said = f"longest pause {pause.seconds:.2f} s"
-    counted = f"{len(missing):,} of {found.acknowledged:,} acknowledged events are missing"
+    findings.missing, findings.storing_pause_s = missing, round(pause.seconds, 2)
+    message = f"longest pause {pause.seconds:.2f} s"
+    counted = f"{len(missing):,} of {findings.acknowledged:,} acknowledged events are missing"
     if missing:
-        return FAILED, [f"{counted}: {', '.join(missing[:SHOWN_IDS])}{', ...' if missing[SHOWN_IDS:] else ''}", said]
+        return FAILED, [f"{counted}: {', '.join(missing[:SHOWN_IDS])}{', ...' if missing[SHOWN_IDS:] else ''}", message]
     if pause.seconds > limits.stored_within:
-        return FAILED, [f"{said}: more than {limits.stored_within:g} s", counted]
-    return OK, [said, counted]
+        return FAILED, [f"{message}: more than {limits.stored_within:g} s", counted]
+    return OK, [message, counted]
 
 
 @contextmanager

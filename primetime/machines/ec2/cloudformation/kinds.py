@@ -50,7 +50,10 @@ def _declared_tags(topology: Topology, name: str) -> Json:
 def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
     """EC2's API names lists in the singular, CloudFormation in the plural."""
     details = resource.details
-    volumes = [{"ResourceType": each["ResourceType"], "Tags": each["Tag"]} for each in details["TagSpecification"]]
+    volumes = [
+        {"ResourceType": specification["ResourceType"], "Tags": specification["Tag"]}
+        for specification in details["TagSpecification"]
+    ]
     settings = {**PARAMETERS_OF_MACHINES, **details["boot"], "region": cloud_of(topology).region}
     data = {
         "ImageId": image_id(details["ImageId"], details["InstanceType"]),
@@ -131,8 +134,8 @@ def _listener(topology: Topology, resource: Resource) -> dict[str, Json]:
 def dns_alias(topology: Topology) -> dict[str, Json]:
     """The record of `dns`, in the zone that the parameter HostedZone names."""
     cloud = cloud_of(topology)
-    group = next(each.name for each in cloud.groups if each.scales and "collector" in each.roles)
-    name, zone = (attribute_of("balancer", group, each) for each in ("DNSName", "CanonicalHostedZoneID"))
+    group = next(group.name for group in cloud.groups if group.scales and "collector" in group.roles)
+    name, zone = (attribute_of("balancer", group, attribute) for attribute in ("DNSName", "CanonicalHostedZoneID"))
     record = {"Name": cloud.dns, "Type": "A", "AliasTarget": {"DNSName": name, "HostedZoneId": zone}}
     return entry(Resource("dns", group), "Route53::RecordSet", {"HostedZoneId": {"Ref": "HostedZone"}, **record})
 
@@ -158,20 +161,20 @@ def _group(topology: Topology, resource: Resource) -> dict[str, Json]:
     if queue:
         marks.append({"Key": QUEUE, "Value": queue, "PropagateAtLaunch": True})
     if values["targets"]:
-        properties["TargetGroupARNs"] = [ref("target-group", each) for each in values["targets"]]
-    hooks_of = {each.name: each for each in hooks(_group_of(topology, resource.name))}
-    properties["LifecycleHookSpecificationList"] = [each.wire for each in hooks_of.values()]
+        properties["TargetGroupARNs"] = [ref("target-group", target) for target in values["targets"]]
+    hooks_of = {hook.name: hook for hook in hooks(_group_of(topology, resource.name))}
+    properties["LifecycleHookSpecificationList"] = [hook.wire for hook in hooks_of.values()]
     return entry(resource, "AutoScaling::AutoScalingGroup", properties, **when_attached(topology))
 
 
 def _group_of(topology: Topology, name: str) -> CloudGroup:
-    return next(each for each in cloud_of(topology).groups if each.name == name)
+    return next(group for group in cloud_of(topology).groups if group.name == name)
 
 
 def _with_template(made: Any, name: str) -> Any:
     """The result of `launch_definition`, with references instead of ids. `$Latest` becomes an attribute."""
     if isinstance(made, list):
-        return [_with_template(each, name) for each in made]
+        return [_with_template(item, name) for item in made]
     if not isinstance(made, dict):
         return made
     if "LaunchTemplateId" in made:

@@ -50,7 +50,7 @@ def image_id(image: str, size: str) -> str:
 def substituted(value: Any) -> Any:
     """The same structure, with Fn::Sub around every text that has a placeholder."""
     if isinstance(value, dict):
-        return {key: substituted(each) for key, each in value.items()}
+        return {key: substituted(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [substituted(each) for each in value]
+        return [substituted(item) for item in value]
     return {"Fn::Sub": value} if isinstance(value, str) and "${" in value else value

@@ -138,10 +138,10 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
     groups = f"{begin}:autoscaling:{whose}:autoScalingGroup:*:autoScalingGroupName/{name}-*"
     machines = [f"{begin}:iam::{account.number}:{kind}{roles}*" for kind in ("role", "instance-profile")]
     make, change = (
-        tuple(each for each in every if not (cloud.vpc and each in _OWN_NETWORK)) for every in (_MAKE, _CHANGE)
+        tuple(action for action in every if not (cloud.vpc and action in _OWN_NETWORK)) for every in (_MAKE, _CHANGE)
     )
     tagging = [*make, *(["AuthorizeSecurityGroupIngress"] if cloud.tags else [])]
-    unbounded = tuple(each for each in _ROLES if not (cloud.permissions_boundary and each in _BOUNDED))
+    unbounded = tuple(action for action in _ROLES if not (cloud.permissions_boundary and action in _BOUNDED))
     document: dict[str, Any] = {
         "Version": "2012-10-17",
         "Statement": [
@@ -217,7 +217,7 @@ def _app_statements(topology: Topology, account: Account) -> Iterator[Statement]
         names = [ec2_names.app_bucket(topology.name, name, region, account) for name in app.buckets]
         on = [f"{begin}:s3:::{name}" for name in names]
         yield allow("AppBuckets", _actions("s3", ("CreateBucket", "DeleteBucket", "ListBucket")), on)
-        yield allow("AppObjects", ["s3:DeleteObject"], [f"{each}/*" for each in on])
+        yield allow("AppObjects", ["s3:DeleteObject"], [f"{arn}/*" for arn in on])
     if any(group.scale_by for group in cloud_of(topology).groups):
         here = {"StringEquals": {"aws:RequestedRegion": region}}
         yield allow("LookAtPolicies", ["autoscaling:DescribePolicies", "cloudwatch:DescribeAlarms"], ["*"], here)
@@ -289,14 +289,14 @@ def _company_statements(topology: Topology, account: Account) -> Iterator[Statem
 
 def _balancing(topology: Topology, begin: str) -> list[str]:
     """ARNs of load balancers, listeners and target groups, by their names on AWS."""
-    found = []
+    statements = []
     for group in cloud_of(topology).groups:
         if targets := balanced(group, exposed(topology, group)) if group.scales else {}:
             called = ec2_names.balancer(topology.name, group.name)
-            found += [f"{begin}:loadbalancer/net/{called}/*", f"{begin}:listener/net/{called}/*"]
-            names = [ec2_names.balancer(topology.name, each.replace("/", "-")) for each in targets]
-            found += [f"{begin}:targetgroup/{each}/*" for each in names]
-    return found or [f"{begin}:targetgroup/{topology.name}-*/*"]
+            statements += [f"{begin}:loadbalancer/net/{called}/*", f"{begin}:listener/net/{called}/*"]
+            names = [ec2_names.balancer(topology.name, target.replace("/", "-")) for target in targets]
+            statements += [f"{begin}:targetgroup/{target}/*" for target in names]
+    return statements or [f"{begin}:targetgroup/{topology.name}-*/*"]
 
 
 def _without_path(topology: Topology, account: Account) -> list[str]:
@@ -310,7 +310,7 @@ def _generators(topology: str) -> dict[str, Any]:
 
 
 def _linked() -> dict[str, Any]:
-    return {"StringLike": {"iam:AWSServiceName": [f"{each}.*" for each in _LINKED]}}
+    return {"StringLike": {"iam:AWSServiceName": [f"{service}.*" for service in _LINKED]}}
 
 
 def _actions(service: str, actions: tuple[str, ...]) -> list[str]:
@@ -324,7 +324,7 @@ def allow(sid: str, actions: list[str], resources: list[str], when: Mapping[str,
 
 def context(statement: Statement) -> list[dict[str, Any]]:
     """Context keys that fulfil a statement's condition, in the format of IAM's policy simulator."""
-    conditions = [pair for each in statement.get("Condition", {}).values() for pair in each.items()]
+    conditions = [pair for condition in statement.get("Condition", {}).values() for pair in condition.items()]
     return [
         {
             "ContextKeyName": key,

@@ -27,7 +27,7 @@ class BorrowedNetwork:
 
     def __init__(self, services: Aws, cloud: Cloud, vpc: Vpc, declared: Sequence[Resource], new: Sequence[Resource]):
         self._invoke, self._cloud, self._vpc, self._new = services.ec2.connection.invoke, cloud, vpc, new
-        self._ports = sorted({each.values["port"] for each in declared if each.kind == "listener"})
+        self._ports = sorted({resource.values["port"] for resource in declared if resource.kind == "listener"})
 
     def missing(self) -> Iterator[str]:
         """A sentence with a next step for each problem."""
@@ -44,7 +44,9 @@ class BorrowedNetwork:
 
     def cidrs(self) -> dict[str, str]:
         """Zone → the addresses of its private subnet, if that exists."""
-        subnets = zip(self._cloud.zones, (self._subnets.get(each, {}) for each in self._vpc.private), strict=True)
+        subnets = zip(
+            self._cloud.zones, (self._subnets.get(subnet_id, {}) for subnet_id in self._vpc.private), strict=True
+        )
         return {zone: subnet["cidrBlock"] for zone, subnet in subnets if subnet.get("cidrBlock")}
 
     def _list(self, action: str, into: str) -> list[Plain]:
@@ -52,7 +54,7 @@ class BorrowedNetwork:
 
     @cached_property
     def _subnets(self) -> dict[str, Plain]:
-        return {each["subnetId"]: each for each in self._list("DescribeSubnets", "subnetSet")}
+        return {subnet["subnetId"]: subnet for subnet in self._list("DescribeSubnets", "subnetSet")}
 
     @cached_property
     def _tables(self) -> list[Plain]:
@@ -64,7 +66,7 @@ class BorrowedNetwork:
 
     @cached_property
     def _nat_gateways(self) -> dict[str, Plain]:
-        return {each["natGatewayId"]: each for each in self._list("DescribeNatGateways", "natGatewaySet")}
+        return {gateway["natGatewayId"]: gateway for gateway in self._list("DescribeNatGateways", "natGatewaySet")}
 
     def _names(self) -> Iterator[str]:
         """Hosts need AWS's resolver, or the company's own."""
@@ -79,8 +81,8 @@ class BorrowedNetwork:
         )
         servers = {
             server["value"]
-            for each in sets
-            for option in each.get("dhcpConfigurationSet") or []
+            for options in sets
+            for option in options.get("dhcpConfigurationSet") or []
             if option["key"] == "domain-name-servers"
             for server in option["valueSet"]
         }
@@ -106,7 +108,7 @@ class BorrowedNetwork:
         free = int(subnet["availableIpAddressCount"])
         yield from self._private(subnet, zone, free) if kind == "private" else self._public(subnet, cidr, free)
         for acl in self._acls:
-            if name in [each.get("subnetId") for each in acl.get("associationSet") or []]:
+            if name in [association.get("subnetId") for association in acl.get("associationSet") or []]:
                 for traffic in blocked(acl["entrySet"] or [], self._ports if kind == "public" else None):
                     yield f"has the network ACL {acl['networkAclId']}, which blocks {traffic}: allow that"
 
@@ -118,8 +120,10 @@ class BorrowedNetwork:
                 f"has no way out ({reason}), but hosts need AWS's APIs and Debian's packages: route {ANY} to a NAT "
                 "gateway in a public subnet, or to a transit gateway"
             )
-        needed = sum(each.kind == "node" and each.values["zone"] == zone for each in self._new)
-        needed += sum(-(-each.values["min"] // len(self._cloud.zones)) for each in self._new if each.kind == "group")
+        needed = sum(resource.kind == "node" and resource.values["zone"] == zone for resource in self._new)
+        needed += sum(
+            -(-resource.values["min"] // len(self._cloud.zones)) for resource in self._new if resource.kind == "group"
+        )
         if free < needed:
             yield f"has room for {plural(free, 'host')}, but the plan adds {needed}: choose a larger subnet"
 
@@ -127,7 +131,7 @@ class BorrowedNetwork:
         if self._ports and not self._has_gateway(subnet["subnetId"]):
             yield f"has no internet gateway, so phones cannot reach the load balancer: route {ANY} to one"
         is_small = cidr.prefixlen > BALANCER_PREFIX or free < BALANCER_ADDRESSES
-        if is_small and any(each.kind == "balancer" for each in self._new):
+        if is_small and any(resource.kind == "balancer" for resource in self._new):
             yield (
                 f"is too small for a load balancer (/{cidr.prefixlen}, {free} free): choose one of at least "
                 f"/{BALANCER_PREFIX} with {BALANCER_ADDRESSES} free addresses"
@@ -137,8 +141,8 @@ class BorrowedNetwork:
         """The route to the internet in the subnet's own table, or else in the main one; empty if there is none."""
         for key, value in (("subnetId", subnet), ("main", "true")):
             for table in self._tables:
-                if any(each.get(key) == value for each in table.get("associationSet") or []):
-                    return next((each for each in table["routeSet"] if each.get("destinationCidrBlock") == ANY), {})
+                if any(association.get(key) == value for association in table.get("associationSet") or []):
+                    return next((route for route in table["routeSet"] if route.get("destinationCidrBlock") == ANY), {})
         return {}
 
     def _has_gateway(self, subnet: str) -> bool:

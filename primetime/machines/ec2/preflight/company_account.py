@@ -20,16 +20,16 @@ from primetime.topology.ec2_cluster import address_problem
 
 
 def missing(
-    services: Aws, topology: Topology, declared: Sequence[Resource], found: Mapping[Key, ExistingResource]
+    services: Aws, topology: Topology, declared: Sequence[Resource], existing: Mapping[Key, ExistingResource]
 ) -> Iterator[str]:
     """A sentence with a next step for each problem. Without the keys for such an account, AWS gets no call."""
-    cloud, new = cloud_of(topology), [each for each in declared if each.key not in found]
+    cloud, new = cloud_of(topology), [resource for resource in declared if resource.key not in existing]
     if cloud.vpc:
         network = BorrowedNetwork(services, cloud, cloud.vpc, declared, new)
         yield from network.missing()
         yield from _fixed_addresses(services, new, cloud.vpc.id, network.cidrs())
     else:
-        own = found.get(("network", topology.name))
+        own = existing.get(("network", topology.name))
         yield from _fixed_addresses(services, new, own.id if own else "", cloud.subnets())
     yield from _access(topology)
     if cloud.permissions_boundary and not services.iam.has_policy(cloud.permissions_boundary):
@@ -38,7 +38,7 @@ def missing(
 
 def _fixed_addresses(services: Aws, new: Sequence[Resource], vpc: str, cidrs: Mapping[str, str]) -> Iterator[str]:
     """Addresses that new nodes cannot get. `cidrs` are the subnets by zone; `vpc` is empty if it does not exist yet."""
-    for node in (each for each in new if each.kind == "node" and "address" in each.values):
+    for node in (resource for resource in new if resource.kind == "node" and "address" in resource.values):
         address, zone = node.values["address"], node.values["zone"]
         if zone in cidrs and (problem := address_problem(address, cidrs[zone])):
             yield f"address {address} of {node.name} in {zone} {problem}"
@@ -59,9 +59,9 @@ def _access(topology: Topology) -> Iterator[str]:
         yield f"hosts have no public addresses, and controllers has no private network: add {source}"
 
 
-def changed_controllers(topology: Topology, found: Mapping[Key, ExistingResource]) -> Iterator[str]:
+def changed_controllers(topology: Topology, existing: Mapping[Key, ExistingResource]) -> Iterator[str]:
     """A warning if no former controller stays. AWS does not know which version has converged a host."""
-    before, after = _ssh_sources(topology, found), cloud_of(topology).controllers
+    before, after = _ssh_sources(topology, existing), cloud_of(topology).controllers
     if before and after and not any(IPv4Network(old).overlaps(IPv4Network(new)) for old in before for new in after):
         yield (
             f"hosts that were last converged by primetime 0.3.0 or earlier accept ssh only from {', '.join(before)}: "
@@ -83,11 +83,11 @@ def no_way_in(topology: Topology) -> str:
     )
 
 
-def _ssh_sources(topology: Topology, found: Mapping[Key, ExistingResource]) -> list[str]:
+def _ssh_sources(topology: Topology, existing: Mapping[Key, ExistingResource]) -> list[str]:
     """The networks from which the existing security groups allow ssh."""
-    rules = [rule for thing in found.values() if thing.kind == "rules" for rule in thing.values["rules"]]
+    rules = [rule for thing in existing.values() if thing.kind == "rules" for rule in thing.values["rules"]]
     sources = {source for transport, port, source in rules if (transport, port) == ("tcp", ssh_port(topology))}
-    return sorted(each for each in sources if "/" in each and each.replace("/", "").replace(".", "").isdigit())
+    return sorted(source for source in sources if "/" in source and source.replace("/", "").replace(".", "").isdigit())
 
 
 def warnings(topology: Topology) -> Iterator[str]:

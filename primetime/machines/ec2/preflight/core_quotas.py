@@ -29,7 +29,7 @@ class Used:
 def needed(groups: Iterable[CloudGroup], market: str) -> tuple[int, int]:
     """vCPUs with all groups at their minimum, and at their maximum."""
     least = most = 0
-    for group in (each for each in groups if _STANDARD.match(each.sizes[0])):
+    for group in (group for group in groups if _STANDARD.match(group.sizes[0])):
         base = group.count or group.least or 0
         above = (group.count or group.most or 0) - base
         on_demand = math.ceil(above * round(100 * (1 - group.spot_share)) / 100)  # Auto Scaling rounds these up
@@ -44,10 +44,10 @@ def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
         "DescribeInstances", Filter=ec2_filters({"instance-state-name": ["pending", "running"]})
     )
     running = [
-        (each["instanceType"], untagged(each.get("tagSet"), "key", "value").get(OWNER) == topology)
+        (instance["instanceType"], untagged(instance.get("tagSet"), "key", "value").get(OWNER) == topology)
         for reservation in answer.get("reservationSet") or []
-        for each in reservation["instancesSet"]
-        if _STANDARD.match(each["instanceType"]) and (each.get("instanceLifecycle") == SPOT) == (market == SPOT)
+        for instance in reservation["instancesSet"]
+        if _STANDARD.match(instance["instanceType"]) and (instance.get("instanceLifecycle") == SPOT) == (market == SPOT)
     ]
     cores = _cores(ec2, sorted({size for size, _ in running}))
     own = sum(cores.get(size, 0) for size, is_own in running if is_own)
@@ -55,9 +55,11 @@ def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
 
 
 def _cores(ec2: Ec2Driver, sizes: list[str]) -> dict[str, int]:
-    found = {}
+    cores_by_size = {}
     for first in range(0, len(sizes), _FILTER_VALUES):
         filters = ec2_filters({"instance-type": sizes[first : first + _FILTER_VALUES]})
-        for each in ec2.connection.invoke("DescribeInstanceTypes", Filter=filters).get("instanceTypeSet") or []:
-            found[each["instanceType"]] = int(each["vCpuInfo"]["defaultVCpus"])
-    return found
+        for instance_type in (
+            ec2.connection.invoke("DescribeInstanceTypes", Filter=filters).get("instanceTypeSet") or []
+        ):
+            cores_by_size[instance_type["instanceType"]] = int(instance_type["vCpuInfo"]["defaultVCpus"])
+    return cores_by_size

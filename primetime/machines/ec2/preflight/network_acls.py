@@ -30,7 +30,7 @@ def blocked(entries: Sequence[Entry], listening: Sequence[int] | None) -> Iterat
 
 def _allows(entries: Sequence[Entry], is_outbound: bool, port: int) -> bool:
     """Whether some public address is allowed before a rule denies all."""
-    for entry in sorted(entries, key=lambda each: int(each["ruleNumber"])):
+    for entry in sorted(entries, key=lambda entry: int(entry["ruleNumber"])):
         ports, cidr = entry.get("portRange") or {}, entry.get("cidrBlock")
         if (entry["egress"] == "true") != is_outbound or entry["protocol"] not in _TCP or not cidr:
             continue

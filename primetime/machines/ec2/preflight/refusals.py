@@ -40,7 +40,10 @@ class Preflight:
     warned: tuple[str, ...] = ()
 
     def text_lines(self) -> list[str]:
-        return [*(f"AWS will refuse: {each}" for each in self.refused), *(f"warning: {each}" for each in self.warned)]
+        return [
+            *(f"AWS will refuse: {reason}" for reason in self.refused),
+            *(f"warning: {warning}" for warning in self.warned),
+        ]
 
 
 REFUSED, WARNED = True, False
@@ -49,7 +52,7 @@ Findings = Iterator[tuple[bool, str | Problem]]  # (whether AWS is certain to re
 
 def check_plan(services: Aws, topology: Topology, made: Sequence[Resource], images: Mapping[str, str]) -> Preflight:
     """Check the resources that a plan creates or changes (`made`). `images` has the image id of each group."""
-    kinds = {each.kind for each in made}
+    kinds = {resource.kind for resource in made}
     if not kinds:
         return Preflight()
     checks: list[Callable[[], Findings]] = [partial(_permissions, services, topology)]
@@ -63,8 +66,8 @@ def check_plan(services: Aws, topology: Topology, made: Sequence[Resource], imag
         checks.append(partial(_certificate, services, arn))
     if "network" in kinds:
         checks.append(partial(_networks, services))
-    found = [each for every in in_parallel(partial(_run, services), checks, len(checks)) for each in every]
-    every = [*dict.fromkeys(found), *((WARNED, each) for each in _warnings(topology))]
+    findings = [finding for every in in_parallel(partial(_run, services), checks, len(checks)) for finding in every]
+    every = [*dict.fromkeys(findings), *((WARNED, warning) for warning in _warnings(topology))]
     return Preflight(tuple(text for sure, text in every if sure), tuple(text for sure, text in every if not sure))
 
 
@@ -92,15 +95,15 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
     groups = cloud_of(topology).groups
     sizes = sorted({size for group in groups for size in group.sizes})
     answer = services.ec2.connection.invoke("DescribeInstanceTypes", Filter=ec2_filters({"instance-type": sizes}))
-    known = {each["instanceType"]: each for each in answer.get("instanceTypeSet") or []}
-    found = {image: _image(services, image) for image in dict.fromkeys(images.values())}
-    for missing in (image for image, data in found.items() if data is None):
+    known = {size["instanceType"]: size for size in answer.get("instanceTypeSet") or []}
+    descriptions = {image: _image(services, image) for image in dict.fromkeys(images.values())}
+    for missing in (image for image, data in descriptions.items() if data is None):
         yield (
             REFUSED,
             f"image {missing} does not exist in {services.ec2.region_name}: use image: trixie, or another id",
         )
     for group in groups:
-        image = found[images[group.name]]
+        image = descriptions[images[group.name]]
         for size in group.sizes:
             if size not in known:
                 yield REFUSED, f"size {size} of group {group.name} does not exist in {services.ec2.region_name}"
@@ -110,10 +113,10 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
 
 def _image(services: Aws, image: str) -> Any:
     try:
-        found = services.ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet")
+        images = services.ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet")
     except ImageNotFound:
         return None
-    return found[0] if found else None
+    return images[0] if images else None
 
 
 def _fits(group: CloudGroup, size: str, known: Mapping[str, Any], architecture: str) -> Findings:
@@ -133,11 +136,13 @@ def _offers(services: Aws, topology: Topology, made: Sequence[Resource]) -> Find
     answer = services.ec2.connection.invoke(
         "DescribeInstanceTypeOfferings", LocationType="availability-zone", Filter=ec2_filters({"instance-type": sizes})
     )
-    offered = {(each["instanceType"], each["location"]) for each in answer.get("instanceTypeOfferingSet") or []}
-    for node in (each for each in made if each.kind == "node"):
+    offered = {
+        (offering["instanceType"], offering["location"]) for offering in answer.get("instanceTypeOfferingSet") or []
+    }
+    for node in (resource for resource in made if resource.kind == "node"):
         if (size := node.values["size"], zone := node.values["zone"]) not in offered:
             yield REFUSED, f"zone {zone} has no {size}, which {node.name} needs"
-    for group in (each for each in cloud.groups if each.scales):
+    for group in (group for group in cloud.groups if group.scales):
         for zone in cloud.zones:
             if not any((size, zone) in offered for size in group.sizes):
                 yield (
@@ -230,7 +235,7 @@ def _permissions(services: Aws, topology: Topology) -> Findings:
         return  # root may do everything
     denied = dict[str, None]()
     for statement in operator_policy.policy(topology, services.account)["Statement"]:
-        resources = [each.replace("*", "x") if each != "*" else each for each in statement["Resource"]]
+        resources = [arn.replace("*", "x") if arn != "*" else arn for arn in statement["Resource"]]
         context = operator_policy.context(statement)
         denied |= dict.fromkeys(services.iam.simulate(caller, statement["Action"], resources, context))
     if denied:

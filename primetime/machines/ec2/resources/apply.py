@@ -72,10 +72,10 @@ class Builder(step_context.StepContext):
         """
 
         def look() -> str | None:
-            found = find(self.aws, self.topology.name).get(step.resource.key)
-            if found is None:
+            existing = find(self.aws, self.topology.name).get(step.resource.key)
+            if existing is None:
                 raise _Unseen(f"{what} does not appear in AWS's lists yet")
-            return found.id if not differs(step.resource, found) else None
+            return existing.id if not differs(step.resource, existing) else None
 
         try:
             return step_context.retry_until_visible(

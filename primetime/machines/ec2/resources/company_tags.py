@@ -23,17 +23,17 @@ APPLY: Kind = "tags"
 
 
 def around(
-    services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], steps: Sequence[Step]
+    services: Aws, topology: Topology, existing: Mapping[Key, ExistingResource], steps: Sequence[Step]
 ) -> tuple[Step, ...]:
     """`steps`, after one that records new keys and before one that corrects tags, if these are needed."""
-    declared, has_record = cloud_of(topology).tags, ("parameter", ec2_names.TAG_KEYS) in found
+    declared, has_record = cloud_of(topology).tags, ("parameter", ec2_names.TAG_KEYS) in existing
     if not declared and not has_record:
         return tuple(steps)
     recorded = _recorded(services, topology) if has_record else set()
     keys, dropped = tuple(sorted({*recorded, *declared})), sorted(recorded - set(declared))
     record = Step("change" if has_record else "make", Resource(RECORD, topology.name, {"keys": keys}))
-    resources = find_tagged(services, topology.name, found)
-    wrong = sorted({f"{key}={value}" for each in resources for key, value in _lacking(each, declared).items()})
+    resources = find_tagged(services, topology.name, existing)
+    wrong = sorted({f"{key}={value}" for resource in resources for key, value in _lacking(resource, declared).items()})
     why = "; ".join(f"{verb} {', '.join(which)}" for verb, which in (("set", wrong), ("remove", dropped)) if which)
     apply = Step("change", Resource(APPLY, topology.name), why)
     return (*([record] if set(keys) != recorded else []), *steps, *([apply] if why else []))
@@ -47,11 +47,11 @@ def apply(context: StepContext, step: Step) -> None:
     """Correct the tags of all resources as they are now, then forget the keys that were removed."""
     declared, name = context.cloud.tags, context.topology.name
     dropped = _recorded(context.aws, context.topology) - set(declared)
-    for each in find_tagged(context.aws, name, find(context.aws, name)):
-        if surplus := sorted(dropped & set(each.tags)):  # first, because IAM ignores the case of keys
-            each.remove(surplus)
-        if lacking := _lacking(each, declared):
-            each.add(lacking)
+    for resource in find_tagged(context.aws, name, find(context.aws, name)):
+        if surplus := sorted(dropped & set(resource.tags)):  # first, because IAM ignores the case of keys
+            resource.remove(surplus)
+        if lacking := _lacking(resource, declared):
+            resource.add(lacking)
     if not declared:
         context.aws.parameters.delete_parameters([_path(context.topology)])
     elif dropped:

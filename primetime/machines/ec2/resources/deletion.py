@@ -56,4 +56,4 @@ def _is_listed(ec2: Ec2Driver, resource: str) -> bool:
         answer = ec2.connection.invoke(action, **{name: value})
     except NotFound:
         return False
-    return any(isinstance(each, list) and each for each in answer.values())
+    return any(isinstance(value, list) and value for value in answer.values())

@@ -67,7 +67,7 @@ class Resource:
 
 def _short(value: Any) -> str:
     if isinstance(value, tuple):
-        return " ".join(_short(each) for each in value)
+        return " ".join(_short(item) for item in value)
     return str(value)
 
 
@@ -146,7 +146,7 @@ def _groups(
             scaling = _scaling(cloud, group, open_on[group.name], now)
             yield from _with_tls(topology, group, scaling) if _has_tls(topology, group) else scaling
     for number, node in enumerate(topology.nodes):
-        group = next(each for each in cloud.groups if node.name.rpartition("-")[0] == each.name)
+        group = next(group for group in cloud.groups if node.name.rpartition("-")[0] == group.name)
         zone = cloud.zones[number % len(cloud.zones)]
         values = {"size": group.sizes[0], "zone": zone}
         values |= {"subnet": cloud.vpc.private[cloud.zones.index(zone)]} if cloud.vpc else {}
@@ -163,7 +163,7 @@ def _scaling(cloud: Cloud, group: CloudGroup, opened: Opened, now: datetime) -> 
     health_ports = {role: endpoint.port for role, endpoint in opened if endpoint.name == HEALTHY_AT}
     taken = {endpoint.port for endpoint in public.values()}
     for name, endpoint in public.items():
-        role = next(role for role, each in opened if each is endpoint)
+        role = next(role for role, candidate in opened if candidate is endpoint)
         collects = role == "collector"
         health_port = None if endpoint.name == HEALTHY_AT else health_ports.get(role)
         checked = {"health": HEALTH, "health_port": str(health_port)} if health_port else {"health": HEALTH}
@@ -276,18 +276,18 @@ def ingress(
             members.setdefault(name, []).append(group.name)
     if any(balanced(group, open_on[group.name]) for group in cloud.groups if group.scales):
         members.setdefault("balancer", [cloud.network])  # AWS's load balancer sends its health checks from there
-    found: dict[str, set[tuple[str, int, str]]] = {group.name: set() for group in cloud.groups}
+    by_group: dict[str, set[tuple[str, int, str]]] = {group.name: set() for group in cloud.groups}
     trusted = [cidr for cidr in cloud.controllers if cidr not in cloud.ssh_only]
     controllers = {CONTROLLER: trusted, SSH_ONLY: list(cloud.ssh_only)}
     for flow in flows(open_on, members, list(controllers), [SSH_ONLY]):
         for source in flow.sources:
-            for each in controllers.get(source, [source]):
-                found[flow.address].add((flow.transport, flow.port, each))
+            for origin in controllers.get(source, [source]):
+                by_group[flow.address].add((flow.transport, flow.port, origin))
     for group in cloud.groups:
         if _has_tls(topology, group) and not (collector := phones.settings(topology)).plain:
-            found[group.name].remove(("tcp", collector.port, ANY))  # members have public addresses of their own
-            found[group.name] |= {("tcp", collector.port, source) for source in (cloud.network, *trusted)}
-    return {name: tuple(sorted(rules)) for name, rules in found.items()}
+            by_group[group.name].remove(("tcp", collector.port, ANY))  # members have public addresses of their own
+            by_group[group.name] |= {("tcp", collector.port, source) for source in (cloud.network, *trusted)}
+    return {name: tuple(sorted(rules)) for name, rules in by_group.items()}
 
 
 def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) -> dict[str, Any]:

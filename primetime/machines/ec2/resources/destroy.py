@@ -62,16 +62,16 @@ class Remover:
             "bucket": self._bucket,
         }
 
-    def all(self, found: Mapping[Key, ExistingResource]) -> None:
+    def all(self, existing: Mapping[Key, ExistingResource]) -> None:
         """Remove everything. PrimetimeError at the deadline, naming what is still in use."""
         for kind in ORDER:
-            things = [thing for thing in found.values() if original(thing.kind) == kind]
+            things = [thing for thing in existing.values() if original(thing.kind) == kind]
             for thing in things:
                 if kind not in _WITH_GROUP:
                     self.progress(f"remove {kind} {thing.name}")
                     self.remove(thing)
             if kind == "node":
-                self._await_termination(things, found)
+                self._await_termination(things, existing)
 
     def remove(self, thing: ExistingResource) -> None:
         """Remove one resource; wait while something else uses it."""
@@ -83,21 +83,21 @@ class Remover:
             except InUse as error:
                 self._wait(f"{thing.kind} {thing.name} is still in use ({error.refusal.message})")
 
-    def _await_termination(self, nodes: Iterable[ExistingResource], found: Mapping[Key, ExistingResource]) -> None:
+    def _await_termination(self, nodes: Iterable[ExistingResource], existing: Mapping[Key, ExistingResource]) -> None:
         """Wait until groups and instances are gone: their interfaces block the following steps.
 
         In a borrowed network, other instances stay.
         """
-        groups = [thing.id for thing in found.values() if thing.kind == "group"]
+        groups = [thing.id for thing in existing.values() if thing.kind == "group"]
         while groups and (left := self.aws.scaling.list_auto_scale_groups(groups)):
-            self._wait(f"groups {', '.join(each.name for each in left)} still exist")
-        networks = [thing.id for thing in found.values() if thing.kind == "network"]
+            self._wait(f"groups {', '.join(group.name for group in left)} still exist")
+        networks = [thing.id for thing in existing.values() if thing.kind == "network"]
         states = ["pending", "running", "shutting-down", "stopping", "stopped"]
-        ours = [thing.id for thing in found.values() if original(thing.kind) in ("node", "baking")]
+        ours = [thing.id for thing in existing.values() if original(thing.kind) in ("node", "baking")]
         which = {"Name": "vpc-id", "Value": networks} if networks else {"Name": "instance-id", "Value": ours}
         filters = [which, {"Name": "instance-state-name", "Value": states}]
         while which["Value"] and (answer := self._invoke("DescribeInstances", Filter=filters).get("reservationSet")):
-            ids = [each["instanceId"] for one in answer for each in one["instancesSet"]]
+            ids = [instance["instanceId"] for one in answer for instance in one["instancesSet"]]
             self._wait(f"instances {', '.join(ids)} still exist")
 
     def _wait(self, why: str) -> None:
@@ -185,6 +185,6 @@ class Remover:
         storage = self.aws.storage
         with contextlib.suppress(ContainerDoesNotExistError):
             container = storage.get_container(thing.id)
-            for each in storage.list_container_objects(container):
-                storage.delete_object(each)
+            for stored in storage.list_container_objects(container):
+                storage.delete_object(stored)
             storage.delete_container(container)

@@ -65,20 +65,20 @@ def apply_step(context: StepContext, step: Step) -> None:
         services.balancing.ex_add_tags(_tagged(context.found)[name].id, {ec2_names.DNS_TAG: ""})
         return
     arn = context.id_of("balancer", step.resource.values["balancer"])
-    balancer = next((each for each in services.balancing.list_balancers() if each.id == arn), None)
+    balancer = next((balancer for balancer in services.balancing.list_balancers() if balancer.id == arn), None)
     if balancer is None:  # created just now
         action = "elasticloadbalancing:DescribeLoadBalancers"
         raise NotFound(Refusal("LoadBalancerNotFound", f"{arn} is not listed yet", action))
     existing = _claimable(services, topology, balancer.address)
     services.balancing.ex_add_tags(arn, {ec2_names.DNS_TAG: name})
-    replaced = [each for each in existing.ours if each.type != "A"]
+    replaced = [record for record in existing.ours if record.type != "A"]
     services.dns.change(existing.zone, _desired_record(services, topology, _alias(balancer)), replaced)
 
 
-def names(services: Aws, topology: str, found: Mapping[Key, ExistingResource], declared: str = "") -> list[str]:
+def names(services: Aws, topology: str, existing: Mapping[Key, ExistingResource], declared: str = "") -> list[str]:
     """The names at which a topology has records. `declared`: its `dns`, which counts without a load balancer too."""
-    every = dict.fromkeys([*_tagged(found), *([declared] if declared else [])])
-    return [name for name in every if _removable(services, topology, name, found)]
+    every = dict.fromkeys([*_tagged(existing), *([declared] if declared else [])])
+    return [name for name in every if _removable(services, topology, name, existing)]
 
 
 def remove(services: Aws, topology: str, name: str, found: Mapping[Key, ExistingResource]) -> None:
@@ -87,16 +87,20 @@ def remove(services: Aws, topology: str, name: str, found: Mapping[Key, Existing
         services.dns.change(existing.zone, delete=[*existing.ours, *existing.marker])
 
 
-def _removable(services: Aws, topology: str, name: str, found: Mapping[Key, ExistingResource]) -> list[Existing]:
+def _removable(services: Aws, topology: str, name: str, existing: Mapping[Key, ExistingResource]) -> list[Existing]:
     """Only records with our marker: `up` has not taken the others over, wherever they lead."""
-    address = balancer.extra.address if (balancer := _tagged(found).get(name)) else ""
+    address = balancer.extra.address if (balancer := _tagged(existing).get(name)) else ""
     every = [_existing(services, topology, zone, name, address) for zone in services.dns.zones_of(name)]
-    return [each for each in every if each.marker]
+    return [records for records in every if records.marker]
 
 
-def _tagged(found: Mapping[Key, ExistingResource]) -> dict[str, ExistingResource]:
+def _tagged(existing: Mapping[Key, ExistingResource]) -> dict[str, ExistingResource]:
     """Name → the load balancer that has it as a tag."""
-    return {each.values["dns"]: each for each in found.values() if each.kind == "balancer" and each.values["dns"]}
+    return {
+        resource.values["dns"]: resource
+        for resource in existing.values()
+        if resource.kind == "balancer" and resource.values["dns"]
+    }
 
 
 def _claimable(services: Aws, topology: Topology, address: str) -> Existing:
@@ -107,13 +111,13 @@ def _claimable(services: Aws, topology: Topology, address: str) -> Existing:
     if not zones:
         raise NotAsDeclared(f"dns {name}: this account has no public zone for it in Route 53", f"create one, {without}")
     if len(zones) > 1:
-        ids = ", ".join(each.id for each in zones)
+        ids = ", ".join(zone.id for zone in zones)
         raise NotAsDeclared(
             f"dns {name}: Route 53 has several public zones {zones[0].name} ({ids})", f"keep only one, {without}"
         )
     existing = _existing(services, topology.name, zones[0], name, address)
     if existing.foreign:
-        records = ", ".join(f"{each.name} {each.type} {_target(each)}" for each in existing.foreign)
+        records = ", ".join(f"{record.name} {record.type} {_target(record)}" for record in existing.foreign)
         raise NotAsDeclared(
             f"dns {name}: zone {zones[0].id} has records that are not of {topology.name} ({records})",
             f"delete them, or choose another name in {topology.given}",
@@ -124,13 +128,15 @@ def _claimable(services: Aws, topology: Topology, address: str) -> Existing:
 def _existing(services: Aws, topology: str, zone: Zone, name: str, address: str) -> Existing:
     """`address`: the host name of our load balancer; empty if there is none."""
     owner = f"{_owner(services, topology)} "
-    markers = [each for each in services.dns.records(zone, _marker_name(name)) if each.type == "TXT"]
-    marker = [each for each in markers if len(each.values) == 1 and each.values[0].startswith(f'"{owner}')]
-    targets = {host_name(address), *(each.values[0].strip('"').removeprefix(owner) for each in marker)} - {""}
+    markers = [record for record in services.dns.records(zone, _marker_name(name)) if record.type == "TXT"]
+    marker = [record for record in markers if len(record.values) == 1 and record.values[0].startswith(f'"{owner}')]
+    targets = {host_name(address), *(record.values[0].strip('"').removeprefix(owner) for record in marker)} - {""}
     leading = (*_ADDRESSES, *(() if name == zone.name else ("NS",)))  # NS: other servers answer for the name
-    records = [each for each in services.dns.records(zone, name) if each.type in leading]
-    ours = [each for each in records if not each.variant and _target(each).removeprefix("dualstack.") in targets]
-    foreign = [each for each in (*records, *markers) if each not in (*ours, *marker)]
+    records = [record for record in services.dns.records(zone, name) if record.type in leading]
+    ours = [
+        record for record in records if not record.variant and _target(record).removeprefix("dualstack.") in targets
+    ]
+    foreign = [record for record in (*records, *markers) if record not in (*ours, *marker)]
     return Existing(zone, tuple(ours), tuple(marker), tuple(foreign))
 
 

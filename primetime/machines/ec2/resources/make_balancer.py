@@ -69,7 +69,7 @@ def group(context: StepContext, step: Step) -> str:
     marks = {**context.tags(resource.name), DECLARED_MIN: str(values["min"])}
     marks |= {QUEUE: resource.details["queue"]} if resource.details["queue"] else {}
     template = context.id_of("template", resource.name)
-    targets = [context.id_of("target-group", each) for each in values["targets"]]
+    targets = [context.id_of("target-group", target) for target in values["targets"]]
     if step.verb == "make":
         context.aws.scaling.create_auto_scale_group(
             name,
@@ -95,7 +95,7 @@ def group(context: StepContext, step: Step) -> str:
         **smallest,
         **launch_definition(template, values["sizes"], share, values["min"]),
     )
-    if missing := [each for each in targets if each not in (existing.extra.get("TargetGroupARNs") or ())]:
+    if missing := [target for target in targets if target not in (existing.extra.get("TargetGroupARNs") or ())]:
         context.aws.scaling.ex_attach_target_groups(name, missing)
     context.aws.scaling.ex_tag_auto_scale_group(name, marks)
     return name
@@ -103,13 +103,13 @@ def group(context: StepContext, step: Step) -> str:
 
 def hook(context: StepContext, step: Step) -> None:
     group_name, _, name = step.resource.name.partition("/")
-    [found] = [each for each in _hooks(context, group_name) if each.name == name]
-    context.aws.scaling.ex_put_hook(context.called(group_name), found)
+    [hook] = [hook for hook in _hooks(context, group_name) if hook.name == name]
+    context.aws.scaling.ex_put_hook(context.called(group_name), hook)
 
 
 def _hooks(context: StepContext, name: str) -> tuple[LifecycleHook, ...]:
-    [found] = [each for each in context.cloud.groups if each.name == name]
-    return hooks(found)
+    [group] = [group for group in context.cloud.groups if group.name == name]
+    return hooks(group)
 
 
 def action(context: StepContext, step: Step) -> None:

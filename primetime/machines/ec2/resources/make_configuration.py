@@ -50,14 +50,14 @@ def bucket(context: StepContext, step: Step) -> str:
 def bundle(context: StepContext, step: Step) -> None:
     """Upload missing files, then the manifest, and the signature last: a bundle without a signature is incomplete."""
     storage, container = context.aws.storage, Container(context.bucket, {}, context.aws.storage)
-    uploaded = {each.name for each in storage.list_container_objects(container, prefix=f"{ec2_names.FILES}/")}
+    uploaded = {stored.name for stored in storage.list_container_objects(container, prefix=f"{ec2_names.FILES}/")}
     at = f"{ec2_names.BUNDLES}/{step.resource.name}"
     with tempfile.TemporaryDirectory() as folder:
         new = Path(folder)
         every = config_bundle.files(context.topology, new, context.progress)
-        for each in every:
-            if (key := f"{ec2_names.FILES}/{each.sha256}") not in uploaded:
-                storage.upload_object(str(each.path), container, key)
+        for part in every:
+            if (key := f"{ec2_names.FILES}/{part.sha256}") not in uploaded:
+                storage.upload_object(str(part.path), container, key)
         content = config_bundle.manifest(context.topology, every)
         signature = context.key(ec2_names.SIGNING).sign(content)
         for name, data in ((ec2_names.MANIFEST, content), (ec2_names.SIGNATURE, signature)):
@@ -80,7 +80,7 @@ def parameter(context: StepContext, step: Step) -> None:
 
 def role(context: StepContext, step: Step) -> None:
     name, boundary = step.resource.name, context.cloud.permissions_boundary
-    [group] = [each for each in context.cloud.groups if each.name == name]
+    [group] = [group for group in context.cloud.groups if group.name == name]
     context.aws.iam.make_machine_role(
         ec2_names.role(context.cloud.region, context.topology.name, name),
         ec2_names.roles(context.cloud.region, context.topology.name),

@@ -21,9 +21,9 @@ def gateway(context: StepContext, step: Step) -> str:
     if step.resource.key not in context.ids:
         made = context.invoke("CreateInternetGateway", **tagged("internet-gateway", context.tags(step.resource.name)))
         context.ids[step.resource.key] = made["internetGateway"]["internetGatewayId"]
-    found = context.id_of("gateway")
-    context.invoke("AttachInternetGateway", InternetGatewayId=found, VpcId=context.id_of("network"))
-    return found
+    gateway_id = context.id_of("gateway")
+    context.invoke("AttachInternetGateway", InternetGatewayId=gateway_id, VpcId=context.id_of("network"))
+    return gateway_id
 
 
 def subnet(context: StepContext, step: Step) -> str:
@@ -51,15 +51,15 @@ def routes(context: StepContext, step: Step) -> str:
     if not existing or not existing.values["default"]:
         context.invoke("CreateRoute", RouteTableId=table, DestinationCidrBlock=ANY, GatewayId=context.id_of("gateway"))
     joined = existing.extra if existing else {}
-    for each in context.subnets():
-        if each not in joined:
-            context.invoke("AssociateRouteTable", RouteTableId=table, SubnetId=each)
+    for subnet_id in context.subnets():
+        if subnet_id not in joined:
+            context.invoke("AssociateRouteTable", RouteTableId=table, SubnetId=subnet_id)
     return table
 
 
 def enable_public_ips(context: StepContext, step: Step) -> None:
-    each = context.id_of("subnet", step.resource.name)
-    context.invoke("ModifySubnetAttribute", SubnetId=each, MapPublicIpOnLaunch={"Value": True})
+    subnet_id = context.id_of("subnet", step.resource.name)
+    context.invoke("ModifySubnetAttribute", SubnetId=subnet_id, MapPublicIpOnLaunch={"Value": True})
 
 
 def security_group(context: StepContext, step: Step) -> str:

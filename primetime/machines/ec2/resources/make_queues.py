@@ -69,7 +69,9 @@ def alarm(context: StepContext, step: Step) -> None:
     if step.verb == "remove":
         context.aws.alarms.delete_alarm(ec2_names.alarm(called, name))
         return
-    arn = next((each.arn for each in context.aws.scaling.list_auto_scale_policies(called) if each.name == name), "")
+    arn = next(
+        (policy.arn for policy in context.aws.scaling.list_auto_scale_policies(called) if policy.name == name), ""
+    )
     if not arn:
         raise NotAsDeclared(f"policy {name} of group {group} has just disappeared", hint="run the command again")
     queries = policies.first_message(step.resource.values["queue"], called)

@@ -24,7 +24,7 @@ HEALTHY_S = 900.0  # for a boot, and for the store to replay its logs; also for 
 def resize(context: StepContext, name: str, size: str) -> None:
     """Change the type of a node, and start it. A node that is stopped already needs no healthy cluster."""
     services, topology, instance = context.aws, context.topology, context.id_of("node", name)
-    node = next(each for each in topology.nodes if each.name == name)
+    node = next(node for node in topology.nodes if node.name == name)
     was_running = not context.found["node", name].is_stopped_node
     if was_running:
         hint = f"repair that, or stop {instance} yourself if it is the cause; then run the command again"

@@ -38,17 +38,19 @@ class StepContext:
         self,
         services: Aws,
         topology: Topology,
-        found: Mapping[Key, ExistingResource],
+        existing: Mapping[Key, ExistingResource],
         progress: Progress = lambda _: None,
     ) -> None:
         self.progress = progress
         self._keys: dict[str, Ed25519PrivateKey] = {}
         self.aws, self.topology, self.cloud = services, topology, cloud_of(topology)
-        self.found = dict(found)
-        self.ids = {key: thing.id for key, thing in found.items()}
+        self.found = dict(existing)
+        self.ids = {key: thing.id for key, thing in existing.items()}
         if vpc := self.cloud.vpc:
             self.ids["network", topology.name] = vpc.id
-            self.ids |= {("subnet", zone): each for zone, each in zip(self.cloud.zones, vpc.private, strict=True)}
+            self.ids |= {
+                ("subnet", zone): subnet_id for zone, subnet_id in zip(self.cloud.zones, vpc.private, strict=True)
+            }
 
     def invoke(self, action: str, **values: Any) -> Any:
         """Call EC2's API."""
@@ -91,7 +93,7 @@ class StepContext:
         """A client token: the same for the same resource of this network, so that AWS recognises a repeated call."""
         network = self.id_of("network")
         if self.cloud.vpc:  # it outlives `down`, and with the same token AWS would return a deleted resource
-            network = min(each for (kind, _), each in self.ids.items() if kind == "security-group")
+            network = min(group_id for (kind, _), group_id in self.ids.items() if kind == "security-group")
         text = "/".join((self.topology.name, network, *words))
         return hashlib.sha256(text.encode()).hexdigest()[:48]
 
@@ -126,8 +128,10 @@ class StepContext:
             "instance-state-name": ALIVE,
         }
         answer = self.invoke("DescribeInstances", Filter=ec2_filters(marks))
-        found = [each["instanceId"] for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
-        return str(found[0]) if found else ""
+        instance_ids = [
+            instance["instanceId"] for one in answer.get("reservationSet") or [] for instance in one["instancesSet"]
+        ]
+        return str(instance_ids[0]) if instance_ids else ""
 
 
 Make = Callable[[StepContext, Step], str | None]
