@@ -102,7 +102,7 @@ class BackgroundProcess:
 
     @contextlib.contextmanager
     def attending(self, command: str, **status: Any) -> Iterator[int]:
-        """Act as the background process within the block. Yields the descriptor of its file; `told` is its status."""
+        """Act as the background process within the block. Yields the descriptor of its file, which has `status`."""
         # a process that tests the lock holds it for a moment
         with file_lock.locked(self.file, command, START_TIMEOUT_S) as held:
             everything = {

@@ -26,7 +26,7 @@ from primetime.verify.run import group_sizes, summarise
 )
 def test_a_check_of_doctor_that_could_not_run_has_not_passed(monkeypatch, capsys, status, sentence, code):
     findings = [doctor.Finding("disk", "enough"), doctor.Finding("overlayfs", "only root can check this", status)]
-    monkeypatch.setattr(doctor, "findings", lambda *_: findings)
+    monkeypatch.setattr(doctor, "findings", lambda *_, **__: findings)
     assert command.run(SimpleNamespace(topology="ha", provider=None), Console(False)) == code
     assert capsys.readouterr().out.splitlines()[-1] == sentence
 
