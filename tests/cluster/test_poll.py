@@ -26,10 +26,14 @@ def test_graphics_read_the_live_counts_and_then_the_final_result(demo):
             return json.load(answer)
         return {"votes": None}
 
+    def has_all_votes():
+        live_votes.update(read()["votes"] or {})  # another request may reach a worker with an older answer
+        return sum(live_votes.values()) == 100
+
+    live_votes = {}
     demo.run("poll", "open", SHOW, poll)
     demo.run("rehearse", "--show", SHOW, "--poll", poll, "--updates", "100", "--in", "1s")
-    wait_for(lambda: sum((read()["votes"] or {}).values()) == 100, "the live counts", CLUSTER_S)
-    live_votes = read()["votes"]
+    wait_for(has_all_votes, "the live counts", CLUSTER_S)
     demo.run("poll", "close", SHOW, poll)
     assert demo.json("poll", "result", SHOW, poll, "--timeout", "4m")["votes"] == live_votes
     wait_for(lambda: read()["final"], "the final result", CLUSTER_S)
