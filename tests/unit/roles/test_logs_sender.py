@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.server
 import importlib.util
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -87,11 +88,11 @@ def test_a_refused_batch_is_sent_again_and_a_restart_continues_after_it(tmp_path
     environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     asked = tmp_path / "asked"
     for times in (1, 2):
-        process = subprocess.Popen(words, env=environment, stdout=subprocess.PIPE)
+        process = subprocess.Popen(words, env=environment, stdout=subprocess.PIPE, process_group=0)
         wait_for(lambda times=times: asked.exists() and asked.read_text().count("\n") == times, "it reads the journal")
         wait_for(cursor.exists, "what was stored is remembered")
         wait_for(lambda: len(came) > 1, "it is sent")
-        process.kill()
+        os.killpg(process.pid, signal.SIGKILL)  # with its journalctl, as systemd does
         process.communicate()
     server.shutdown()
     assert came[0] == came[1] == entry(1) + entry(2)
