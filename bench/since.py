@@ -238,6 +238,7 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
             if "commands" in parts:
                 for side in both:
                     fill_hour(side, count(arguments.events))
+                    side.command("converge")  # the first unchanged one saves the record that later ones compare
                 failures += measure(both, look, rounds, found)
                 beside_stock(both[-1], found)
             for part, what in (("million", million), ("https", million_over_https)):
