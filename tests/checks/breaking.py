@@ -185,8 +185,7 @@ def overridden(service: str, lines: str, *also: str, files: str = "true", after:
     return Break(
         f"set -e; {files}; mkdir -p {folder}; {{ echo '[Service]'; {lines}; }} > {folder}/broken.conf; "
         f"systemctl daemon-reload; systemctl restart {service}",
-        f"systemctl stop {service}; {after}; rm -rf {folder} {KEPT}; "
-        f"systemctl daemon-reload; systemctl start {service}",
+        f"systemctl stop {service}; {after}; rm -rf {folder}; systemctl daemon-reload; systemctl start {service}",
         also,
     )
 

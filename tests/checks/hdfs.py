@@ -39,7 +39,7 @@ NAMENODE = {
         f"{SHELL} -put {KEPT}/file /promise-to-break; "
         "grep -rl promise-to-break /var/lib/hdfs/data --include='blk_*' | while read block; do rm $block*; done; "
         "systemctl restart primetime-hdfs-datanode",
-        f"{SHELL} -rm -skipTrash /promise-to-break; rm -rf {KEPT}",
+        f"{SHELL} -rm -skipTrash /promise-to-break",
     ),
     # the same number in other digits: a larger one would stop the only DataNode's writes
     "has the declared minimum replication": configured(

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from fnmatch import fnmatchcase
 from functools import cache
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -24,7 +25,7 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from primetime.verify.collect import all_checks
 from primetime.verify.runner import SSH_CHECK
-from tests.checks.breaking import CONVERGED, OPENED, Break, do, table, way
+from tests.checks.breaking import CONVERGED, KEPT, OPENED, UNDECLARED, Break, do, table, way
 from tests.conftest import Cli, Demo
 from tests.fault.store import store
 from tests.support.servers import hudson
@@ -39,6 +40,9 @@ QUICK = {
 }
 # Checks whose generic Break affects only its own service, so that many services can have it at once.
 BATCHED = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
+BATCHED_FROM_TABLES = {CONVERGED.rstrip(": "), "heap has the declared size", "data is private"}
+# Roles that use another one, so that their Breaks could hide or undo each other.
+RELATED = {"hdfs": "hbase", "zookeeper": "hbase", "shipper": "collector", "guard": "collector", "moto": "app"}
 
 BESIDE = str(REPO / "tests" / "checks" / "beside.yml")
 STAND_IN = str(REPO / "tests" / "checks" / "jenkins.yml")
@@ -50,6 +54,10 @@ class Walked(NamedTuple):
 
     group: str
     sentence: str
+
+    @property
+    def role(self) -> str:
+        return self.group.partition("_")[0]
 
     def __str__(self) -> str:
         return f"{self.group}: {self.sentence}"
@@ -74,20 +82,35 @@ def walked() -> dict[str, list[Walked]]:
 
 
 def batches(topology: str) -> dict[str, list[Walked]]:
-    """Checks that are broken together. A batch has half of the services, to show that the others are not blamed."""
+    """Checks that are broken together: one check of half of the services, or one check each of unrelated roles.
+
+    The other half shows that intact services are not blamed.
+    """
     functions = {(check.group, check.text): check.function.__name__ for check in all_checks()}
-    alone, together = {}, defaultdict(list)
+    alone, alike, by_role = {}, defaultdict(list), defaultdict(list)
     for walk in walked()[topology]:
         if str(walk) in QUICK:
             alone[str(walk)] = [walk]
         elif functions.get(walk) in BATCHED and walk.sentence not in table(walk.group):
-            together[functions[walk].removeprefix("test_").replace("_", " ")].append(walk)
-        elif f"{walk.sentence}: " == CONVERGED:
-            together[walk.sentence].append(walk)
+            alike[functions[walk].removeprefix("test_").replace("_", " ")].append(walk)
+        elif walk.sentence in BATCHED_FROM_TABLES:
+            alike[walk.sentence].append(walk)
+        elif stays_in_its_role(walk):
+            by_role[RELATED.get(walk.role, walk.role)].append(walk)
         else:
             alone[str(walk)] = [walk]
-    halves = {f"{name}, half {half + 1}": walks[half::2] for name, walks in together.items() for half in (0, 1)}
-    return alone | {name: walks for name, walks in halves.items() if walks}
+    halves = {f"{name}, half {half + 1}": walks[half::2] for name, walks in alike.items() for half in (0, 1)}
+    rows = [[walk for walk in row if walk] for row in zip_longest(*by_role.values())]
+    mixed = {str(row[0]) + (f", and {len(row) - 1} more" if row[1:] else ""): row for row in rows}
+    return alone | mixed | {name: walks for name, walks in halves.items() if walks}
+
+
+def stays_in_its_role(walk: Walked) -> bool:
+    """Whether the Break fails no check of another role, and its repair touches none."""
+    found = the_way(*walk)
+    if walk.group == "base" or callable(found.how) or callable(found.mend):
+        return False
+    return all(each == UNDECLARED or each.startswith((f"{walk.role}:", f"{walk.role}/")) for each in found.also)
 
 
 def cases(topology: str) -> list[Any]:
@@ -257,6 +280,8 @@ def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
     assert topology not in unrepaired, f"not run, since this was not repaired: {unrepaired[topology]}"
     repairs = ExitStack()
     try:
+        for node in {damage.node for damage in damages if KEPT in str(damage.way.how)}:
+            repairs.callback(cli.ssh, node, "rm", "-rf", KEPT)
         for damage in damages:
             repairs.callback(do, damage.way.mend, cli, damage.node)
             do(damage.way.how, cli, damage.node)
