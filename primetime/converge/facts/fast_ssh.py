@@ -38,6 +38,7 @@ from pyinfra.connectors.ssh_util import raise_connect_error
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
 from primetime.converge.facts.batching import Combined, about_folders, combine, file_of
+from primetime.converge.facts.commands import UNIT
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_proxy import ProxyProcess
@@ -54,6 +55,7 @@ BUSY = ("No existing session", "Error reading SSH protocol banner")  # from para
 
 # The open shell does not support these arguments, so such commands get their own channel.
 OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
+_IS_TEXT = re.compile(rb"[\t\n -~]*").fullmatch
 _ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
 
 CommandResult = tuple[int, list[str], list[str]]  # exit code, lines of standard output, and of standard error
@@ -98,6 +100,9 @@ def small_upload(filename_or_io: Any, path: str) -> str:
     content = read_upload(filename_or_io, SMALL_BYTES + 1)
     if len(content) > SMALL_BYTES:
         return ""
+    if _IS_TEXT(content):  # needs no process; after a failure, cat names the cause
+        write = 'printf %s "$1" 2>/dev/null >"$2" || printf %s "$1" | cat >"$2"'
+        return f"set -- {shlex.join([content.decode(), path])}; {write}"
     return f"printf %s '{base64.b64encode(content).decode()}' | base64 -d >{shlex.quote(path)}"
 
 
@@ -304,13 +309,14 @@ class FastSSH(SSHConnector):
         return self._facts.get(line)
 
     def _read(self, line: str) -> CommandResult:
-        """Read a fact, together with those about other files that its operation has needed before."""
+        """Read a fact, together with those about other files or units that its operation has needed before."""
         assert self._shell is not None
         if any(self._facts.get(each) == _MISSING for each in about_folders(line)):
             return _MISSING
-        if file_of(line) and (operation := self.host.current_op_hash):
+        is_alike = file_of if file_of(line) else UNIT.fullmatch
+        if is_alike(line) and (operation := self.host.current_op_hash):
             unknown = [each for each in dict.fromkeys(self.asked[operation]) if each not in self._facts]
-            following = list(filter(file_of, dropwhile(line.__ne__, unknown)))[:MOST_FILES]
+            following = list(filter(is_alike, dropwhile(line.__ne__, unknown)))[:MOST_FILES]
             self._request(following if len(following) > 1 else ())
         self._facts[line] = self._known(line) or _lined(*self._shell.run(line))
         return self._facts[line]

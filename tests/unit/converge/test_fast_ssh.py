@@ -193,9 +193,13 @@ def with_real_shell(connector: Any):
         yield connector
 
 
-@pytest.mark.parametrize("size", [0, 1, SMALL_BYTES])
-def test_a_small_file_arrives_through_the_open_shell(with_real_shell: Any, tmp_path, size: int) -> None:
-    content, file = os.urandom(size), tmp_path / "it's $HOME"
+@pytest.mark.parametrize(
+    "content",
+    [b"", b"\0", bytes(range(256)) * (SMALL_BYTES // 256), b"-n '$(id)' \\n %s\t\\\n\n", bytes(range(32, 127))],
+    ids=len,
+)
+def test_a_small_file_arrives_through_the_open_shell(with_real_shell: Any, tmp_path, content: bytes) -> None:
+    file = tmp_path / "it's $HOME"
     file.write_text("the earlier content")
     assert with_real_shell.put_file(io.BytesIO(content), str(file))
     assert file.read_bytes() == content
