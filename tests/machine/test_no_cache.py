@@ -1,4 +1,4 @@
-"""`converge --no-cache` reads the hosts again, whatever earlier converges remember."""
+"""What earlier converges remember hides no drift, and `converge --no-cache` does not use it."""
 
 from __future__ import annotations
 
@@ -31,3 +31,18 @@ def test_it_takes_no_shortcut_and_repairs_drift(tmp_path: Path) -> None:
         changes = host.json("converge", "--no-cache")["changes"]
         assert {"node": "redis-1", "operation": "Redis | Write redis.conf"} in changes
         assert host.json("converge")["changes"] == []
+
+
+def test_the_shortcut_hides_no_drift(tmp_path: Path) -> None:
+    drifts = (
+        "nft insert rule inet primetime input tcp dport 5 accept",
+        "dpkg --remove --force-depends nftables",
+        "userdel primetime-firewall",
+        "touch /etc/primetime/redis/redis.conf",
+    )
+    (tmp_path / "test-no-cache.yml").write_text(TOPOLOGY)
+    with Cli(tmp_path / "test-no-cache.yml").converged() as host:
+        for drift in drifts:
+            assert any(SHORTCUT in host.run("converge").stderr for _ in range(5))
+            host.ssh("redis-1", "sh", "-c", drift)
+            assert host.json("converge")["changes"], drift

@@ -1,4 +1,4 @@
-"""Recognises the commands with which pyinfra and our roles ask about a file or a unit."""
+"""Recognises the commands with which pyinfra and our roles ask about a file, a unit, an account or the packages."""
 
 from __future__ import annotations
 
@@ -13,6 +13,9 @@ UNIT = re.compile(
     r"(?:if command -v systemctl >/dev/null 2>&1; then \( )?"
     r"systemctl show (?:--all|--timestamp=us\+utc)(?: --property[ =][\w,]+)+ (?P<unit>[\w@.:-]+)(?: \); else .*)?"
 )
+NEWER = re.compile(r"find (?P<paths>.+) -type f -newermt '[^']*' ! -newermt now -print -quit 2>/dev/null \|\| true")
+ACCOUNT = re.compile(r"id -(?:u|Gn) (?P<user>[\w-]+) 2>/dev/null \|\| true")
+PACKAGES = re.compile(r"ls /var/lib/dpkg/updates; dpkg --audit|if command -v dpkg [^;]*; then \( dpkg -l \); else .*")
 _PROPERTY = re.compile(r"--property[ =]([\w,]+)")
 
 

@@ -1,7 +1,7 @@
 """Combines all facts that a converge reads from a host into one shell command, which prints their hash.
 
-A converge runs about a hundred commands to read facts. Most of them concern a file or a unit, and these are combined
-into three processes. All others run unchanged.
+A converge runs about a hundred commands to read facts. Most of them concern a file, a unit, an account or the packages,
+and each of these kinds takes one or two processes. All others run unchanged.
 """
 
 from __future__ import annotations
@@ -9,11 +9,18 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 
-from primetime.converge.facts.commands import ATTRIBUTES, CONTENT, UNIT, properties
+from primetime.converge.facts.commands import ACCOUNT, ATTRIBUTES, CONTENT, NEWER, PACKAGES, UNIT, properties
 
 UNIT_PROPERTIES = frozenset(
     ("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "ExecMainStartTimestamp", "NeedDaemonReload")
 )
+_DPKG = ("/var/lib/dpkg/status", "/var/lib/dpkg/updates", "/var/lib/dpkg/info")
+_IN_DIGEST = "primetime_digest"  # a variable of the shell
+
+
+def with_inputs(question: str, inputs: str) -> str:
+    """A slow question, for which the digest runs `inputs`: a command that prints all that the answer depends on."""
+    return f'if [ "${_IN_DIGEST}" ]; then {inputs}; else {question}; fi'
 
 
 def digest_command(questions: Iterable[str]) -> str:
@@ -21,6 +28,8 @@ def digest_command(questions: Iterable[str]) -> str:
     attributes: dict[str, None] = {}
     contents: dict[str, None] = {}
     units: dict[str, None] = {}
+    watched: dict[str, None] = {}
+    users: dict[str, None] = {}
     others = list[str]()
     for question in questions:
         if found := ATTRIBUTES.fullmatch(question):
@@ -29,6 +38,12 @@ def digest_command(questions: Iterable[str]) -> str:
             contents[found["path"]] = None
         elif (found := UNIT.fullmatch(question)) and UNIT_PROPERTIES.issuperset(properties(question)):
             units[found["unit"]] = None
+        elif found := NEWER.fullmatch(question):
+            watched[found["paths"]] = None
+        elif found := ACCOUNT.fullmatch(question):
+            users[found["user"]] = None
+        elif PACKAGES.fullmatch(question):
+            contents |= dict.fromkeys(_DPKG)
         else:
             others.append(question)
     commands = [f"(eval {shlex.quote(question)})" for question in others]
@@ -36,8 +51,12 @@ def digest_command(questions: Iterable[str]) -> str:
         commands.append(f"stat -c '%U %G %A %F %N' {' '.join(attributes)}")
     if contents:  # every write changes the ctime of a file, and no program can set it
         commands.append(f"stat -L -c '%d %i %s %.Z' {' '.join(contents)}")
+    if watched:
+        commands.append(f"find {' '.join(watched)} -type f ! -newermt now -printf '%p %T@ '")
+    if users:
+        commands += [f"getent passwd {' '.join(users)}", "getent group"]
     if units:
         show = f"systemctl show --all --timestamp=us+utc --property={','.join(sorted(UNIT_PROPERTIES))}"
         commands.append(f"{show} {' '.join(units)}")
     separated = '; echo " $?"; '.join(commands)
-    return f"{{ {separated}; }} </dev/null 2>&1 | sha256sum"
+    return f"{{ {_IN_DIGEST}=1; {separated}; }} </dev/null 2>&1 | sha256sum"

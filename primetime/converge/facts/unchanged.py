@@ -13,7 +13,7 @@ import re
 import socket
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from hashlib import sha256
@@ -92,7 +92,7 @@ class Dependencies:
 
 def stamp_sources(topology: Topology) -> str:
     """A hash of the source, the topology file, and the environment variables of primetime."""
-    stamps = [(str(path), _stamp(path)) for path in (Path(topology.file), *saved_plan.sources())]
+    stamps = sorted(each for top in (topology.file, *saved_plan.folders()) for each in _stamps(str(top)))
     inherited = inheritance.text_of(Path(topology.file))
     settings = sorted(
         (name, value)
@@ -167,9 +167,18 @@ def _file(topology: Topology) -> Path:
     return home() / "unchanged" / f"{topology.name}.json"
 
 
+def _stamps(top: str) -> Iterator[tuple[str, Stamp]]:
+    """Of a file, or of the source files in a folder. Without pathlib, which takes five times as long."""
+    if not Path(top).is_dir():
+        yield top, _stamp(top)
+    for folder, _, names in os.walk(top):
+        if not folder.endswith("/__pycache__"):
+            yield from ((f"{folder}/{name}", _stamp(f"{folder}/{name}")) for name in names if not files.is_litter(name))
+
+
 def _stamp(path: str | Path) -> Stamp:
     try:
-        found = Path(path).stat()
+        found = os.stat(path)  # noqa: PTH116
     except OSError:
         return None
     return [found.st_mtime_ns, found.st_ino, found.st_size]

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterator
+from contextlib import AbstractContextManager
 
 from primetime.core import file_lock
 from primetime.drivers.nspawn.state import Network
@@ -11,16 +10,19 @@ from primetime.drivers.nspawn.state import Network
 _GRACE_S = 0.2  # another process may hold the lock for an instant to check it
 
 
+def locked(network: Network, command: str) -> AbstractContextManager[None]:
+    """The lock without a driver, which would load libcloud."""
+    return file_lock.locked(network.command_lock, command, _GRACE_S)
+
+
 class LockMixin:
     """For drivers with a local network."""
 
     _network: Network
 
-    @contextlib.contextmanager
-    def ex_lock(self, command: str) -> Iterator[None]:
+    def ex_lock(self, command: str) -> AbstractContextManager[None]:
         """Allow only one command at a time on this network. PrimetimeError naming the command that holds the lock."""
-        with file_lock.locked(self._network.command_lock, command, _GRACE_S):
-            yield
+        return locked(self._network, command)
 
     def ex_at_work(self) -> str | None:
         """The command that holds `ex_lock` now, with its pid and start time; None if there is none."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -72,9 +73,9 @@ def count_resizes(topology: Topology) -> int:
     return len(resized.keys() & existing_states(topology).keys()) if resized else 0
 
 
-def undeclared(topology: Topology, found: dict[str, str]) -> list[str]:
+def undeclared(topology: Topology, found: Iterable[str]) -> list[str]:
     """Hosts that exist but are not declared (any more)."""
-    return sorted(found.keys() - {node.name for node in topology.nodes})
+    return sorted(set(found) - {node.name for node in topology.nodes})
 
 
 def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool = False) -> int:

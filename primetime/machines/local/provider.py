@@ -6,10 +6,13 @@ Every command that locks loads this module, so methods import what only they nee
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import AbstractContextManager
 
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
+from primetime.drivers.nspawn import driver_lock, volumes
+from primetime.drivers.nspawn.state import Network
 from primetime.inventory import host_differences
 from primetime.inventory.live import live
 from primetime.inventory.providers import provider_of
@@ -32,6 +35,14 @@ _SEARCHED = "processes, mounts, links, nft tables, cgroups, sysctls, containers,
 
 
 class LocalProvider(ThisMachineProvider):
+    def lock(self, command: str) -> AbstractContextManager[None]:
+        return driver_lock.locked(Network(self.topology.name), command)
+
+    def undeclared(self) -> list[str]:
+        if provider_of(self.topology) != "nspawn":
+            return super().undeclared()
+        return hosts.undeclared(self.topology, [record.name for record in Network(self.topology.name).records()])
+
     def plan(self, options: PlanOptions) -> Plan:
         from primetime.machines.local import changes  # imported late, for a quick start
 
@@ -123,7 +134,7 @@ class LocalProvider(ThisMachineProvider):
         return Deleted(lines=[f"deleted {', '.join(nodes)}; {lower}run {topology.command('converge')}"])
 
     def after_converge(self, progress: Progress, *, has_failed: bool) -> None:
-        from primetime.machines.local import orphaned_spools
+        if not has_failed and volumes.folder_of(Network(self.topology.name)).exists():
+            from primetime.machines.local import orphaned_spools
 
-        if not has_failed:
             orphaned_spools.hand_over(live(self.topology), progress)

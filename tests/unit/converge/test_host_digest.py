@@ -80,3 +80,16 @@ def test_files_and_units_take_a_process_for_all(tmp_path: Path) -> None:
 def test_other_properties_of_a_unit_are_asked_separately() -> None:
     command = digest_command(["systemctl show --all --property=MainPID a.service"])
     assert "MainPID" in command
+
+
+def test_a_file_that_becomes_newer_than_its_service_changes_it(tmp_path: Path) -> None:
+    file = tmp_path / "deep" / "a file"
+    file.parent.mkdir()
+    file.touch()
+    os.utime(file, (0, 0))
+    asked = [restart._NEWER.format(paths=path, since="Thu 2020-01-02 00:00:00 UTC") for path in ("/none", tmp_path)]
+    before = digest(Path("/none"), *asked)
+    assert digest(Path("/none"), *asked) == before
+    os.utime(file, (1.6e9, 1.6e9))
+    assert digest(Path("/none"), *asked) != before
+    assert digest_command(asked).count("find ") == 1
