@@ -282,7 +282,7 @@ def _checks(console: Console) -> int:
 def _run_lanes(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
     """The exit code of each lane's pytest."""
     codes = {}
-    lanes = _lanes(_groups(arguments), together=not arguments.all)
+    lanes = _lanes(_groups(arguments))
     with ThreadPoolExecutor(len(lanes)) as beside:
         running = {}
         for place, lane in enumerate(lanes):
@@ -309,15 +309,14 @@ def _isolation() -> tuple[str, ...]:
     return () if subprocess.run(["env", *ALONE, "true"], capture_output=True).returncode else ALONE
 
 
-def _lanes(wanted: Sequence[str], together: bool) -> list[tuple[str, ...]]:
+def _lanes(wanted: Sequence[str]) -> list[tuple[str, ...]]:
     """Groups that run in parallel, one process for each tuple: on the demo's cluster, on single hosts, on servers.
 
-    The output of the first is shown live. With --all, which also measures, all tests with hosts run one after another.
+    The output of the first is shown live.
     """
     alone = [name for name in wanted if name == "machine"]
     sharing = [name for name in GROUPS if name in wanted and name not in (*LOCAL, *alone)]
-    hosts = [tuple(sharing), tuple(alone)] if together else [tuple([*alone, *sharing])]
-    return [lane for lane in (*hosts, tuple(name for name in LOCAL if name in wanted)) if lane]
+    return [lane for lane in (tuple(sharing), tuple(alone), tuple(name for name in LOCAL if name in wanted)) if lane]
 
 
 def _options(arguments: argparse.Namespace) -> list[str]:

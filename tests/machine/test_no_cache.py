@@ -36,7 +36,7 @@ def test_it_takes_no_shortcut_and_repairs_drift(tmp_path: Path) -> None:
 def test_the_shortcut_hides_no_drift(tmp_path: Path) -> None:
     drifts = (
         "nft insert rule inet primetime input tcp dport 5 accept",
-        "dpkg --remove --force-depends nftables",
+        "dpkg --remove redis-server",
         "userdel primetime-firewall",
         "touch /etc/primetime/redis/redis.conf",
     )

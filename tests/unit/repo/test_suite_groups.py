@@ -35,14 +35,9 @@ def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: py
 
 
 def test_groups_with_a_shared_cluster_single_hosts_and_servers_run_in_parallel() -> None:
-    shared, alone, servers = suite._lanes(list(GROUPS), together=True)
+    shared, alone, servers = suite._lanes(list(GROUPS))
     assert (alone, servers) == (("machine",), ("wire", "unit"))
     assert {*shared, *alone, *servers} == set(GROUPS)
-
-
-def test_groups_with_hosts_run_one_after_the_other_with_all() -> None:
-    hosts, servers = suite._lanes(list(GROUPS), together=False)
-    assert (set(hosts), servers) == (set(GROUPS) - {"wire", "unit"}, ("wire", "unit"))
 
 
 def test_plain_pytest_collects_files_with_the_same_name() -> None:
@@ -52,8 +47,8 @@ def test_plain_pytest_collects_files_with_the_same_name() -> None:
 
 
 def test_one_group_is_one_lane() -> None:
-    assert suite._lanes(["cluster"], together=True) == [("cluster",)]
-    assert suite._lanes(["unit"], together=True) == [("unit",)]
+    assert suite._lanes(["cluster"]) == [("cluster",)]
+    assert suite._lanes(["unit"]) == [("unit",)]
 
 
 def test_only_keys_secrets_and_records_of_tests_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
