@@ -1,7 +1,7 @@
 """An upgrade: this revision converges hosts of an earlier one while phones send, and no event is lost.
 
-The earlier revision is the merge base with main or origin/main; on main itself it is `BEHIND` commits older.
-`UPGRADE_FROM` selects another one.
+The earlier revisions are the releases and a recent one: the merge base with main or origin/main, or on main itself the
+one that is `BEHIND` commits older. `UPGRADE_FROM` selects another one.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ import pytest
 
 from primetime.project.upgrade_trial.trial import STEPS
 from tests.conftest import Cli
-from tests.support.checkouts import git
+from tests.support.checkouts import RELEASES, git
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.independent]
 
 NAME = "test-up"
 BEHIND = 40  # about a day's
@@ -35,15 +35,17 @@ def before() -> str:
 
 
 @pytest.mark.needs("history")
-def test_an_upgrade_while_phones_send_loses_nothing_and_leaves_no_changes(tmp_path: Path) -> None:
+@pytest.mark.parametrize("version", ["recent", *RELEASES])
+def test_an_upgrade_while_phones_send_loses_nothing_and_leaves_no_changes(tmp_path: Path, version: str) -> None:
     """The topology stays that of the earlier revision's demo, which this revision must still accept."""
+    revision = RELEASES.get(version) or before()
     topology = tmp_path / "t.yml"
-    topology.write_text(git("show", f"{before()}:inventories/demo.yml"))
+    topology.write_text(git("show", f"{revision}:inventories/demo.yml"))
 
-    done = Cli(topology).run("validate", "--upgrade-from", before(), "--name", NAME, "--json", check=False)
+    done = Cli(topology).run("validate", "--upgrade-from", revision, "--name", NAME, "--json", check=False)
 
     assert done.returncode == 0, done.stdout[-6000:] + done.stderr[-3000:]
     found = json.loads(done.stdout.splitlines()[-1])["upgrade"]
     assert {step["name"]: step["verdict"] for step in found["steps"]} == dict.fromkeys(STEPS, "ok")
-    assert found["changes"], f"nothing differs from {before()}: it proves nothing"
+    assert found["changes"], f"nothing differs from {revision}: it proves nothing"
     assert (found["missing"], found["acknowledged"] > 0) == ([], True)

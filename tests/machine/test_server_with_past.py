@@ -16,7 +16,7 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
 from tests.support.broadcasts import event, put
-from tests.support.checkouts import checkout
+from tests.support.checkouts import RELEASES, checkout
 from tests.support.hosts.company_servers import FIRST, GATE, PORT, company
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.server_with_past import Past
@@ -33,7 +33,6 @@ EVERY = [
     *("app/worker", "stream", "guard", "redis/sentinel"),
 ]
 WITH_JENKINS = [*SMALL, "jenkins"]  # on Debian 13, as Jenkins and its stand-in need
-RELEASE_0_3_0 = "d1d28467"
 
 
 def topology(roles, ssh_config):
@@ -189,7 +188,7 @@ class TestFromClaimToPurge:
 def test_a_server_of_version_0_3_0_gets_its_settings_back(tmp_path_factory):
     with prepared(["collector", "redis"], tmp_path_factory) as site:
         site.past.run("usermod -s /bin/bash ops; rm /root/.bashrc")
-        earlier = checkout(tmp_path_factory.mktemp("release"), RELEASE_0_3_0)
+        earlier = checkout(tmp_path_factory.mktemp("release"), RELEASES["0.3.0"])
         for verb in ("up", "converge"):
             Cli(site.with_settings(base_package_ports=[3142]).topology, earlier).run(verb)
         harmed = {"journal limit", "kernel limit", "container", "automatic upgrades", "names", "restricted key"}

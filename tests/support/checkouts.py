@@ -8,6 +8,8 @@ from pathlib import Path
 from primetime.core.paths import REPO
 from tests.support.suite.capabilities import require
 
+RELEASES = {"0.1.0": "57ea3e3", "0.2.0": "cbf971f", "0.3.0": "d1d28467"}
+
 
 def checkout(folder: Path, revision: str = "HEAD") -> Path:
     """A clone of the repository at that revision."""

@@ -1,0 +1,58 @@
+"""What each release has stored and backed up is complete in this revision, in a real HBase."""
+
+import pytest
+
+from tests.conftest import Cli
+from tests.support.checkouts import RELEASES, checkout
+
+pytestmark = [pytest.mark.long, pytest.mark.independent, pytest.mark.needs("history")]
+
+EVENTS = 5000
+TOPOLOGY = """\
+name: test-old-data
+provider: nspawn
+image: bookworm
+shows: [quiz]
+groups:
+  collector: {roles: [collector, shipper, redis], count: 1, memory_mb: 640}
+  store:
+    roles: [zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift]
+    count: 1
+    memory_mb: 2816
+settings:
+  hdfs_replication: 1
+"""
+
+
+@pytest.mark.parametrize("version", RELEASES)
+def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch, version):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    topology, backups = tmp_path / "test-old-data.yml", str(tmp_path / "backups")
+    topology.write_text(TOPOLOGY)
+    then, now = Cli(topology, checkout(tmp_path / "release", RELEASES[version])), Cli(topology)
+    has_backups = version != "0.1.0"
+
+    def require_all(events):
+        assert now.run("events", "quiz").stdout.splitlines() == events
+        assert now.json("ledger", "--every-id")["problems"] == []
+        assert now.json("ledger", "reconcile")["different"] == 0
+
+    try:
+        then.run("up", "--yes")
+        then.run("converge")
+        then.run("rehearse", "--updates", str(EVENTS))
+        events = then.run("events", "quiz").stdout.splitlines()
+        assert len(events) >= EVENTS
+        if has_backups:
+            then.run("backup", "--to", backups)
+        now.run("converge")
+        require_all(events)
+        if not has_backups:
+            now.run("backup", "--to", backups)
+    finally:
+        assert now.json("down", "--yes")["left"] == []
+
+    with now.converged():
+        now.run("restore", "--from", backups)
+        now.run("ledger", "reconcile", "--apply")
+        require_all(events)
