@@ -14,7 +14,7 @@ import pytest
 
 from primetime.project.upgrade_trial.trial import STEPS
 from tests.conftest import Cli
-from tests.support.checkouts import RELEASES, git
+from tests.support.checkouts import RELEASES, build_first_image, checkout, git
 
 pytestmark = [pytest.mark.long, pytest.mark.independent]
 
@@ -39,6 +39,8 @@ def before() -> str:
 def test_an_upgrade_while_phones_send_loses_nothing_and_leaves_no_changes(tmp_path: Path, version: str) -> None:
     """The topology stays that of the earlier revision's demo, which this revision must still accept."""
     revision = RELEASES.get(version) or before()
+    if version == "0.1.0":
+        build_first_image(checkout(tmp_path / "first", revision))
     topology = tmp_path / "t.yml"
     topology.write_text(git("show", f"{revision}:inventories/demo.yml"))
 

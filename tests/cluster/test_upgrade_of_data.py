@@ -3,7 +3,7 @@
 import pytest
 
 from tests.conftest import Cli
-from tests.support.checkouts import RELEASES, checkout
+from tests.support.checkouts import RELEASES, build_first_image, checkout
 
 pytestmark = [pytest.mark.long, pytest.mark.independent, pytest.mark.needs("history")]
 
@@ -31,6 +31,8 @@ def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeyp
     topology.write_text(TOPOLOGY)
     then, now = Cli(topology, checkout(tmp_path / "release", RELEASES[version])), Cli(topology)
     has_backups = version != "0.1.0"
+    if version == "0.1.0":
+        build_first_image(then.repository)
 
     def require_all(events):
         assert now.run("events", "quiz").stdout.splitlines() == events
@@ -55,4 +57,5 @@ def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeyp
     with now.converged():
         now.run("restore", "--from", backups)
         now.run("ledger", "reconcile", "--apply")
+        now.run("ledger", "accept", "--yes")  # the deleted collector had open segments
         require_all(events)

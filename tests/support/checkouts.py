@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import subprocess
+import sys
 from pathlib import Path
 
 from primetime.core.paths import REPO
@@ -17,6 +18,12 @@ def checkout(folder: Path, revision: str = "HEAD") -> Path:
     subprocess.run(["git", "clone", "-q", "--shared", "--no-checkout", REPO, folder], check=True)
     subprocess.run(["git", "-C", folder, "checkout", "-q", "--detach", git("rev-parse", revision)], check=True)
     return folder
+
+
+def build_first_image(clone: Path) -> None:
+    """Build the image of version 0.1.0 in its clone. Its own clean-up would fail on the records of newer hosts."""
+    program = "from primetime.drivers.nspawn import images; images._prune = lambda _: None; images.ensure('bookworm')"
+    subprocess.run([sys.executable, "-c", program], cwd=clone, check=True)
 
 
 def git(*words: str, check: bool = True) -> str:
