@@ -6,6 +6,7 @@ All: `bin/primetime test --all --group promises`. `test --hosts` runs those in Q
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -41,6 +42,8 @@ QUICK = {
 # Checks whose generic Break affects only its own service, so that many services can have it at once.
 BATCHED = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
 BATCHED_FROM_TABLES = {CONVERGED.rstrip(": "), "heap has the declared size", "data is private"}
+# No service needs these ports to start. `verify` waits for a closed port of a new service, so each case is slow.
+SIDE_PORT = re.compile(r"(http|metrics|ipc|prometheus|alertmanager|prober|front|jobs|viewers) listens on port")
 # Roles that use another one, so that their Breaks could hide or undo each other.
 RELATED = {"hdfs": "hbase", "zookeeper": "hbase", "shipper": "collector", "guard": "collector", "moto": "app"}
 
@@ -95,6 +98,8 @@ def batches(topology: str) -> dict[str, list[Walked]]:
             alike[functions[walk].removeprefix("test_").replace("_", " ")].append(walk)
         elif walk.sentence in BATCHED_FROM_TABLES:
             alike[walk.sentence].append(walk)
+        elif SIDE_PORT.match(walk.sentence) and stays_in_its_role(walk):
+            alike["listens on a side port"].append(walk)
         elif stays_in_its_role(walk):
             by_role[RELATED.get(walk.role, walk.role)].append(walk)
         else:
