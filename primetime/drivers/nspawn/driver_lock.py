@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import AbstractContextManager
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
 
 from primetime.core import file_lock
 from primetime.drivers.nspawn.state import Network
@@ -10,9 +11,11 @@ from primetime.drivers.nspawn.state import Network
 _GRACE_S = 0.2  # another process may hold the lock for an instant to check it
 
 
-def locked(network: Network, command: str) -> AbstractContextManager[None]:
+@contextmanager
+def locked(network: Network, command: str) -> Iterator[None]:
     """The lock without a driver, which would load libcloud."""
-    return file_lock.locked(network.command_lock, command, _GRACE_S)
+    with file_lock.locked(network.command_lock, command, _GRACE_S):
+        yield
 
 
 class LockMixin:

@@ -127,7 +127,7 @@ def files_with(pattern: str) -> set[str]:
 
 def test_only_the_guard_takes_a_cluster_s_lock() -> None:
     assert files_with(r"(?<!self)\.(rehearsal_)?lock\(") == {"workflows/changing.py"}
-    providers = {"machines/ec2/provider.py", "machines/driver_provider.py"}
+    providers = {"machines/ec2/provider.py", "machines/local/provider.py", "machines/driver_provider.py"}
     scratch = "machines/local/lxc_boxes.py"  # locks the temporary hosts from which it makes boxes
     assert files_with(r"\.ex_lock\(|(?<!file_)lock\.locked\(") == {*providers, scratch, "drivers/ssh/driver.py"}
 
