@@ -2,7 +2,8 @@
 
 from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
-from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode, stopped
+from tests.checks.hbase import STOPPED_GATEWAY
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
@@ -11,6 +12,7 @@ AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
 ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
 SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"
 LIVE = "hdfs/namenode: every datanode is live"
+UNREADABLE = STOPPED_GATEWAY  # HBase's list of regions is a file in HDFS, unless it is still in memory
 
 
 def said(key: str, value: str) -> str:
@@ -30,6 +32,8 @@ def edited(group: str) -> Break:
 
 
 NAMENODE = {
+    "primetime-hdfs-namenode is running": stopped("hdfs/namenode", "primetime-hdfs-namenode", *UNREADABLE),
+    "rpc listens on port 8020": Break(closed(8020), "systemctl restart primetime-hdfs-namenode", UNREADABLE),
     "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave"),
     "every datanode is live": configured("hdfs_datanode", SITE, said("dfs.datanode.hostname", "stranger")),
     "no blocks are missing": Break(
@@ -85,6 +89,9 @@ ZKFC = {
 }
 
 DATANODE = {
+    "primetime-hdfs-datanode is running": stopped(
+        "hdfs/datanode", "primetime-hdfs-datanode", LIVE, "hdfs/namenode: no blocks are missing", *UNREADABLE
+    ),
     # HBase stops as soon as it needs a new block
     "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", ("hbase/*: *",)),
     "is registered with every namenode": configured(
