@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from roles.hbase.settings import HbaseRegionserver
 from tests.fault.cluster import COLLECTOR, REDIS, STORE, Cluster
 from tests.fault.faults import Fault
 
+DATANODE = "primetime-hdfs-datanode"
 AWAY_S = 180
 REGIONS_BACK_S = 20  # what a show in progress can do without
 
@@ -49,6 +51,17 @@ def unit(
 
 def pid(cluster: Cluster, node: str, service: str) -> str:
     return cluster.ssh(node, f"systemctl show -P MainPID {service}").strip()
+
+
+def datanode_is_away(cluster: Cluster, _: None) -> str:
+    assert pid(cluster, STORE, DATANODE) == "0"
+    return "it has no process"
+
+
+def arrives_without_a_hung_log(cluster: Cluster) -> bool:
+    hung = "journalctl -q --since=-10min -u 'primetime-hbase-*' | grep -m1 'WAL system stuck' || true"
+    assert cluster.ssh(STORE, hung) == ""
+    return cluster.arrives()
 
 
 WORKERS = "pgrep -P $(systemctl show -P MainPID primetime-collector)"
@@ -138,9 +151,17 @@ FAULTS = [
     unit(
         "DataNode",
         STORE,
-        "primetime-hdfs-datanode",
+        DATANODE,
         Cluster.arrives,
         spares="primetime-hbase-regionserver",
+    ),
+    Fault(
+        "DataNode away for longer than HBase waits",
+        lambda cluster: cluster.ssh(STORE, f"systemctl kill -s KILL {DATANODE}; systemctl stop {DATANODE}"),
+        datanode_is_away,
+        arrives_without_a_hung_log,
+        undo=lambda cluster: cluster.ssh(STORE, f"systemctl start {DATANODE}"),
+        lasts_s=HbaseRegionserver().log_wait_s + 20,
     ),
     unit("NameNode", STORE, "primetime-hdfs-namenode", Cluster.arrives),
     unit("ZooKeeper", STORE, "primetime-zookeeper", Cluster.arrives),
