@@ -308,5 +308,6 @@ def restart_and_converge(cli: Cli, nodes: list[str]) -> None:
     for node in driver.list_nodes():
         if node.name in nodes:
             driver.reboot_node(node)
+    cli.run("up", "--yes")  # waits for ssh
     cli.run("converge")
     until(whole, cli)
