@@ -3,7 +3,7 @@
 from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
 from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode, stopped
-from tests.checks.hbase import STOPPED_GATEWAY
+from tests.checks.hbase import DROPPED
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
@@ -12,7 +12,7 @@ AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
 ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
 SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"
 LIVE = "hdfs/namenode: every datanode is live"
-UNREADABLE = STOPPED_GATEWAY  # HBase's list of regions is a file in HDFS, unless it is still in memory
+NO_HBASE = ("hbase/*: *", DROPPED)  # it fails as soon as it needs a file
 
 
 def said(key: str, value: str) -> str:
@@ -32,8 +32,8 @@ def edited(group: str) -> Break:
 
 
 NAMENODE = {
-    "primetime-hdfs-namenode is running": stopped("hdfs/namenode", "primetime-hdfs-namenode", *UNREADABLE),
-    "rpc listens on port 8020": Break(closed(8020), "systemctl restart primetime-hdfs-namenode", UNREADABLE),
+    "primetime-hdfs-namenode is running": stopped("hdfs/namenode", "primetime-hdfs-namenode", *NO_HBASE),
+    "rpc listens on port 8020": Break(closed(8020), "systemctl restart primetime-hdfs-namenode", NO_HBASE),
     "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave"),
     "every datanode is live": configured("hdfs_datanode", SITE, said("dfs.datanode.hostname", "stranger")),
     "no blocks are missing": Break(
@@ -90,7 +90,7 @@ ZKFC = {
 
 DATANODE = {
     "primetime-hdfs-datanode is running": stopped(
-        "hdfs/datanode", "primetime-hdfs-datanode", LIVE, "hdfs/namenode: no blocks are missing", *UNREADABLE
+        "hdfs/datanode", "primetime-hdfs-datanode", LIVE, "hdfs/namenode: no blocks are missing", *NO_HBASE
     ),
     # HBase stops as soon as it needs a new block
     "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", ("hbase/*: *",)),

@@ -14,6 +14,7 @@ def configured(edit: str, *also: str) -> Break:
 
 
 METRICS = "metrics match the status file"
+UNSCRAPED = "*: monitoring: scrapes every reachable target"  # with an old status, the metrics answer 503
 TELLER = f"$(ss -Hltnp sport = :{Shipper.metrics_port} | grep -o 'pid=[0-9]*' | cut -d= -f2)"  # who tells metrics
 
 BREAKS = {
@@ -40,7 +41,9 @@ BREAKS = {
     ),
     "has its declared cpu priority": process("shipper", "renice -n 0 -p $PID", "renice -n 10 -p $PID"),
     "each lane has a process": configured(r"/^\[hbase\]/,/^\[/s/^lanes = .*/lanes = 1/"),
-    "the status file is up to date": process("shipper", "kill -STOP $PID", "kill -CONT $PID", f"shipper: {METRICS}"),
+    "the status file is up to date": process(
+        "shipper", "kill -STOP $PID", "kill -CONT $PID", f"shipper: {METRICS}", UNSCRAPED
+    ),
     # its status is read as it is on disk: the writer must not put it right again
     "the status file lists every sink": process(
         "shipper",
@@ -48,6 +51,7 @@ BREAKS = {
         "kill -CONT $PID",
         "shipper: the status file is up to date",
         f"shipper: {METRICS}",
+        UNSCRAPED,
     ),
     "matches the declaration": changed(
         FILE,
