@@ -26,7 +26,8 @@ BREAKS = {
         "shipper: the status file is up to date",
         f"shipper: {METRICS}",
     ),
-    METRICS: Break(f"kill -STOP {TELLER}", f"kill -CONT {TELLER}"),
+    # once its queue of connections is full, the port looks blocked
+    METRICS: Break(f"kill -STOP {TELLER}", f"kill -CONT {TELLER}", ("base: ports open to *",)),
     "runs as its own user": overridden("primetime-shipper", "printf '%s\\n' User=root Group=root"),
     "password files are private": mode(
         "/etc/primetime/shipper/redis.password",
