@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 import re
+import subprocess
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -82,6 +84,12 @@ def age_secrets(cli: Cli) -> None:
     long_ago = (datetime.now(UTC) - timedelta(days=340)).isoformat(timespec="seconds")
     file.write_text(re.sub(r"set: '[^']*'", f"set: '{long_ago}'", file.read_text()))
     cli.run("converge")
+
+
+def replace_the_app_s_secrets(cli: Cli) -> None:
+    for name in ("warehouse_app", "warehouse_audience_token"):
+        command = ["bin/primetime", "secret", "set", name, "-t", str(cli.topology)]
+        subprocess.run(command, input=os.urandom(24).hex(), text=True, cwd=cli.repository, check=True)
 
 
 def stop_shipping(cli: Cli) -> None:
@@ -178,7 +186,7 @@ FIRED = (
     Fault("EventsMissing", take_a_segment_away, by_hand=spool.bring_back),
     Fault("EventsMissing", damage_a_segment, by_hand=spool.bring_back, segments=spool.kept),
     Fault("DeadLettersRising", slip_in_an_unfit_event),
-    Fault("SecretExpiring", age_secrets),
+    Fault("SecretExpiring", age_secrets, by_hand=replace_the_app_s_secrets),
     Fault("WarehouseBehind", stop_the_warehouse),
     Fault("WarehouseIncomplete", miss_a_segment),
     Fault("ShowsUnsettled", leave_a_show_unsettled),

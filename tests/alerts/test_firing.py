@@ -80,5 +80,6 @@ def test_an_alert_arrives_and_its_runbook_resolves_it(request: pytest.FixtureReq
         wait_for(lambda: (fault.alert, "firing") in told(watched), f"{fault.alert} arrives", ARRIVES_S)
         run_the_runbook(watched, fault)
         wait_for(lambda: (fault.alert, "resolved") in told(watched), f"word that {fault.alert} is over", ARRIVES_S)
+        wait_for(lambda: fault.alert not in firing(watched), f"{fault.alert} is over everywhere", ARRIVES_S)
     finally:
         fault.after(watched)
