@@ -27,6 +27,7 @@ RESPONSE_TIMEOUT_S = 3  # per attempt; a gateway without a master waits longer a
 STATE_S = 10  # a table's state is in hbase:meta, which may be moving
 READY_S = 120
 INITIALISED = "server_master_finished_initialization_time"
+REGIONSERVERS = "server_num_region_servers"
 
 
 @operation()
@@ -43,7 +44,9 @@ def create_tables(
         wait_for(lambda: any(map(is_initialised, masters)), READY_S / 2, every_s=0.5)
     there = existing(gateway, port, READY_S if executing else 0)
     missing = {table: splits for table, splits in wanted.items() if table not in there}
-    offline = disabled(gateway, port, [table for table in wanted if table in there])
+    offline = disabled(gateway, port, [table for table in wanted if table in there], RESPONSE_TIMEOUT_S)
+    if offline and (executing or not any(map(lacks_regionservers, masters))):  # without any, patience is in vain
+        offline = disabled(gateway, port, offline, scale_by_load(STATE_S))
     is_outdated = admin.VERSIONED in there and not with_retries(
         lambda: admin.keeps_receipts(gateway, port), time.monotonic() + stretch(READY_S)
     )
@@ -57,9 +60,9 @@ def create_tables(
         host.noop("all tables exist and are enabled")
 
 
-def disabled(gateway: str, port: int, tables: Sequence[str]) -> list[str]:
+def disabled(gateway: str, port: int, tables: Sequence[str], timeout_s: float) -> list[str]:
     """Return those of these tables that are disabled. All of them if HBase does not tell."""
-    with suppress(HbaseUnavailable), closing(Gateway(gateway, port, scale_by_load(STATE_S))) as connection:
+    with suppress(HbaseUnavailable), closing(Gateway(gateway, port, timeout_s)) as connection:
         return [name for name in tables if connection.call("isTableDisabled", table=TableName(qualifier=name.encode()))]
     return list(tables)
 
@@ -106,13 +109,19 @@ def existing(gateway: str, port: int, patience_s: float) -> list[str]:
 
 
 def is_initialised(master: str) -> bool:
-    """Whether the master with this web page is active and has finished its start.
+    """Whether the master with this web page is active and has finished its start."""
+    return any(value != "0" for value in _metric(master, INITIALISED))
 
-    The same value in /jmx may be ten seconds old.
-    """
+
+def lacks_regionservers(master: str) -> bool:
+    """Whether the master with this web page is active, and says that no RegionServer is live."""
+    return _metric(master, REGIONSERVERS) == ["0"] and is_initialised(master)
+
+
+def _metric(master: str, name: str) -> list[str]:
+    """Its values; none if the master does not answer yet. Those in /jmx may be ten seconds old."""
     try:
-        with http_client.urlopen(f"http://{master}/prometheus?qry={INITIALISED}", timeout=RESPONSE_TIMEOUT_S) as page:
-            values = [line.rpartition(" ")[2] for line in page.read().decode().splitlines() if line[:1] != "#"]
-    except (OSError, ValueError):  # it does not answer yet
-        return False
-    return any(value not in ("", "0") for value in values)
+        with http_client.urlopen(f"http://{master}/prometheus?qry={name}", timeout=RESPONSE_TIMEOUT_S) as page:
+            return [line.rpartition(" ")[2] for line in page.read().decode().splitlines() if line[:1] not in "#"]
+    except (OSError, ValueError):
+        return []
