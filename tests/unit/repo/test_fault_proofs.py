@@ -153,6 +153,7 @@ BOTH = (b'{"id":"1"}', b'{"id":"1","user":"b"}')
 
 HAPPENED: dict[str, Change] = {
     **{f"{name} killed -9": unit_killed(unit) for name, unit in UNITS.items()},
+    "DataNode away for longer than HBase waits": lambda told: told.pids.update({UNITS["DataNode"]: 0}),
     "one worker of nginx killed -9": sets(workers=[201, 203]),
     "collector host killed -9 and started again": booted_anew(COLLECTOR),
     "Redis host killed -9 and started again": booted_anew("redis-1"),

@@ -52,10 +52,10 @@ def test_the_error_of_a_standby_master_does_not_fail_a_check(hbase):
 def test_a_disabled_table_is_noticed_and_enabled(hbase):
     admin.create_table(*hbase.gateway, "events", [])
     healthy = hash_tables(hbase.gateway)
-    assert tables.disabled(*hbase.gateway, ["events"]) == []
+    assert tables.disabled(*hbase.gateway, ["events"], admin.TIMEOUT_S) == []
     with closing(Gateway(*hbase.gateway, admin.TIMEOUT_S)) as gateway:
         gateway.call("disableTable", table=TableName(qualifier=b"events"))
-    assert tables.disabled(*hbase.gateway, ["events"]) == ["events"]
+    assert tables.disabled(*hbase.gateway, ["events"], admin.TIMEOUT_S) == ["events"]
     assert hash_tables(hbase.gateway) != healthy
     tables.enable(*hbase.gateway, ["events"])
     assert hash_tables(hbase.gateway) == healthy
