@@ -168,7 +168,7 @@ def _file(topology: Topology) -> Path:
 
 
 def _stamps(top: str) -> Iterator[tuple[str, Stamp]]:
-    """Of a file, or of the source files in a folder. Without pathlib, which takes five times as long."""
+    """Of a file, or of the source files in a folder. Without pathlib, which is slow for so many."""
     if not Path(top).is_dir():
         yield top, _stamp(top)
     for folder, _, names in os.walk(top):
