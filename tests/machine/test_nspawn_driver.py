@@ -15,6 +15,7 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
@@ -309,9 +310,22 @@ with driver.ex_lock('primetime up'), ThreadPoolExecutor(4) as pool:
             process.stdout.readline()
             time.sleep(moments.uniform(0, 0.4))  # the moment is the test's subject, not a wait for anything
             process.send_signal(signal.SIGKILL)
-        left.append(len(leftovers.sweep(name)))
-        wait_for(lambda: leftovers.find(name) == [], f"{name} is gone after {left}")
+        left.append(len(leftovers.sweep(name, wait_s=60)))
+        with suppress(AssertionError):
+            wait_for(lambda: leftovers.find(name) == [])
+        assert leftovers.find(name) == [], left
     assert any(left), "every creator was killed before it had made anything"
+
+
+@pytest.mark.parametrize("lock", ["command_lock", "lock"])
+def test_a_sweep_waits_for_a_child_that_still_holds_the_lock_of_a_killed_command(lock: str) -> None:
+    name = f"{PREFIX}-orphan"
+    path = getattr(Network(name), lock)
+    path.parent.mkdir(exist_ok=True)
+    with subprocess.Popen(["flock", path, "sh", "-c", "echo; sleep 1"], stdout=subprocess.PIPE) as child:
+        child.stdout.readline()
+        assert list(leftovers.sweep(name, wait_s=60)) == [name]
+    assert leftovers.find(name) == []
 
 
 def test_a_sweep_does_not_remove_the_network_of_a_running_command(other: Any) -> None:

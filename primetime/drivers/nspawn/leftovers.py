@@ -59,8 +59,11 @@ def sweep(prefix: str, wait_s: float = 1) -> dict[str, list[str]]:
 
     PrimetimeError if a running command still holds one of them (`ex_lock`) after `wait_s`.
     """
+    # A command that has created nothing yet has only its locks. If it was killed while it started a program, its
+    # child still holds them for a moment.
+    locked = {path.stem for kind in ("command", "lock") for path in RUN.glob(f"*.{kind}")}
     removed = {}
-    for name in networks():
+    for name in sorted({*networks(), *filter(NETWORK_NAME.fullmatch, locked)}):
         if name.startswith(prefix):
             swept = Network(name)
             with file_lock.locked(swept.command_lock, f"sweeping {name}", wait_s), swept.changing("sweeping it"):
