@@ -145,11 +145,13 @@ def scaled(cluster: Cluster, before: Balancer, members: int) -> None:
 def ledger(cluster: Cluster, phones: Phones) -> dict[str, Any]:
     """What `ledger` says when nothing waits any more: nothing is missing of what these phones have sent."""
 
-    def told() -> dict[str, Any]:
-        return cluster.cli.json("ledger", "--every-id", "--runs", str(len(phones.records)), check=False)
+    said: dict[str, Any] = {}
 
-    cluster.wait_until(lambda: told()["totals"]["waiting"] == 0, lambda: f"still waiting: {told()['waiting']}")
-    said = told()
+    def is_shipped() -> bool:
+        said.update(cluster.cli.json("ledger", "--every-id", "--runs", str(len(phones.records)), check=False))
+        return said["totals"]["waiting"] == 0
+
+    cluster.wait_until(is_shipped, lambda: f"still waiting: {said['waiting']}")
     assert said["problems"] == []
     of_each = {run["run"]: (run["acked"], run["missing"]) for run in said["runs"]}
     assert of_each == {record.burst.run: (UPDATES, 0) for record in phones.records}

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from primetime.inventory.live import live
@@ -15,6 +16,7 @@ from tests.support.waiting import wait_for
 
 PLAN = Plan("quiz-20261121", updates=30_000, seconds=60.0, batch=10, stored_deadline_s=600.0)
 MEANWHILE_S = 1800.0
+STARTS_MS = itertools.count(600_000, PLAN.duration_ms)  # or each burst would read all earlier ones back too
 
 
 @dataclass
@@ -36,7 +38,8 @@ class Bursts:
         thrift = inventory.endpoint("hbase_thrift", "thrift")
         records = runs(inventory.topology)
         while not self.may_end.is_set():
-            self.certificates.append(rehearse(PLAN, inventory.entrance(), thrift, records, self.said.append))
+            plan = replace(PLAN, start_pos_ms=next(STARTS_MS))
+            self.certificates.append(rehearse(plan, inventory.entrance(), thrift, records, self.said.append))
 
     def end_whole(self) -> None:
         """Wait for the last burst; AssertionError unless each event of every burst is stored."""
