@@ -1,8 +1,12 @@
 """The tables are created although the master starts slowly."""
 
+from types import SimpleNamespace
+
 import pytest
+from pyinfra.api.state import StateStage
 
 from primetime.storage.hbase import HbaseUnavailable, admin
+from roles.hbase import tables
 from roles.hbase.tables import create_after_start
 from tests.support.aws.answers import Answers, pauses  # noqa: F401
 
@@ -20,3 +24,14 @@ def test_a_master_that_never_starts_is_named(monkeypatch):
     monkeypatch.setattr(admin, "create_table", Answers(STARTING))
     with pytest.raises(HbaseUnavailable, match="attempts=23: see `logs --unit hbase-master`"):
         create_after_start("store-1", 9090, "events", [])
+
+
+@pytest.mark.parametrize(("regionservers", "questions"), [("0", 1), ("1", 2)])
+def test_a_plan_waits_for_the_states_of_tables_only_if_a_regionserver_runs(monkeypatch, regionservers, questions):
+    metrics = {tables.INITIALISED: ["1700000000000"], tables.REGIONSERVERS: [regionservers]}
+    monkeypatch.setattr(tables, "_metric", lambda master, name: metrics[name])
+    monkeypatch.setattr(tables, "state", SimpleNamespace(current_stage=StateStage.Prepare))
+    monkeypatch.setattr(tables, "existing", Answers(["ledger"]))
+    monkeypatch.setattr(tables, "Gateway", silent := Answers(HbaseUnavailable("timed out")))
+    [command] = tables.create_tables._inner("store-1", 9090, {"ledger": []}, ["store-1:16010"])
+    assert (command.function, len(silent.calls)) == (tables.enable, questions)
