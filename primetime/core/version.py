@@ -7,7 +7,7 @@ import subprocess
 
 from primetime.core.paths import REPO
 
-VERSION = "0.3.1"
+VERSION = "0.4.0"
 UNKNOWN = "not known"
 
 
