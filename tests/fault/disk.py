@@ -22,6 +22,7 @@ LATE_S = 1.5  # what a busy machine may add until the answer is read
 FROZEN_S = 8
 MB = 1 << 20
 CALLERS = 8
+ROUNDS = 5  # the callers of one round may all reach the same worker
 
 
 @contextmanager
@@ -97,7 +98,8 @@ def refused(cluster: Cluster, sentence: str) -> str:
     """Everybody is refused with this sentence, once both workers have used up what was reserved."""
 
     def everybody() -> bool:
-        return all(answer.status == 503 and sentence in answer.text for answer in callers(cluster))
+        answers = (answer for _ in range(ROUNDS) for answer in callers(cluster))
+        return all(answer.status == 503 and sentence in answer.text for answer in answers)
 
     cluster.wait(everybody, f"nothing but 503 that says: {sentence}")
     return f"503: {refuses_in_time(cluster, sentence)[0].text.strip()}; /live 200"
