@@ -6,6 +6,7 @@ The gateway is `org.apache.hadoop.hbase.thrift2.ThriftServer` with its default t
 
 from __future__ import annotations
 
+import re
 import select
 import socket
 from collections import deque
@@ -174,4 +175,7 @@ class Gateway:
 def _first_line(error: Exception) -> str:
     """Return the first line of an error, because HBase's messages contain Java stack traces."""
     message = str(getattr(error, "message", None) or error).strip()
-    return message.splitlines()[0] if message else type(error).__name__
+    first = message.splitlines()[0] if message else type(error).__name__
+    # After its retries, HBase's client lists each attempt on a line with its time. The first line has no cause.
+    causes = re.findall(r"^\d{4}-.*?, [\w.]+[.$](\w+Exception\b.{0,200})", message, re.MULTILINE)
+    return f"{first} {causes[-1]}" if causes else first

@@ -180,6 +180,17 @@ def test_an_error_of_hbase_is_unavailable_with_its_first_line(gateway: Start) ->
         put(hbase)
 
 
+def test_an_error_after_retries_names_the_last_cause(gateway: Start) -> None:
+    attempt = "2026-11-21T20:15:00.120Z, RpcRetryingCaller{globalStartTime=2026-11-21T20:14:59Z, pause=20}"
+    text = (
+        f"Failed after attempts=2, exceptions:\n{attempt}, java.net.ConnectException: refused\n"
+        f"{attempt}, org.apache.hadoop.hbase.NotServingRegionException: ledger is not online\n\tat java.lang.Thread\n"
+    )
+    _, hbase = gateway(reply("putMultiple", io=api.IoError(text)))
+    with pytest.raises(HbaseUnavailable, match=r"exceptions: NotServingRegionException: ledger is not online$"):
+        put(hbase)
+
+
 def test_an_error_of_hbase_keeps_the_connection(gateway: Start) -> None:
     scripted, hbase = gateway(reply("putMultiple", io=api.IoError("region is opening")), PUT)
     with pytest.raises(HbaseUnavailable):
