@@ -16,6 +16,8 @@ zkfc = pytest.mark.daemon("hdfs_zkfc")
 datanode = pytest.mark.daemon("hdfs_datanode")
 
 REFUSED = (403, 404)
+# HBase has applied these logs, and deletes them after ten minutes. After a crash, HDFS can mark one as corrupt.
+OLD_LOGS = "/hbase/oldWALs/"
 DATA = {
     "hdfs_journalnode": "/var/lib/hdfs/journal",
     "hdfs_namenode": "/var/lib/hdfs/name",
@@ -74,7 +76,10 @@ def test_every_datanode_is_live(node: LiveNode) -> None:
 @namenode
 def test_no_blocks_are_missing(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
-    assert info["NumberOfMissingBlocks"] == 0
+    files = [block.rpartition("\t")[2] for block in json.loads(info["CorruptFiles"])]  # the first 100 blocks
+    needed = [file for file in files if not file.startswith(OLD_LOGS)]
+    missing = info["NumberOfMissingBlocks"] - (len(files) - len(needed))
+    assert missing <= 0 and not needed, f"{missing} missing" + (f", the first in {needed[0]}" if needed else "")
 
 
 @namenode
