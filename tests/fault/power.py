@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -49,7 +50,10 @@ def store_volume(cluster: Cluster) -> Iterator[None]:
     """HDFS' folders on a volume: blocks and names."""
     with volume(cluster, STORE, HDFS, STORE_UNITS, STORE_MB):
         wait_for(cluster.arrives, "a store on its volume", STORE_STARTS_S)
+        began = time.time()
         yield
+        log = cluster.ssh(STORE, f"journalctl --since @{began:.0f} --unit primetime-hbase-regionserver")
+        assert "Could not close recovered edits" not in log, "the volume had no room for the recovery"
     wait_for(cluster.arrives, "a store as converged", STORE_STARTS_S)
 
 
