@@ -83,7 +83,7 @@ JOURNALNODE = {
 }
 
 ZKFC = {
-    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *")),
+    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", DROPPED)),
     "heap has the declared size": heap("hdfs_zkfc"),
     "matches the declaration": edited("hdfs_zkfc"),
 }
@@ -93,7 +93,7 @@ DATANODE = {
         "hdfs/datanode", "primetime-hdfs-datanode", LIVE, "hdfs/namenode: no blocks are missing", *NO_HBASE
     ),
     # HBase stops as soon as it needs a new block
-    "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", ("hbase/*: *",)),
+    "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", NO_HBASE),
     "is registered with every namenode": configured(
         "hdfs_datanode",
         SITE,
