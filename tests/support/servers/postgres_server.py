@@ -16,6 +16,7 @@ from primetime.converge.operations import rendered
 from primetime.converge.passwords import scram
 from primetime.core.paths import REPO
 from roles.warehouse.settings import Warehouse
+from tests.support.servers.collector_server import is_alive
 from tests.support.suite.capabilities import require
 from tests.support.waiting import TIMEOUT_S, wait_for
 
@@ -92,9 +93,15 @@ class PostgresServer:
         self._in_postgres("CREATE DATABASE warehouse TEMPLATE untouched OWNER warehouse")
 
     def kill(self) -> None:
-        """Kill the server as a power failure would. Its child processes then exit."""
-        self._process.kill()
+        """Kill the server with its children, which would answer until they notice that it is gone."""
+        server = self._process.pid
+        os.kill(server, signal.SIGSTOP)  # so that it neither starts nor reaps a child
+        os.waitpid(server, os.WUNTRACED)
+        children = [int(pid) for pid in Path(f"/proc/{server}/task/{server}/children").read_text().split()]
+        for pid in (*children, server):
+            os.kill(pid, signal.SIGKILL)
         self._process.wait()
+        wait_for(lambda: not any(map(is_alive, children)), "PostgreSQL's processes to end")
 
     def remove(self) -> None:
         self._stop()
