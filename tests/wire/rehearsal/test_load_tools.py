@@ -17,6 +17,7 @@ from bench.ports import free_port
 from primetime.core.paths import REPO, cache
 from tests.support import conda_forge
 from tests.support.servers.collector_server import Server, collector, compact, event
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # needs k6, tsung, ApacheBench, and JMeter, which Maven fetches once
 
@@ -58,6 +59,19 @@ def stored(server: Server, name: str) -> dict[str, int]:
 ALL = {"join": PEOPLE, "vote": PEOPLE, "share": PEOPLE}
 
 
+@pytest.fixture
+def epmd(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Erlang's name server. Tsung would start one that never ends."""
+    monkeypatch.setenv("ERL_EPMD_PORT", str(free_port()))
+    with subprocess.Popen(["epmd"]) as process:
+        try:
+            wait_for(lambda: subprocess.run(["epmd", "-names"], capture_output=True).returncode == 0, "epmd to answer")
+            yield
+        finally:
+            process.kill()
+
+
+@pytest.mark.usefixtures("epmd")
 def test_tsung_counts_what_is_stored(server: Server, tmp_path: Path) -> None:
     plan, name = export(server, "tsung", tmp_path)
     run("tsung", "-f", plan, "-l", tmp_path / "log", "start")
