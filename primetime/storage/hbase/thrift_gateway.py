@@ -135,7 +135,7 @@ class Gateway:
         except TimeoutError as error:
             raise self._unavailable(method, f"no answer for {stretch(self._timeout_s):g} s") from error
         except (OSError, TException, ProtocolError) as error:
-            raise self._unavailable(method, f"lost the connection ({_first_line(error)})") from error
+            raise self._unavailable(method, f"lost the connection ({_summary(error)})") from error
         finally:
             self._is_calling = False
             if not has_response:  # the rest of this response must not be read as the next one
@@ -162,7 +162,7 @@ class Gateway:
             return PrimetimeError(f"{self.where} does not know {method}", hint="run HBase's Thrift2 gateway there")
         # A retry may succeed after an "illegal argument" (an expired scanner) and after an "internal error". Calls that
         # can never succeed raise ValueError before they are sent.
-        return self._unavailable(method, _first_line(error))
+        return self._unavailable(method, _summary(error))
 
     def _unavailable(self, method: str, reason: str) -> HbaseUnavailable:
         error = HbaseUnavailable(f"HBase's gateway at {self.where}: {method}: {reason}")
@@ -172,8 +172,8 @@ class Gateway:
         return error
 
 
-def _first_line(error: Exception) -> str:
-    """Return the first line of an error, because HBase's messages contain Java stack traces."""
+def _summary(error: Exception) -> str:
+    """An error in one line, because HBase's messages contain Java stack traces."""
     message = str(getattr(error, "message", None) or error).strip()
     first = message.splitlines()[0] if message else type(error).__name__
     # After its retries, HBase's client lists each attempt on a line with its time. The first line has no cause.
