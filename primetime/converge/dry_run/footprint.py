@@ -22,6 +22,7 @@ _SYSTEMCTL = re.compile(r"\bsystemctl\b((?: +[^ ;|&\n]+)+)")
 _SETTING = re.compile(r"(?<![\w/.-])[a-z_]+(?:\.[\w-]+)+(?![\w/])")  # net.core.somaxconn
 _ACCOUNT = re.compile(r"\b(?:user(?:add|mod)|groupadd|getent +\w+|id +-\w+)\b([^;|&<>\n]*)")
 _PACKAGES = re.compile(r"\b(?:apt-get|apt|dpkg|dpkg-query)\b")
+_FIREWALL = re.compile(r"(?<![\w./-])nft ")  # its unit loads what this program lists and changes
 _WAIT = re.compile(r"(?:^|(?<=&& ))/opt/primetime/bin/wait-for(?= )")
 _IGNORED = ("/dev/", "/tmp/pyinfra-", "/usr/bin/", "/bin/", "/proc/")
 _TEMPORARY = ("/tmp", "/var/tmp")  # pyinfra's own files
@@ -61,6 +62,8 @@ class Footprint:
         }
         names |= {f"account:{word}" for words in _ACCOUNT.findall(text) for word in _arguments(words)}
         names |= {f"setting:{word}" for word in _SETTING.findall(text)}
+        if _FIREWALL.search(text):
+            names.add("unit:primetime-firewall")
         return cls(frozenset(names), bool(_PACKAGES.search(text)), bool(_STAT.match(text) or _ITSELF.match(text)))
 
     @classmethod

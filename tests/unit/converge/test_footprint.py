@@ -8,6 +8,7 @@ from primetime.converge.dry_run.footprint import Footprint, may_change
 
 STAT = "! (test -e {0} || test -L {0} ) || ( stat -c 'user=%U' {0} )"
 REDIS = "systemctl show --all --property Id --property SubState primetime-redis.service"
+ALLOWED = "nft list set inet primetime_users allowed 2>/dev/null || true"
 APT = "bash -c 'apt-get install redis-server'"
 
 
@@ -21,6 +22,8 @@ APT = "bash -c 'apt-get install redis-server'"
         ("/etc/systemd/system/primetime-redis.service", REDIS),
         ("useradd --system --home /nonexistent redis", "id -Gn redis 2>/dev/null || true"),
         ("sysctl -q -w vm.swappiness=1", "sysctl -n vm.swappiness"),
+        ("systemctl restart primetime-firewall.service", ALLOWED),
+        ("nft 'add element inet primetime_users allowed { hdfs . 8020 }'", ALLOWED),
         (APT, "dpkg -l"),
         (APT, "systemctl is-enabled redis-server"),
         (APT, STAT.format("/etc/nginx/nginx.conf")),
@@ -37,6 +40,7 @@ def test_a_command_that_names_the_same_object_invalidates_a_fact(command: str, q
         ("/etc/primetime/redis/redis.conf", STAT.format("/etc/primetime")),  # the folder itself, not what is in it
         ("systemctl restart primetime-redis", REDIS.replace("redis", "collector")),
         ("systemctl restart primetime-redis 2>/dev/null", "id -Gn collector 2>/dev/null || true"),
+        ("chmod 640 /etc/primetime/base/firewall.nft && systemctl restart primetime-redis", ALLOWED),
         ("mkdir -p /srv/a", STAT.format("/srv/a/b")),
         (APT, STAT.format("/etc/primetime/redis/redis.conf")),  # no package writes there
         (APT, "systemctl is-enabled primetime-redis"),
