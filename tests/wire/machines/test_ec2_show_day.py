@@ -82,9 +82,34 @@ def test_up_plan_scale_roll_and_down_reach_the_declared_state(
     assert len(world.serving()) == 3
 
     through(lambda services: up_down.up(services, NEWER, quiet, wait=False))
+    # If `up` dies between a new version and its tag, the next one adds the same version again.
+    ec2 = world.services.ec2
+    [template] = [each for each in ec2.ex_list_launch_templates() if each.name.endswith("collector")]
+    assert ec2.ex_get_launch_template_data(template) == ec2.ex_get_launch_template_data(template, "2")
     through(lambda services: roll.roll(services, NEWER, quiet))
-    assert (set(world.serving().values()), len(world.serving())) == ({"2"}, 3)
+    assert list(world.serving().values()) == [str(template.latest)] * 3
     assert up_down.make_plan(world.services, NEWER).clear
 
     through(lambda services: up_down.down(services, EVENING.name, living(world), guarded=["collector"]))
     assert all_resources(moto.url) == empty
+
+
+def test_a_roll_follows_an_up_that_died_before_it_tagged_its_version(
+    world: SimulatedGroup, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    services = world.services
+    up_down.up(services, EVENING, quiet, wait=False)
+    world.turn()
+    create = services.ec2.ex_create_launch_template_version
+
+    def create_and_die(template, data):
+        create(template, data)
+        raise Crash
+
+    with monkeypatch.context() as patched, pytest.raises(Crash):
+        patched.setattr(services.ec2, "ex_create_launch_template_version", create_and_die)
+        up_down.up(services, NEWER, quiet, wait=False)
+    up_down.up(services, NEWER, quiet, wait=False)
+    roll.roll(services, NEWER, quiet)
+    assert set(world.serving().values()) == {"3"}
+    assert up_down.make_plan(services, NEWER).clear
