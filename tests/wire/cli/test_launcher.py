@@ -3,8 +3,14 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
+import signal
+import socket
 import subprocess
+import sys
+import zipfile
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -12,12 +18,12 @@ import pytest
 from primetime.core.paths import REPO
 from tests.support.suite.capabilities import require
 
-COMMON = ("sh", "cat", "cut", "dirname", "readlink", "id", "mkdir", "rm", "df", "awk", "date", "grep")
+COMMON = ("sh", "cat", "cut", "dirname", "readlink", "id", "mkdir", "rm", "df", "awk", "date", "grep", "xargs")
 # Creates environments whose Python prints what it is, and installs nothing.
 PYTHON = """#!/bin/sh
 case "$1 $2" in
     "-V ") echo Python {version} ;;
-    "-m venv") mkdir -p "$3/bin"; cat "$0" >"$3/bin/python"; {chmod} +x "$3/bin/python" ;;
+    "-m venv") mkdir -p "$4/bin"; cat "$0" >"$4/bin/python"; {chmod} +x "$4/bin/python" ;;
     "-P -m") echo runs with {version} ;;
 esac
 """
@@ -71,3 +77,56 @@ def test_a_suitable_python_gets_an_environment_of_its_own(
     assert done.stdout == f"runs with {chosen}\n", done.stderr
     key = hashlib.sha256(f"Python {chosen}\n".encode() + (REPO / "requirements/run.lock").read_bytes()).hexdigest()[:12]
     assert (tmp_path / ".cache/primetime/venv" / key / "ready").exists()  # the name that released versions use
+
+
+PACKAGES = [f"part{number}" for number in range(6)]
+
+
+@pytest.fixture
+def first_start(tmp_path: Path):
+    """Starts the launcher of a checkout whose lock has small wheels from a folder, and whose program imports them."""
+    if subprocess.run([sys._base_executable, "-c", "import ensurepip"], capture_output=True).returncode:
+        pytest.skip("this machine lacks ensurepip")
+    for folder in ("bin", "requirements", "primetime", "wheels"):
+        (tmp_path / folder).mkdir()
+    shutil.copy(REPO / "bin/primetime", tmp_path / "bin")
+    (tmp_path / "primetime/__main__.py").write_text(f"import {', '.join(PACKAGES)}; print('started')")
+    with (tmp_path / "requirements/run.lock").open("w") as lock:
+        for name in PACKAGES:
+            path, about = tmp_path / f"wheels/{name}-1-py3-none-any.whl", f"{name}-1.dist-info"
+            with zipfile.ZipFile(path, "w") as wheel:
+                wheel.writestr(f"{name}.py", "")
+                wheel.writestr(f"{about}/METADATA", f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n")
+                wheel.writestr(f"{about}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+                wheel.writestr(f"{about}/RECORD", "")
+            lock.write(f"{name}==1 \\\n    --hash=sha256:{hashlib.sha256(path.read_bytes()).hexdigest()}\n    # via\n")
+
+    def start(links: str = str(tmp_path / "wheels")) -> subprocess.Popen[str]:
+        environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "PRIMETIME_PYTHON": sys._base_executable}
+        environment |= {"PIP_CONFIG_FILE": os.devnull, "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": links}
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+        return subprocess.Popen([tmp_path / "bin/primetime"], env=environment, start_new_session=True, **pipes)
+
+    return start
+
+
+def test_a_first_start_needs_every_package_of_the_lock_with_its_hash(first_start, tmp_path: Path) -> None:
+    wheel = tmp_path / "wheels/part4-1-py3-none-any.whl"
+    locked = wheel.read_bytes()
+    wheel.write_bytes(locked + b" ")
+    output, errors = first_start().communicate()
+    assert (output, "DO NOT MATCH THE HASHES" in errors) == ("", True), errors
+    assert [path.name for path in (tmp_path / ".cache/primetime/venv").iterdir()] == ["lock"]
+    wheel.write_bytes(locked)
+    output, errors = first_start().communicate()
+    assert output == "started\n", errors
+
+
+def test_ctrl_c_ends_every_pip_of_a_first_start(first_start) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent_index, ExitStack() as stack:
+        silent_index.settimeout(120)
+        launcher = first_start(f"http://127.0.0.1:{silent_index.getsockname()[1]}/")
+        for _ in range(4):
+            stack.enter_context(silent_index.accept()[0])
+        os.killpg(launcher.pid, signal.SIGINT)
+        assert launcher.communicate(timeout=60)[0] == ""  # each pip holds these pipes until it ends
