@@ -45,12 +45,14 @@ done
 LIST = REPO / "jars/classes.xz"
 _OF_JAVA = re.compile(rb"@lambda-form|(@lambda-proxy )?(java|javax|jdk|sun|com/sun)/")
 # $0 is the folder with the jars, followed by the units. Standard input: the names of the classes.
+# While it archives, Java does not enlarge its table of symbols, and the jars have 350,000.
 # At a random address, each daemon would rewrite the pointers in the archive, and keep a copy of its pages.
 _DUMP = """
 cat > /run/classes
 mkdir -p {folder}
 list=-XX:SharedClassListFile=/run/classes archive=-XX:SharedArchiveFile={folder}/all.jsa
-java -Xshare:dump $list $archive -cp "$0/*" >/run/said 2>&1 || {{ grep -v 'Preload Warning' /run/said; exit 1; }}
+quick="-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288"
+java -Xshare:dump $quick $list $archive -cp "$0/*" >/run/said 2>&1 || {{ grep -v 'Preload Warning' /run/said; exit 1; }}
 for unit in "$@"; do
     echo "CLASSES=$archive -XX:ArchiveRelocationMode=0" > {folder}/$unit.env
 done

@@ -18,7 +18,16 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 
 _GLOBAL_SETTINGS = Path("/etc/maven/settings.xml")
-_QUICK_COMPILER = "-XX:TieredStopAtLevel=1"  # the optimizing compiler would take half of the CPU time
+# Java's optimizing compiler would take half of the CPU time. But without it, decrypting the downloads takes as much.
+_OPTIMIZED = """[
+    {match: ["com/sun/crypto/*.*", "sun/security/*.*"], c2: {Exclude: false}},
+    {match: "*.*", c2: {Exclude: true}}
+]"""
+_QUICK = (
+    "-XX:+IgnoreUnrecognizedVMOptions",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:CompilerDirectivesFile=optimized.json",
+)
 _STORE_PASSWORD = "changeit"  # Java's default; the store has only public certificates
 
 
@@ -28,9 +37,10 @@ def is_available() -> bool:
 
 
 def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
-    """Return the words that start Maven, valid while `scratch` exists. Raises PrimetimeError."""
+    """Return the words that start Maven in the folder `scratch`. Raises PrimetimeError."""
+    (scratch / "optimized.json").write_text(_OPTIMIZED)
     if shutil.which("mvn"):
-        return ["env", f"MAVEN_OPTS={_QUICK_COMPILER} {os.environ.get('MAVEN_OPTS', '')}", "mvn"]
+        return ["env", f"MAVEN_OPTS={' '.join(_QUICK)} {os.environ.get('MAVEN_OPTS', '')}", "mvn"]
     if not is_available():
         raise PrimetimeError("mvn is not installed on this machine", "run brew, dnf or apt install maven")
     folder = programs.JAVA.ensure(progress)
@@ -47,7 +57,7 @@ def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
         **_proxy_properties(),
     }
     return [
-        *(str(folder / "bin/java"), _QUICK_COMPILER, "-XX:-UsePerfData"),
+        *(str(folder / "bin/java"), *_QUICK, "-XX:-UsePerfData"),
         *(f"-D{name}={value}" for name, value in properties.items()),
         *shlex.split(os.environ.get("MAVEN_OPTS", "")),
         *("-cp", f"{home}/boot/*", "org.codehaus.plexus.classworlds.launcher.Launcher"),

@@ -27,6 +27,10 @@ RELEASES = ("bookworm", "trixie")
 BUILD_TIMEOUT_S = 900  # for a slow mirror; also limits the wait for another process that builds the same image
 # With its own namespaces, no mount and no process outlives the build.
 _ALONE = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "--propagation", "slave")
+# Hooks of mmdebstrap, before packages are installed in "$1". sshd's package creates no key whose file exists, and
+# ca-certificates installs this machine's own authorities together with Debian's.
+_NO_HOST_KEYS = 'mkdir -p "$1/etc/ssh" && cd "$1/etc/ssh" && touch ssh_host_rsa_key ssh_host_ecdsa_key'
+_ADD_AUTHORITIES = 'mkdir -p "$1/usr/local/share" && mv "$1/../authorities" "$1/usr/local/share/ca-certificates"'
 _FRESH_S = 7 * 86_400  # older package lists contain versions that mirrors no longer have
 
 
@@ -127,9 +131,12 @@ def _build(release: str, recipe: Recipe, report: Progress, lock_fd: int) -> Imag
 def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, lock_fd: int) -> None:
     """Run mmdebstrap into folder/root and report its stages."""
     (folder / "sources.list").write_text("".join(f"{line}\n" for line in recipe.sources))
+    (folder / "authorities").mkdir()
+    for name, text in recipe.authorities.items():
+        (folder / "authorities" / name).write_text(text)
     command = [*_ALONE, "mmdebstrap", "--mode=root", "--format=directory"]
     command += ["--variant=minbase", f"--include={','.join(recipe.packages)}"]
-    command += [f"--extract-hook={_configure_dpkg(recipe)}"]
+    command += [f"--extract-hook={hook}" for hook in (_configure_dpkg(recipe), _NO_HOST_KEYS, _ADD_AUTHORITIES)]
     command += [f"--aptopt={option.rstrip(';')}" for option in recipe.apt]
     command += ["--skip=cleanup/apt/lists"]  # so that `apt-get install` in a host works without an update
     command += [release, str(folder / "root"), *([str(folder / "sources.list")] if recipe.sources else [])]
@@ -174,10 +181,6 @@ def _adapt(root: Path, recipe: Recipe) -> None:
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
     commands.run("systemctl", f"--root={root}", "enable", *recipe.enabled)
-    authorities = root / "usr/local/share/ca-certificates"
-    for name, text in recipe.authorities.items():
-        (authorities / name).write_text(text)
-    commands.run("chroot", root, "update-ca-certificates")
 
 
 def _prune(release: str) -> None:

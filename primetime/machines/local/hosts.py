@@ -154,8 +154,9 @@ def _prepare(driver: Any, steps: list[Step], image: Any, progress: Progress) -> 
     kinds = sorted(new, key=lambda groups: not jvm_class_archive.units(groups))  # hosts with Java take longest
 
     def prepare(groups: tuple[str, ...]) -> list[str]:
-        built = artifacts.ensure(groups, image.id, progress)
         wanted = packages(groups, distributions.release(image.id))
+        driver.ex_prepare(image, wanted, [], [], progress)  # another thread may still be fetching the jars
+        built = artifacts.ensure(groups, image.id, progress)
         tars, jvms = artifacts.unpacked(groups, built), jvm_class_archive.units(groups)
         return list(driver.ex_prepare(image, wanted, tars, jvms, progress))
 
