@@ -129,7 +129,7 @@ class TlsConnection(Connection):
     def _receive(self, most: int, flags: int = 0) -> bytes:
         """Read all available data, since the epoll does not report data that TLS has already buffered."""
         assert isinstance(self.sock, ssl.SSLSocket)
-        data = self.sock.recv(most)
-        while self.sock.pending():
-            data += self.sock.recv(most)
+        data = self.sock.read(most)
+        while len(data) >= most and self.sock.pending():
+            data += self.sock.read(most)
         return data
