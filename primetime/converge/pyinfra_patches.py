@@ -7,11 +7,12 @@ tests/unit/converge/test_pyinfra_patches.py lists the functions that have change
 from __future__ import annotations
 
 import functools
+import inspect
 import shlex
 import sys
 from collections.abc import Callable, Iterator
 from copy import copy
-from types import FrameType, SimpleNamespace
+from types import FrameType, MethodType, SimpleNamespace
 from typing import Any, NamedTuple
 
 from pyinfra.api import arguments, command, facts, util
@@ -30,9 +31,11 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (arguments, "all_global_arguments"),
     (facts, "all_global_arguments"),
     (facts, "pop_global_arguments"),
+    (facts, "getcallargs"),
     (command, "shlex"),
 )
 _installed = False
+_signature = functools.cache(inspect.signature)
 _last_arguments: dict[Host, tuple[Any, Any]] = {}  # what was given for the last fact of each host, and the result
 
 
@@ -53,6 +56,8 @@ def install() -> None:
     _replace(facts, "all_global_arguments", known)
     # so are their values for each fact of an operation, which is another tenth
     _replace(facts, "pop_global_arguments", _arguments_of_fact)
+    # and the signature of each fact's command, which is a twentieth
+    _replace(facts, "getcallargs", _arguments_by_name)
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
 
@@ -99,6 +104,14 @@ def _arguments_of_fact(state: State, host: Host, given: dict[str, Any]) -> tuple
     if not host.current_op_global_arguments or _last_arguments.get(host, (None,))[0] != key:
         _last_arguments[host] = key, arguments.pop_global_arguments(state, host, given)[0]
     return dict(_last_arguments[host][1]), []
+
+
+def _arguments_by_name(method: MethodType, /, *args: Any, **kwargs: Any) -> dict[str, Any]:
+    """Like `inspect.getcallargs`. A fact's command may also be a plain function."""
+    function = getattr(method, "__func__", method)
+    bound = _signature(function).bind(*([] if function is method else [method.__self__]), *args, **kwargs)
+    bound.apply_defaults()
+    return bound.arguments
 
 
 def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -21,6 +23,8 @@ from primetime.converge.facts.uncached import UncachedSSH
 # Their later commands do not depend on the effects of their earlier ones.
 _OPERATIONS = {f"pyinfra.operations.files.{name}" for name in ("put", "template", "sync", "directory")}
 _ALONE = (*OWN_CHANNEL, "_dzdo", "_chdir", "_env", "_continue_on_error")
+_SETS_ACCESS = re.compile(r"ch(?:mod|own|grp) ")
+_MAKES_PUBLIC = re.compile(r"(chmod (?:644|755)|chown root:root) (/[\w./@+-]+)")
 MOST_COMMANDS = 100  # so that a large folder does not fill the memory of the host's shell
 
 
@@ -29,7 +33,7 @@ class _Joined(StringCommand):
 
     def __init__(self, writes: list[Write]) -> None:
         super().__init__("changes of files")  # without their content, since pyinfra may print it
-        self._writes = writes
+        self._writes = _with_shared_access(writes)
 
     def execute(self, state: State, host: Host, connector_arguments: Any) -> tuple[bool, CommandOutput]:
         assert isinstance(host.connector, FastSSH)
@@ -65,6 +69,20 @@ def join(generator: Callable[[], Iterator[PyinfraCommand]]) -> Iterator[PyinfraC
             yield command
     if writes:
         yield _Joined(writes)
+
+
+def _with_shared_access(writes: list[Write]) -> list[Write]:
+    """Set the modes and owners of all files at the end, with a process for each value, if all of them are public."""
+    others, paths = list[Write](), defaultdict[str, list[str]](list)
+    for write in writes:
+        if found := _MAKES_PUBLIC.fullmatch(write.line):
+            paths[found[1]].append(found[2])
+        elif _SETS_ACCESS.match(write.line):
+            return writes
+        else:
+            others.append(write)
+    lines = [f"{command} {' '.join(named)}" for command, named in paths.items()]
+    return [*others, *(Write(line, after_command(line)) for line in lines)]
 
 
 def _as_write(command: PyinfraCommand) -> Write | None:

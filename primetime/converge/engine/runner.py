@@ -80,6 +80,8 @@ def main() -> None:
     pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
     try:
         reads = unchanged.Reads()
+        if arguments.remember:
+            reads.begin()
         inventory = live(load(arguments.topology), here=bool(arguments.here))
         limit = arguments.limit.split(",") if arguments.limit else []
         inventory.topology.require_nodes(limit)

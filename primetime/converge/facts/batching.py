@@ -8,12 +8,12 @@ unexpected output are sent again separately.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cache
 from pathlib import PurePosixPath
 
-from primetime.converge.facts.commands import ATTRIBUTES, CONTENT, UNIT, properties
+from primetime.converge.facts.commands import ATTRIBUTES, CONTENT, UNIT, properties, select_properties
 
 Outputs = dict[str, list[str]]  # request → lines of its output; each of these requests ends with exit code 0
 
@@ -32,7 +32,7 @@ def combine(requests: Iterable[str]) -> Iterator[Combined | str]:
     """Yield the commands to run: combined ones first, then the requests that cannot be combined."""
     attributes: dict[str, dict[str, str]] = {}  # format → request → path
     contents: dict[str, str] = {}  # request → path
-    units: dict[str, tuple[str, Sequence[str]]] = {}  # request → unit, properties
+    units: dict[str, str] = {}  # request → unit
     others = []
     for request in requests:
         if (found := ATTRIBUTES.fullmatch(request)) and _IS_PLAIN(found["path"]):
@@ -40,7 +40,7 @@ def combine(requests: Iterable[str]) -> Iterator[Combined | str]:
         elif (found := CONTENT.fullmatch(request)) and _IS_PLAIN(found["path"]):
             contents[request] = found["path"]
         elif found := UNIT.fullmatch(request):
-            units[request] = found["unit"], properties(request)
+            units[request] = found["unit"]
         else:
             others.append(request)
     yield from (_attributes(form, paths) for form, paths in attributes.items())
@@ -51,12 +51,13 @@ def combine(requests: Iterable[str]) -> Iterator[Combined | str]:
     yield from others
 
 
-def about_folders(request: str) -> list[str]:
+@cache
+def about_folders(request: str) -> tuple[str, ...]:
     """For a request about a file's attributes, the same request about each of its folders."""
     found = ATTRIBUTES.fullmatch(request)
     if not found or not _IS_PLAIN(path := found["path"]):
-        return []
-    return [request.replace(f" {path} ", f" {folder} ") for folder in PurePosixPath(path).parents]
+        return ()
+    return tuple(request.replace(f" {path} ", f" {folder} ") for folder in PurePosixPath(path).parents)
 
 
 @cache
@@ -86,18 +87,15 @@ def _contents(paths: dict[str, str]) -> Combined:
     return Combined(f"sha1sum /dev/null {' '.join(dict.fromkeys(paths.values()))} 2>/dev/null", split)
 
 
-def _units(asked: dict[str, tuple[str, Sequence[str]]]) -> Combined:
-    names = list(dict.fromkeys(unit for unit, _ in asked.values()))
-    every = sorted({each for _, wanted in asked.values() for each in wanted})
+def _units(asked: dict[str, str]) -> Combined:
+    names = list(dict.fromkeys(asked.values()))
+    every = sorted({each for request in asked for each in properties(request)})
 
     def split(lines: list[str]) -> Outputs:
         blocks = [block.split("\n") for block in "\n".join(lines).split("\n\n")]
         if not lines or len(blocks) != len(names):
             return {}
         found = dict(zip(names, blocks, strict=True))
-        return {
-            request: [line for line in found[unit] if line.partition("=")[0] in wanted]
-            for request, (unit, wanted) in asked.items()
-        }
+        return {request: select_properties(request, found[unit]) for request, unit in asked.items()}
 
     return Combined(f"systemctl show --all --timestamp=us+utc --property={','.join(every)} {' '.join(names)}", split)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 
 _PATH = r"(?P<path>'[^']*'|[^\s'\"()]+)"  # as in the command, with its quotes
 ATTRIBUTES = re.compile(
@@ -16,9 +17,25 @@ UNIT = re.compile(
 NEWER = re.compile(r"find (?P<paths>.+) -type f -newermt '[^']*' ! -newermt now -print -quit 2>/dev/null \|\| true")
 ACCOUNT = re.compile(r"id -(?:u|Gn) (?P<user>[\w-]+) 2>/dev/null \|\| true")
 PACKAGES = re.compile(r"ls /var/lib/dpkg/updates; dpkg --audit|if command -v dpkg [^;]*; then \( dpkg -l \); else .*")
+UNIT_PROPERTIES = frozenset(  # that pyinfra and our roles ask for
+    ("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "ExecMainStartTimestamp", "NeedDaemonReload")
+)
+SHOW_UNITS = f"systemctl show --all --timestamp=us+utc --property={','.join(sorted(UNIT_PROPERTIES))}"
 _PROPERTY = re.compile(r"--property[ =]([\w,]+)")
 
 
 def properties(request: str) -> list[str]:
     """The properties that a request about a unit asks for."""
     return ",".join(_PROPERTY.findall(request)).split(",")
+
+
+def unit_of(request: str) -> str:
+    """The unit that a request is about, if SHOW_UNITS answers it, or else an empty string."""
+    found = UNIT.fullmatch(request)
+    return found["unit"] if found and UNIT_PROPERTIES.issuperset(properties(request)) else ""
+
+
+def select_properties(request: str, lines: Iterable[str]) -> list[str]:
+    """The answer to a request about a unit, from one that has more properties."""
+    wanted = properties(request)
+    return [line for line in lines if line.partition("=")[0] in wanted]

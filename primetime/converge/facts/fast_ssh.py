@@ -4,7 +4,7 @@
 
 - TCP_NODELAY avoids about 45 ms per command, caused by Nagle's algorithm and delayed ACKs.
 - One open remote shell per host replaces a channel per command. It also takes small files, in one round trip.
-- Facts are cached until a command that may change them (invalidation.py).
+- Facts are cached until a command that may change them (invalidation.py). One `systemctl` reads all facts of a unit.
 - systemd reads its files again once, at the end, and not for each of our units that is enabled.
 
 Facts that were needed last time are also requested in advance (prefetch.py), most of them by one command
@@ -38,7 +38,7 @@ from pyinfra.connectors.ssh_util import raise_connect_error
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
 from primetime.converge.facts.batching import Combined, about_folders, combine, file_of
-from primetime.converge.facts.commands import UNIT
+from primetime.converge.facts.commands import SHOW_UNITS, select_properties, unit_of
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
 from primetime.core.ssh_proxy import ProxyProcess
@@ -309,15 +309,26 @@ class FastSSH(SSHConnector):
         return self._facts.get(line)
 
     def _read(self, line: str) -> CommandResult:
-        """Read a fact, together with those about other files or units that its operation has needed before."""
-        assert self._shell is not None
+        """Read a fact, together with those that are usually needed next."""
         if any(self._facts.get(each) == _MISSING for each in about_folders(line)):
             return _MISSING
-        is_alike = file_of if file_of(line) else UNIT.fullmatch
-        if is_alike(line) and (operation := self.host.current_op_hash):
-            unknown = [each for each in dict.fromkeys(self.asked[operation]) if each not in self._facts]
-            following = list(filter(is_alike, dropwhile(line.__ne__, unknown)))[:MOST_FILES]
-            self._request(following if len(following) > 1 else ())
+        if file_of(line):
+            self._request_files(line)
+        elif unit := unit_of(line):
+            code, out, _ = self._run_once(f"{SHOW_UNITS} {unit}")
+            if code == 0:
+                self._facts[line] = 0, select_properties(line, out), []
+        return self._run_once(line)
+
+    def _request_files(self, line: str) -> None:
+        """Request a fact about a file, its folders, and the files that its operation has needed after it before."""
+        asked = self.asked[self.host.current_op_hash] if self.host.current_op_hash else [line]
+        following = list(filter(file_of, dropwhile(line.__ne__, dict.fromkeys(asked))))
+        unknown = [each for each in (*following, *about_folders(line)) if each not in self._facts][:MOST_FILES]
+        self._request(unknown if len(unknown) > 1 else ())
+
+    def _run_once(self, line: str) -> CommandResult:
+        assert self._shell is not None
         self._facts[line] = self._known(line) or _lined(*self._shell.run(line))
         return self._facts[line]
 

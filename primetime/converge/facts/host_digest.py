@@ -9,11 +9,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 
-from primetime.converge.facts.commands import ACCOUNT, ATTRIBUTES, CONTENT, NEWER, PACKAGES, UNIT, properties
+from primetime.converge.facts.commands import ACCOUNT, ATTRIBUTES, CONTENT, NEWER, PACKAGES, SHOW_UNITS, unit_of
 
-UNIT_PROPERTIES = frozenset(
-    ("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "ExecMainStartTimestamp", "NeedDaemonReload")
-)
 _DPKG = ("/var/lib/dpkg/status", "/var/lib/dpkg/updates", "/var/lib/dpkg/info")
 _IN_DIGEST = "primetime_digest"  # a variable of the shell
 
@@ -36,8 +33,8 @@ def digest_command(questions: Iterable[str]) -> str:
             attributes[found["path"]] = None
         elif found := CONTENT.fullmatch(question):
             contents[found["path"]] = None
-        elif (found := UNIT.fullmatch(question)) and UNIT_PROPERTIES.issuperset(properties(question)):
-            units[found["unit"]] = None
+        elif unit := unit_of(question):
+            units[unit] = None
         elif found := NEWER.fullmatch(question):
             watched[found["paths"]] = None
         elif found := ACCOUNT.fullmatch(question):
@@ -56,7 +53,6 @@ def digest_command(questions: Iterable[str]) -> str:
     if users:
         commands += [f"getent passwd {' '.join(users)}", "getent group"]
     if units:
-        show = f"systemctl show --all --timestamp=us+utc --property={','.join(sorted(UNIT_PROPERTIES))}"
-        commands.append(f"{show} {' '.join(units)}")
+        commands.append(f"{SHOW_UNITS} {' '.join(units)}")
     separated = '; echo " $?"; '.join(commands)
     return f"{{ {_IN_DIGEST}=1; {separated}; }} </dev/null 2>&1 | sha256sum"

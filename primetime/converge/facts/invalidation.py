@@ -17,6 +17,7 @@ IsValid = Callable[[str, Sequence[str]], bool]  # of a fact's request and the li
 _OURS = ("/etc/primetime/", "/opt/primetime/", "/etc/systemd/system/primetime-")
 _PLAIN = r"[^$&;()<>`|*?\[\n]*"  # one command without patterns
 _ABOUT_FILES = re.compile(rf"(?:chgrp|chmod|chown|ln|mkdir|mv|touch) {_PLAIN}")
+_NOTES_A_WORD = re.compile(r"mkdir -p ([\w/]+) && echo [\w.]+ >\1/[\w.-]+")
 _ABOUT_OTHERS = re.compile(rf"(?:groupadd|sysctl|systemctl|useradd|usermod) {_PLAIN}")
 _PACKAGES = re.compile(r"\bdpkg (?:-l|--audit)\b")
 
@@ -25,6 +26,8 @@ def after_command(command: str) -> IsValid:
     """The facts that are valid after a command."""
     if _ABOUT_FILES.fullmatch(command):
         return after_change([word.strip("'\"") for word in command.split()[1:]])
+    if _NOTES_A_WORD.fullmatch(command):
+        return after_change(["/"])
     if _ABOUT_OTHERS.fullmatch(command):
         return _after_others
     return lambda request, lines: False

@@ -48,7 +48,7 @@ Address = tuple[str, int]
 
 
 class Reads:
-    """Records the files that this process opens from now on, and the addresses that it connects to."""
+    """The files that this process opens, and the addresses that it connects to."""
 
     def __init__(self) -> None:
         self.files: dict[str, Stamp] = {}
@@ -56,6 +56,9 @@ class Reads:
         # Python itself, caches of earlier converges, and the source, which has its own stamp
         ours = [cache() / "templates", home() / "questions", home() / "operations.json", *saved_plan.folders()]
         self._ignored = tuple(map(str, ("/proc", "/dev", sys.prefix, Path(os.__file__).parent, *ours)))
+
+    def begin(self) -> None:
+        """Record from now on, which slows the process down a little."""
         sys.addaudithook(self._note)
 
     def _note(self, event: str, given: tuple[Any, ...]) -> None:

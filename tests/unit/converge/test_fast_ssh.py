@@ -161,6 +161,8 @@ def test_without_an_enabled_unit_nothing_is_read_again(connector: Any, monkeypat
     ("command", "asked"),
     [
         ("chmod 644 /etc/x", 1),
+        ("mkdir -p /etc/x && echo 0.4.0 >/etc/x/version", 1),
+        ("mkdir -p /etc/x && echo 0.4.0 >/var/lib/dpkg/status", 2),
         ("apt-get install x", 2),
         ("mkdir /etc/x && apt-get install x", 2),
         ("mkdir /etc/x\napt-get install x", 2),
@@ -238,6 +240,42 @@ def test_a_large_upload_keeps_its_place_between_joined_commands() -> None:
     assert [each is large for each in commands] == [False, True, False, False]
 
 
+@pytest.mark.parametrize(("last_mode", "processes"), [("755", 2), ("600", 3)])
+def test_public_files_share_their_chmod_and_others_get_it_at_once(with_real_shell, tmp_path, last_mode, processes):
+    modes = {tmp_path / "a": "644", tmp_path / "b": "644", tmp_path / "c": last_mode}
+    lines = [
+        line for path, mode in modes.items() for line in (f"install -m 666 /dev/null {path}", f"chmod {mode} {path}")
+    ]
+    with_real_shell._shell.tell = Mock(wraps=with_real_shell._shell.tell)
+    [command] = join(lambda: map(StringCommand, lines))
+    assert command.execute(None, SimpleNamespace(connector=with_real_shell), {})[0]
+    assert {path: f"{path.stat().st_mode:o}"[-3:] for path in modes} == modes
+    assert with_real_shell._shell.tell.call_args.args[0].count("chmod") == processes
+
+
+@pytest.mark.parametrize(("code", "calls"), [(0, 1), (1, 4)])
+def test_one_systemctl_answers_all_questions_about_a_unit_until_a_command(connector, code, calls) -> None:
+    def ask(question, is_fact=True):
+        connector.reading = is_fact
+        output = connector.run_shell_command(StringCommand(question), **defaults())[1]
+        connector.reading = False
+        return output.stdout_lines
+
+    connector._shell.run = Mock(return_value=(code, b"Id=a.service\nSubState=dead\nUnitFileState=enabled\n", b""))
+    question = "systemctl show --all --property Id --property {} a.service".format
+    answers = [ask(question(name)) for name in ("SubState", "UnitFileState", "ActiveState")]
+    assert connector._shell.run.call_count == calls
+    if code == 0:
+        assert answers == [
+            ["Id=a.service", "SubState=dead"],
+            ["Id=a.service", "UnitFileState=enabled"],
+            ["Id=a.service"],
+        ]
+    ask("systemctl start a.service", is_fact=False)
+    connector._shell.run.return_value = 0, b"Id=a.service\nSubState=running\n", b""
+    assert ask(question("SubState")) == ["Id=a.service", "SubState=running"]
+
+
 def exists(connector: Any, path: Any) -> bool:
     connector.reading = True
     _, output = connector.run_shell_command(File().command(str(path)), **defaults())
@@ -257,6 +295,13 @@ def test_files_are_read_in_few_round_trips_and_again_after_a_change(with_real_sh
     command.execute(None, SimpleNamespace(connector=connector), {})
     assert [exists(connector, path) for path in paths] == [True, False, True]
     assert connector._shell.tell.call_count == 3
+
+
+def test_the_folders_of_a_file_are_read_with_it(with_real_shell: Any, tmp_path) -> None:
+    with_real_shell._shell.tell = Mock(wraps=with_real_shell._shell.tell)
+    paths = [tmp_path / "folder/file", tmp_path / "folder", tmp_path, tmp_path.parent]
+    assert [exists(with_real_shell, path) for path in paths] == [False, False, True, True]
+    assert with_real_shell._shell.tell.call_count == 1
 
 
 @pytest.mark.parametrize(

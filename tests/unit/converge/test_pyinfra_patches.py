@@ -5,11 +5,15 @@ from __future__ import annotations
 import ast
 import hashlib
 import importlib
+import inspect
 from pathlib import Path
 
 import pyinfra
 import pytest
+from pyinfra.facts.files import File
+from pyinfra.facts.systemd import SystemdStatus
 
+from primetime.converge import pyinfra_patches
 from primetime.core.paths import REPO
 
 # What the patches replace, or count on: function → the start of its source's SHA-256.
@@ -44,3 +48,16 @@ def test_the_patched_functions_are_unchanged(name: str) -> None:
         f"pyinfra {pyinfra.__version__} has changed {name}: read it, adapt primetime/converge/pyinfra_patches.py, run "
         f"tests/machine/test_failures.py, then write {digest} here"
     )
+
+
+@pytest.mark.parametrize(
+    ("command", "args", "kwargs"),
+    [
+        (File().command, ("/a",), {}),
+        (SystemdStatus().command, (), {"services": "a"}),
+        (lambda method, *rest, flag=True, **more: "", (), {"method": 1, "other": 2}),
+    ],
+)
+def test_a_fact_gets_the_same_arguments_as_from_pyinfra(command, args, kwargs) -> None:
+    given = pyinfra_patches._arguments_by_name(command, *args, **kwargs)
+    assert given == inspect.getcallargs(command, *args, **kwargs)
