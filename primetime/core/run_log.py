@@ -12,6 +12,7 @@ import os
 import re
 import time
 from collections.abc import Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -41,6 +42,7 @@ class RunLog:
         self._file: TextIO | None = None
         self._early = [f"$ {program.command_line(words)}\n"]
         self._is_possible = True
+        self._version = ThreadPoolExecutor(1).submit(version.text)  # git takes as long as the command's last imports
 
     @property
     def exists(self) -> bool:
@@ -68,7 +70,7 @@ class RunLog:
         try:
             self.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             _remove_oldest()
-            self._early.insert(1, f"in {Path.cwd()}, pid {os.getpid()}, {version.text()}\n")
+            self._early.insert(1, f"in {Path.cwd()}, pid {os.getpid()}, {self._version.result()}\n")
             descriptor = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_APPEND, 0o600)
         except OSError:
             self._is_possible = False

@@ -117,15 +117,15 @@ def groups(keys: Mapping[str, Value], needed: str) -> Value:
 
 
 def _roles(roles: Place) -> Iterator[Problem]:
-    group = f"group {roles.path[1]}"
+    group, known = f"group {roles.path[1]}", choices()
     for index, role in enumerate(roles.value):
         place = roles.child(index, f"a role of {group}")
         if not isinstance(role, str):
-            yield place.wrong(values.choose(role, choices()))
-        elif role not in choices():
+            yield place.wrong(values.choose(role, known))
+        elif role not in known:
             parts = [label(daemon) for daemon in daemons(role)]
             many = f"the role consists of daemons: write {', '.join(parts)}"
-            hint = many if len(parts) > 1 else values.choose(role, choices())
+            hint = many if len(parts) > 1 else values.choose(role, known)
             if role in role_folders.misnamed():
                 hint = f"rename roles/{role}, since {role_folders.refusal(role)}"
             yield place.problem(f"role {role} of {group} is unknown", hint)
