@@ -91,7 +91,7 @@ def main() -> None:
 
 
 def ready() -> None:
-    """Install missing packages, and check that there are two cores."""
+    """Install nginx and wrk if they are missing."""
     lacking = prerequisites.missing(wrk.PACKAGES | servers.PACKAGES, servers.MODULES)
     if lacking:
         prerequisites.require_root("this measurement")

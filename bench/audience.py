@@ -28,6 +28,7 @@ import duckdb
 import psycopg
 
 from bench.ports import free_port
+from bench.wrk import WITH
 from primetime.agents.audience import parquet, rollups
 from primetime.agents.audience.settle import settle
 from primetime.core.console import table
@@ -71,7 +72,7 @@ def main() -> None:
     arguments = parser.parse_args()
     lacking = prerequisites.missing({"wrk": "wrk"}, {})
     if lacking:
-        prerequisites.install(lacking, lambda text: print(text, file=sys.stderr))
+        prerequisites.install(lacking + WITH, lambda text: print(text, file=sys.stderr))
     server = PostgresServer()
     try:
         with tempfile.TemporaryDirectory(prefix="bench-audience-") as folder:

@@ -6,7 +6,6 @@ import argparse
 import json
 import os
 import resource
-import shutil
 import statistics
 import subprocess
 import sys
@@ -17,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from bench import revisions, servers, wrk
+from bench import accept, revisions, servers, wrk
 from primetime.core.console import table
 from primetime.core.paths import REPO
 from primetime.rehearsal.ids import new_run
@@ -62,11 +61,12 @@ def main() -> None:
     parser.add_argument("revision", help="the revision to compare with")
     parser.add_argument("--rounds", type=int, default=3)
     arguments, rows = parser.parse_args(), []
+    accept.ready()
     with tempfile.TemporaryDirectory() as scratch, revisions.revision(arguments.revision, Path(scratch)) as earlier:
         for batch, updates in CASES:
             checkouts = {arguments.revision: earlier, "current": REPO}
             senders = {name: partial(send, code, batch, updates) for name, code in checkouts.items()}
-            senders |= {"wrk": partial(send_with_wrk, batch)} if shutil.which("wrk") else {}
+            senders |= {"wrk": partial(send_with_wrk, batch)}
             rounds = [{name: measure(sender) for name, sender in senders.items()} for _ in range(arguments.rounds)]
             medians = {
                 name: [statistics.median(run[name][part] for run in rounds) for part in (0, 1)] for name in senders
