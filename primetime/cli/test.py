@@ -8,8 +8,9 @@ import secrets
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
@@ -280,28 +281,29 @@ def _checks(console: Console) -> int:
 
 
 def _run_lanes(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
-    """The exit code of each lane's pytest."""
-    codes = {}
+    """The exit code of each lane's pytest. The output of the first is shown live."""
     lanes = _lanes(_groups(arguments))
-    with ThreadPoolExecutor(len(lanes)) as beside:
+    with tempfile.TemporaryDirectory(prefix="primetime-test-") as claims, ThreadPoolExecutor(len(lanes)) as beside:
         running = {}
-        for place, lane in enumerate(lanes):
-            words = [*options, *_report(arguments, "-".join(lane)), *(str(_folder(group)) for group in lane)]
+        for place, (name, groups) in enumerate(lanes.items()):
+            words = [*options, *_report(arguments, name), *(str(_folder(group)) for group in groups)]
             within: tuple[str, ...] = ()
-            if lane[0] in LOCAL:
+            if groups[0] in LOCAL:
                 # The tests of a file share servers. They often wait, so there are more processes than cores.
                 words += ["-n", str(min(8, (os.cpu_count() or 1) + 2)), "--dist=loadfile", "--no-loadscope-reorder"]
                 within = (*(LESS_URGENT if place else ()), *_isolation())
-            running[", ".join(lane)] = beside.submit(_pytest, words, within, subprocess.PIPE if place else None)
+            else:
+                words.append(f"--claims={claims}")
+            running[name] = beside.submit(_pytest, words, within, subprocess.PIPE if place else None)
         try:
-            for names, pytest in running.items():
-                done = pytest.result()
-                print(done.stdout or "", end="", flush=True)
-                codes[names] = done.returncode
+            wait(running.values())
         except KeyboardInterrupt:
             subprocesses.interrupt()  # passes Ctrl-C on, so that each process deletes its hosts
             raise
-    return codes
+        finally:
+            for pytest in running.values():
+                print(pytest.result().stdout or "", end="", flush=True)
+    return {name: pytest.result().returncode for name, pytest in running.items()}
 
 
 def _isolation() -> tuple[str, ...]:
@@ -309,14 +311,15 @@ def _isolation() -> tuple[str, ...]:
     return () if subprocess.run(["env", *ALONE, "true"], capture_output=True).returncode else ALONE
 
 
-def _lanes(wanted: Sequence[str]) -> list[tuple[str, ...]]:
-    """Groups that run in parallel, one process for each tuple: on the demo's cluster, on single hosts, on servers.
+def _lanes(wanted: Sequence[str]) -> dict[str, list[str]]:
+    """The groups of each pytest that runs in parallel, by the name of its report.
 
-    The output of the first is shown live.
+    Two share the tests on hosts (tests/support/suite/sharing.py), and one has those of servers.
     """
-    alone = [name for name in wanted if name == "machine"]
-    sharing = [name for name in GROUPS if name in wanted and name not in (*LOCAL, *alone)]
-    return [lane for lane in (tuple(sharing), tuple(alone), tuple(name for name in LOCAL if name in wanted)) if lane]
+    on_hosts = [name for name in GROUPS if name in wanted and name not in LOCAL]
+    local = [name for name in LOCAL if name in wanted]
+    lanes = {"-".join(on_hosts): on_hosts, "-".join([*on_hosts, "2"]): on_hosts, "-".join(local): local}
+    return {name: groups for name, groups in lanes.items() if groups}
 
 
 def _options(arguments: argparse.Namespace) -> list[str]:

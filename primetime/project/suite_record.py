@@ -59,12 +59,15 @@ def append(run: Path, tests: Iterable[str], outcome: Outcome, seconds: float = 0
 
 def outcomes(*runs: Path) -> dict[str, Outcome]:
     """The last outcome of each test."""
-    last = {}
+    last: dict[str, Outcome] = {}
     for run in runs:
+        found: dict[str, Outcome] = {}
         for line in run.read_bytes().splitlines():
             with contextlib.suppress(ValueError):  # cut short by a crash
                 test, outcome, _ = json.loads(line)
-                last[test] = outcome
+                if outcome != "pending" or test not in found:  # a process may list what another has finished
+                    found[test] = outcome
+        last |= found
     return last
 
 

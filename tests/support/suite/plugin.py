@@ -12,7 +12,7 @@ import pytest
 from primetime.cli.test import SHARDS, left_out
 from primetime.project import suite_record
 from tests.support import rotation
-from tests.support.suite import capabilities, shards
+from tests.support.suite import capabilities, shards, sharing
 
 LONG_S = 5400  # the time limit of a test marked as long
 
@@ -24,6 +24,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--require-capabilities", action="store_true", help="fail where a missing one would skip")
     parser.addoption("--record", type=Path, help="append each result to this file")
     parser.addoption("--resume", action="store_true", help="leave out what passed in the files beside --record")
+    parser.addoption("--claims", type=Path, help="share the tests with the other processes that have this folder")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -32,6 +33,8 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.shard = ["quick"]
     if config.option.record:
         config.pluginmanager.register(Recorder(config))
+    if config.option.claims:
+        config.pluginmanager.register(sharing.Sharer(config.option.claims))
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

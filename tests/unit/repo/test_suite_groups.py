@@ -34,10 +34,10 @@ def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: py
         suite.run(_parser(words).parse_args(words), Console())
 
 
-def test_groups_with_a_shared_cluster_single_hosts_and_servers_run_in_parallel() -> None:
-    shared, alone, servers = suite._lanes(list(GROUPS))
-    assert (alone, servers) == (("machine",), ("wire", "unit"))
-    assert {*shared, *alone, *servers} == set(GROUPS)
+def test_two_processes_for_hosts_and_one_for_servers_run_in_parallel() -> None:
+    first, second, servers = suite._lanes(list(GROUPS)).values()
+    assert (second, servers) == (first, ["wire", "unit"])
+    assert sorted([*first, *servers]) == sorted(GROUPS)
 
 
 def test_plain_pytest_collects_files_with_the_same_name() -> None:
@@ -46,9 +46,9 @@ def test_plain_pytest_collects_files_with_the_same_name() -> None:
     assert len(files) > 1 and done.returncode == 0, done.stdout
 
 
-def test_one_group_is_one_lane() -> None:
-    assert suite._lanes(["cluster"]) == [("cluster",)]
-    assert suite._lanes(["unit"]) == [("unit",)]
+def test_the_report_of_a_single_group_has_its_name() -> None:
+    assert list(suite._lanes(["cluster"])) == ["cluster", "cluster-2"]
+    assert list(suite._lanes(["unit"])) == ["unit"]
 
 
 def test_only_keys_secrets_and_records_of_tests_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

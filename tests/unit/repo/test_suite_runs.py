@@ -1,6 +1,8 @@
 """`test` on a small repository: selection, totals, capabilities and --resume."""
 
 import shutil
+import subprocess
+import sys
 
 import pytest
 
@@ -9,7 +11,7 @@ from primetime.cli import test as suite
 from primetime.core.console import Console
 from primetime.core.paths import REPO
 from primetime.project import suite_record
-from tests.support.suite import shards
+from tests.support.suite import shards, sharing
 
 
 def parse(line):
@@ -71,6 +73,32 @@ def test_all_fails_unless_each_test_has_passed_for_one_source(run, body):
     assert run("--all", test_a=f"def test_a(): {body}")[0] == 1
 
 
+def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run, tmp_path):
+    run(
+        conftest="@pytest.fixture(scope='session')\ndef demo(): print('up'); yield; print('down')",
+        test_a="def test_a(): print('a')\ndef test_b(demo): print('b')",
+        test_c="def test_c(demo): print('c')",
+        test_d="def test_d(): print('d')",
+    )
+    (claims := tmp_path / "claims").mkdir()
+
+    def printed():
+        words = [sys.executable, "-m", "pytest", "-sqq", f"--claims={claims}", "tests/unit"]
+        return subprocess.check_output(words, cwd=suite.REPO, text=True).replace(".", "").split()
+
+    assert printed() == ["up", "b", "c", "down", "a", "d"]
+    assert printed() == []
+    next(claims.glob("*test_d.py")).unlink()
+    assert printed() == ["d"]
+
+
+def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path):
+    first, second = tmp_path / "1.jsonl", tmp_path / "2.jsonl"
+    for run, outcome in ((first, "passed"), (first, "pending"), (second, "pending")):
+        suite_record.append(run, ["a"], outcome)
+    assert [suite_record.outcomes(first), suite_record.outcomes(first, second)] == [{"a": "passed"}, {"a": "pending"}]
+
+
 def test_the_hash_leaves_out_ignored_files_only(tmp_path):
     (tmp_path / ".gitignore").write_text("/reports/\n*.log\n")
     hashes = [suite_record.source_hash(tmp_path, "0")]
@@ -94,6 +122,7 @@ def test_these_need_hosts(line):
 def test_each_shard_and_each_pattern_has_files():
     files = [str(path.relative_to(REPO)) for path in (REPO / "tests").rglob("test_*.py")]
     patterns = [*shards.QUICK, *shards.HOSTS, *(pattern for row in shards.OTHERS.values() for pattern in row)]
+    patterns += [pattern for row in sharing.SERIES.values() for pattern in row if "/" in pattern]
     assert {shards.shard(file, []) for file in files} | {shards.shard(file, ["long"]) for file in files} == {
         *suite.SHARDS
     }

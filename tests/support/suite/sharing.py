@@ -1,0 +1,71 @@
+"""Lets several pytest processes share the tests on hosts: each takes the next series that no other has taken.
+
+Patterns are relative to tests/.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from itertools import zip_longest
+from pathlib import Path
+
+import pytest
+
+from tests.support.suite import shards
+
+DEMO = "demo"  # the series of all tests with this fixture
+# Tests that must not run beside each other, longest first. Each other file is a series of its own.
+SERIES = {
+    "vms": shards.OTHERS["vms"],
+    # Two cores carry only one cluster with three hosts of the store.
+    "ha": (
+        *("cluster/test_edits.py", "cluster/test_ha_*", "cluster/test_host_down.py", "cluster/test_long_evening.py"),
+        *("fault/test_lost_hosts.py", "fault/test_rolls.py", "fault/test_second_namenode.py", "*_of_two_namenodes*"),
+    ),
+    DEMO: (),
+    # The others share a cluster, or names and addresses.
+    "ec2": (
+        *shards.OTHERS["ec2"],
+        *("machine/test_apps_page.py", "machine/test_monitoring_follows.py"),
+        *("machine/test_plain_deploys.py", "machine/test_reboot.py"),
+    ),
+    "alerts": ("alerts/*",),
+    "validate": ("machine/test_roles.py", "machine/test_validate.py", "machine/test_pipeline*", "*/test_container.py"),
+    "driver": ("machine/test_nspawn_*",),
+}
+
+
+def series(file: str, test: str, has_demo: bool) -> str:
+    """The series of a test. Patterns match its file, or its whole id."""
+    named = (name for name, patterns in SERIES.items() for text in (file, test) if shards.matches(text, patterns))
+    return DEMO if has_demo else next(named, file)
+
+
+class Sharer:
+    """`claims` is a folder that all processes share. It gets an entry for each series that one has taken."""
+
+    def __init__(self, claims: Path) -> None:
+        self.claims = claims
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
+        if session.testsfailed or session.config.option.collectonly:
+            return None  # pytest's own loop reports that
+        found = defaultdict(list, {name: [] for name in SERIES})
+        for item in session.items:
+            file = item.nodeid.partition("::")[0]
+            found[series(file, item.nodeid, DEMO in getattr(item, "fixturenames", ()))].append(item)
+        for name, items in found.items():
+            # The last test has no next one, so its cluster is removed, also that of a fixture for the whole session.
+            for item, following in zip_longest(items, items[1:]) if self._take(name) else ():
+                item.ihook.pytest_runtest_protocol(item=item, nextitem=following)
+                if reason := session.shouldfail or session.shouldstop:
+                    raise session.Interrupted(reason)
+        return True
+
+    def _take(self, name: str) -> bool:
+        try:
+            (self.claims / name.replace("/", " ")).touch(exist_ok=False)
+        except FileExistsError:
+            return False
+        return True
