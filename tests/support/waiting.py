@@ -9,14 +9,17 @@ from typing import TypeVar
 T = TypeVar("T")
 TIMEOUT_S = 60.0  # on a busy machine
 CLUSTER_S = 240.0  # for a cluster on a busy machine, which counts an update last
-FIRST_PAUSE_S, MAX_PAUSE_S = 0.01, 0.1
+FIRST_PAUSE_S, MAX_PAUSE_S, MAX_REST_S = 0.01, 0.1, 5.0
 
 
 def wait_for(condition: Callable[[], T], what: str = "the condition", deadline_s: float = TIMEOUT_S) -> T:
     """Return the first true result of `condition`. Raises AssertionError with `what` after `deadline_s`."""
-    start = time.monotonic()
+    start = asked = time.monotonic()
     while not (result := condition()):
-        waited_s = time.monotonic() - start
+        waited_s, took_s = time.monotonic() - start, time.monotonic() - asked
         assert waited_s < deadline_s, f"not within {deadline_s} s: {what}"
-        time.sleep(min(MAX_PAUSE_S, max(FIRST_PAUSE_S, waited_s / 100)))
+        # A costly condition, such as a command, would take the CPU from what it waits for.
+        rest_s = min(took_s, waited_s / 5, MAX_REST_S)
+        time.sleep(max(rest_s, min(MAX_PAUSE_S, max(FIRST_PAUSE_S, waited_s / 100))))
+        asked = time.monotonic()
     return result

@@ -60,4 +60,5 @@ def laptop(scratch: Path) -> Iterator[Laptop]:
         try:
             yield Laptop(holder.pid, hosts)
         finally:
-            subprocess.run(["ip", "link", "delete", LINK], check=True)  # the kernel would do it seconds later
+            # The kernel would do it seconds later. After Ctrl-C, which also ends the holder, it may have done it.
+            subprocess.run(["ip", "link", "delete", LINK], capture_output=True)
