@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import importlib
 import shlex
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from primetime.core.paths import REPO
 from primetime.rolespec.dependencies import label
@@ -25,6 +27,19 @@ KEPT = "/run/broken"  # what was there before, and copies that are wrong on purp
 Way = str | Callable[[Cli], object]
 
 
+class DropIn(NamedTuple):
+    """Shell commands for a restart with a drop-in.
+
+    `lines` prints it, and `files` makes what it names. `then` follows the restart. `after` repairs, before the service
+    starts again, what it left as somebody else.
+    """
+
+    lines: str
+    files: str = "true"
+    then: str = "true"
+    after: str = "true"
+
+
 @dataclass(frozen=True)
 class Break:
     """`how` and `mend` are shell commands on the first host of the promise's group.
@@ -36,6 +51,7 @@ class Break:
     how: Way
     mend: Way
     also: tuple[str, ...] = ()
+    drop_in: tuple[str, DropIn] | None = None  # with its service, if `how` does nothing else
 
 
 def way(promise: Check) -> Break | None:
@@ -137,8 +153,8 @@ FILES = 19_000  # enough for every daemon, and less than a test host has as a wh
 
 def fewer_files(service: str, *lines: str) -> Break:
     """Ask for so many files, and take one away from the running process."""
-    asking = overridden(service, f"printf '%s\\n' {shlex.join([*lines, f'LimitNOFILE={FILES}'])}")
-    return Break(f"{asking.how}; {limited(service, f'{FILES - 1}:{FILES - 1}')}", asking.mend)
+    said = shlex.join([*lines, f"LimitNOFILE={FILES}"])
+    return restarted(service, DropIn(f"printf '%s\\n' {said}", then=limited(service, f"{FILES - 1}:{FILES - 1}")))
 
 
 def limited(service: str, files: str) -> str:
@@ -177,17 +193,30 @@ def mode(path: str, wrong: str, right: str, *also: str) -> Break:
 
 
 def overridden(service: str, lines: str, *also: str, files: str = "true", after: str = "true") -> Break:
-    """Restart a service with a drop-in that says `lines` (printed by a shell command, in double quotes).
+    """Restart a service with a drop-in: see DropIn."""
+    return restarted(service, DropIn(lines, files, after=after), *also)
 
-    `files` makes what the lines name; `after` repairs, before the service starts again, what it left as somebody else.
-    """
+
+def restarted(service: str, drop_in: DropIn, *also: str) -> Break:
     folder = f"/run/systemd/system/{service}.service.d"
+    lines, files, then, after = drop_in
     return Break(
         f"set -e; {files}; mkdir -p {folder}; {{ echo '[Service]'; {lines}; }} > {folder}/broken.conf; "
-        f"systemctl daemon-reload; systemctl restart {service}",
+        f"systemctl daemon-reload; systemctl restart {service}; {then}",
         f"systemctl stop {service}; {after}; rm -rf {folder}; systemctl daemon-reload; systemctl start {service}",
         also,
+        (service, drop_in),
     )
+
+
+def merged(breaks: Sequence[Break]) -> list[Break]:
+    """The same for one host, with one drop-in and one restart for each service."""
+    drop_ins = defaultdict(list)
+    for service, drop_in in filter(None, (each.drop_in for each in breaks)):
+        drop_ins[service].append(drop_in)
+    return [each for each in breaks if not each.drop_in] + [
+        restarted(service, DropIn(*map("; ".join, zip(*parts, strict=True)))) for service, parts in drop_ins.items()
+    ]
 
 
 def commanded(service: str, edit: str, *also: str, files: str = "true") -> Break:

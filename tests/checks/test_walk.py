@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import re
-import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -26,10 +25,11 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from primetime.verify.collect import all_checks
 from primetime.verify.runner import SSH_CHECK
-from tests.checks.breaking import CONVERGED, KEPT, OPENED, UNDECLARED, Break, do, table, way
+from tests.checks.breaking import CONVERGED, KEPT, OPENED, UNDECLARED, Break, do, merged, table, way
 from tests.conftest import Cli, Demo
 from tests.fault.store import store
 from tests.support.servers import hudson
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.independent
 
@@ -39,9 +39,12 @@ QUICK = {
     "hbase_thrift: primetime-hbase-thrift is running",
     "hdfs_datanode: matches the declaration",
 }
-# Checks whose generic Break affects only its own service, so that many services can have it at once.
-BATCHED = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
-BATCHED_FROM_TABLES = {CONVERGED.rstrip(": "), "heap has the declared size", "data is private"}
+# Checks whose generic Break only changes the unit of its own service, so that many services can have all at once.
+OF_UNITS = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
+HEAP = "heap has the declared size"
+# These have each of them alone, which shows that none fails for the cause of another.
+SINGLY = ("redis: primetime-redis ", f"hbase_thrift: {HEAP}")
+BATCHED_FROM_TABLES = {CONVERGED.rstrip(": "), "data is private"}
 # No service needs these ports to start. `verify` waits for a closed port of a new service, so each case is slow.
 SIDE_PORT = re.compile(r"(http|metrics|ipc|prometheus|alertmanager|prober|front|jobs|viewers) listens on port")
 # Roles that use another one, so that their Breaks could hide or undo each other.
@@ -85,17 +88,20 @@ def walked() -> dict[str, list[Walked]]:
 
 
 def batches(topology: str) -> dict[str, list[Walked]]:
-    """Checks that are broken together: one check of half of the services, or one check each of unrelated roles.
+    """Checks that are broken together: one kind in half of the groups, or one check each of unrelated roles.
 
     The other half shows that intact services are not blamed.
     """
     functions = {(check.group, check.text): check.function.__name__ for check in all_checks()}
     alone, alike, by_role = {}, defaultdict(list), defaultdict(list)
     for walk in walked()[topology]:
+        is_of_unit = walk.sentence == HEAP or (
+            functions.get(walk) in OF_UNITS and walk.sentence not in table(walk.group)
+        )
         if str(walk) in QUICK:
             alone[str(walk)] = [walk]
-        elif functions.get(walk) in BATCHED and walk.sentence not in table(walk.group):
-            alike[functions[walk].removeprefix("test_").replace("_", " ")].append(walk)
+        elif is_of_unit and not str(walk).startswith(SINGLY):
+            alike["has its declared unit"].append(walk)
         elif walk.sentence in BATCHED_FROM_TABLES:
             alike[walk.sentence].append(walk)
         elif SIDE_PORT.match(walk.sentence) and stays_in_its_role(walk):
@@ -104,10 +110,14 @@ def batches(topology: str) -> dict[str, list[Walked]]:
             by_role[RELATED.get(walk.role, walk.role)].append(walk)
         else:
             alone[str(walk)] = [walk]
-    halves = {f"{name}, half {half + 1}": walks[half::2] for name, walks in alike.items() for half in (0, 1)}
+    halves = defaultdict(list)
+    for name, walks in alike.items():
+        groups = list(dict.fromkeys(walk.group for walk in walks))
+        for walk in walks:
+            halves[f"{name}, half {groups.index(walk.group) % 2 + 1}"].append(walk)
     rows = [[walk for walk in row if walk] for row in zip_longest(*by_role.values())]
     mixed = {str(row[0]) + (f", and {len(row) - 1} more" if row[1:] else ""): row for row in rows}
-    return alone | mixed | {name: walks for name, walks in halves.items() if walks}
+    return alone | mixed | halves
 
 
 def stays_in_its_role(walk: Walked) -> bool:
@@ -139,9 +149,13 @@ def verify(cli: Cli, *words: str) -> tuple[int, list[dict[str, str]]]:
 
 def until(settled: Callable[[int, list[dict[str, str]]], bool], cli: Cli, *words: str) -> None:
     """Verify until its exit code and what it names are `settled`."""
-    ends = time.monotonic() + SETTLED_S
-    while not settled(*(told := verify(cli, *words))):
-        assert time.monotonic() < ends, f"verify exits {told[0]} and names {told[1]}"
+
+    def is_settled() -> bool:
+        code, failed = verify(cli, *words)
+        print(f"verify exits {code} and names {failed}")
+        return settled(code, failed)
+
+    wait_for(is_settled, "the expected findings", SETTLED_S)
 
 
 def whole(code: int, failed: list[dict[str, str]]) -> bool:
@@ -287,9 +301,10 @@ def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
     try:
         for node in {damage.node for damage in damages if KEPT in str(damage.way.how)}:
             repairs.callback(cli.ssh, node, "rm", "-rf", KEPT)
-        for damage in damages:
-            repairs.callback(do, damage.way.mend, cli, damage.node)
-            do(damage.way.how, cli, damage.node)
+        for node in nodes:
+            for each in merged([damage.way for damage in damages if damage.node == node]):
+                repairs.callback(do, each.mend, cli, node)
+                do(each.how, cli, node)
         until(named, cli)
     finally:
         try:
