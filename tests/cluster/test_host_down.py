@@ -19,7 +19,7 @@ import pytest
 from primetime.core.paths import REPO
 from tests.conftest import Cli
 from tests.support.docs.operations_page import commands
-from tests.support.hosts.command_table import EVERY_HOST, ONE_AT_A_TIME, READING, STORE, Row
+from tests.support.hosts.command_table import EVERY_HOST, ONE_AT_A_TIME, STORE, TOGETHER, Row
 from tests.support.hosts.complete_cluster import declare
 from tests.support.hosts.outages import CUT_OFF, DESTROYED, HANGING, STOPPED, taken_away
 from tests.support.servers.collector_server import SHOW
@@ -28,7 +28,8 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.long
 
 RECOVERY_S = 600
-AT_ONCE = 6
+AT_ONCE = 12
+LOCKING = ("verify", "converge")  # of the page's commands
 BESIDE_THE_STORE = tuple(host for host in EVERY_HOST if host != STORE)
 REPLACE_ONE = (["up"], ["converge"], ["verify"], ["ledger"])  # as the page has it
 
@@ -123,13 +124,15 @@ def test_commands_work_with_the_hosts_that_answer(
     assert before
     wait_for(lambda: not cluster.json("ledger")["totals"]["open"], "an archive would be complete", RECOVERY_S)
     (cluster.topology.parent / "app" / "version").write_text(str(next(versions)))  # to deploy, and to roll back
-    in_table = [shlex.split(row.line) for row in (*READING, *ONE_AT_A_TIME)]
+    in_table = [shlex.split(row.line) for row in (*TOGETHER, *ONE_AT_A_TIME)]
     page = [words for words in commands("console") if words not in in_table] if down == (STORE,) else []
     with taken_away(cluster, down, how):
         wait_for(lambda: before <= stored(cluster), "HBase serves all regions again", RECOVERY_S)
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            wrong = list(pool.map(outage.try_row, READING))
-        wrong += [*map(outage.try_row, ONE_AT_A_TIME), *map(outage.try_page, page)]
+            looks = pool.map(outage.try_page, [words for words in page if words[0] not in LOCKING])
+            wrong = [*pool.map(outage.try_row, TOGETHER), *looks]
+        wrong += map(outage.try_row, ONE_AT_A_TIME)
+        wrong += [outage.try_page(words) for words in page if words[0] in LOCKING]
     for words in REPLACE_ONE:
         assert words in commands("sh")
         if words[0] in ("up", "converge"):

@@ -25,8 +25,8 @@ class Row(NamedTuple):
     until: str = ""  # it gets Ctrl-C when it has printed this
 
 
-# These take no lock and change nothing in the cluster, so they run at the same time.
-READING = [
+# These take no lock and change nothing that another needs, so they wait for the hosts at the same time.
+TOGETHER = [
     Row("init {folder}/project"),
     Row("completion bash"),
     Row("status", EVERY_HOST),
@@ -58,20 +58,20 @@ READING = [
     Row("maintain"),
     Row("certificate show"),
     Row("export wrk"),
-]
-ONE_AT_A_TIME = [
     Row("doctor"),
-    Row("up --dry-run", asks=EVERY_HOST),
-    Row("down --dry-run"),
     Row("stage --port 0", until="press Ctrl-C"),
-    Row("rehearse --updates 100 --in 1s --plain --wait 10m"),  # a shipper waits 60 s for each server that hangs
     Row("audience settle", (WAREHOUSE,)),
     Row(f"poll token {SHOW}"),  # like open and close, it needs only one of HBase and Redis
     Row("snapshot take"),
+    Row("show delete quiz-20251122", (WAREHOUSE,)),
+]
+ONE_AT_A_TIME = [
+    Row("up --dry-run", asks=EVERY_HOST),
+    Row("down --dry-run"),
+    Row("rehearse --updates 100 --in 1s --plain --wait 10m"),  # a shipper waits 60 s for each server that hangs
     Row("backup --to {folder}/backups", (WAREHOUSE,)),
     Row("restore --from {folder}/backups", (WAREHOUSE,)),
     Row("backup retire --to {folder}/backups"),
-    Row("show delete quiz-20251122", (WAREHOUSE,)),
     Row("app deploy", (WEB,)),
     Row("app rollback", (WEB,)),
     Row("roll --yes", EVERY_HOST),

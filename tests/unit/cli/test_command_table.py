@@ -5,9 +5,9 @@ import shlex
 import pytest
 
 from primetime.cli import COMMANDS, _parser
-from tests.support.hosts.command_table import EXEMPT, ONE_AT_A_TIME, READING, Row
+from tests.support.hosts.command_table import EXEMPT, ONE_AT_A_TIME, TOGETHER, Row
 
-ROWS = [*READING, *ONE_AT_A_TIME]
+ROWS = [*TOGETHER, *ONE_AT_A_TIME]
 
 
 def test_every_command_has_a_row_or_a_reason() -> None:
