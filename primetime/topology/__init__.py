@@ -197,8 +197,8 @@ def _is_path(name_or_path: str) -> bool:
 
 
 def _named(name: str) -> Path:
-    """The file of a topology by its name. The user's own topologies take precedence."""
-    files = [place / "inventories" / f"{name}.yml" for place in reversed(search_path())]
+    """The file of a topology by its name: the project's, or else primetime's, or else the current folder's."""
+    files = [place / "inventories" / f"{name}.yml" for place in (*reversed(search_path()), Path())]
     return next((file for file in files if _exists(file)), files[0])
 
 

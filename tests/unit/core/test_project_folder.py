@@ -82,6 +82,16 @@ def test_a_project_s_topology_has_priority_over_primetime_s(folder: Path) -> Non
     assert topology.load("demo").file == str(folder / "inventories" / "demo.yml")
 
 
+def test_a_topology_of_the_current_folder_is_found_last(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """As the README has it, with an installed package and no project."""
+    (tmp_path / "inventories").mkdir()
+    for name in ("small", "demo"):
+        (tmp_path / "inventories" / f"{name}.yml").write_text((paths.REPO / "inventories/ha.yml").read_text())
+    monkeypatch.chdir(tmp_path)
+    assert topology.load("small").file == str(tmp_path / "inventories" / "small.yml")
+    assert topology.load("demo").name == "demo"
+
+
 def test_a_relative_path_means_the_same_file_in_any_folder(folder: Path) -> None:
     (folder / "own.yml").write_text(SMALL.format(name="own"))
     assert topology.load("own.yml").file == topology.absolute("own.yml") == str(folder / "own.yml")
