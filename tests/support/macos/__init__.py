@@ -27,7 +27,13 @@ class Mac:
             programs.mkdir()
             for name in PROGRAMS:
                 (programs / name).symlink_to(str(shutil.which(name)))
-        return {**os.environ, "PATH": str(programs), "PYTHONPATH": f"{Path(__file__).parent}{os.pathsep}{REPO}"}
+        no_release = dict.fromkeys(("UNIXCONFDIR", "UNIXUSRLIBDIR"), str(programs))  # where pip looks for os-release
+        return {
+            **os.environ,
+            **no_release,
+            "PATH": str(programs),
+            "PYTHONPATH": f"{Path(__file__).parent}{os.pathsep}{REPO}",
+        }
 
     def python(self, *words: str, code: int = 0) -> subprocess.CompletedProcess[str]:
         """Run Python, which must exit with `code`."""
