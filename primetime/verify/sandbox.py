@@ -63,7 +63,7 @@ def tried(host: Host, node: Any, unit: str, ssh_port: int) -> ProbeResult:
         "beyond": [[NOWHERE, NAMES]] if fenced(host, node, unit) else [],
         **unreachable(node, ssh_port),
     }
-    start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_properties(host, node, unit)]
+    start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_after_resets(_properties(host, node, unit))]
     command = shlex.join([*start, "/usr/bin/python3", "-IS", "-c", f"asked = {wanted}{PROBE}"])
 
     def probe() -> ProbeResult:
@@ -111,6 +111,13 @@ def others_data(host: Host, node: Any, unit: str) -> list[str]:
 def _properties(host: Host, node: Any, unit: str) -> list[str]:
     lines = survey(host, node).unit(unit).lines
     return [f"-p{line}" for line in lines if line.startswith(SANDBOX) and not line.startswith(NOT_SANDBOX)]
+
+
+def _after_resets(properties: list[str]) -> list[str]:
+    """Without address families that a drop-in has lifted. To systemd-run, an empty list would forbid all of them."""
+    reset = "-pRestrictAddressFamilies="
+    last = max((place for place, each in enumerate(properties) if each == reset), default=-1)
+    return [each for place, each in enumerate(properties) if place > last or not each.startswith(reset)]
 
 
 def _state(status: str, mounts: str) -> dict[str, str]:

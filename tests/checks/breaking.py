@@ -22,6 +22,7 @@ from tests.conftest import Cli
 CONVERGED = "matches the declaration: "
 UNDECLARED = "base: nothing listens on undeclared ports"
 KEPT = "/run/broken"  # what was there before, and copies that are wrong on purpose
+NOTHING = "true"  # as a shell command
 
 
 Way = str | Callable[[Cli], object]
@@ -35,9 +36,9 @@ class DropIn(NamedTuple):
     """
 
     lines: str
-    files: str = "true"
-    then: str = "true"
-    after: str = "true"
+    files: str = NOTHING
+    then: str = NOTHING
+    after: str = NOTHING
 
 
 @dataclass(frozen=True)
@@ -133,7 +134,9 @@ OPENED = {
 
 def opened(role: str, service: str, lines: Sequence[str]) -> Break:
     """Restart a service of ours without some of its fences; each is looked at by more than one promise."""
-    fences = ("has a low exposure level", "has a system call filter", "cannot leave its sandbox")
+    fences = ["has a low exposure level", "has a system call filter", "cannot leave its sandbox"]
+    if "RestrictAddressFamilies=" in lines:  # the only fence of a unit without a network
+        fences.append("cannot reach undeclared networks")
     also = [f"{role}: {service} {fence}" for fence in fences]
     return overridden(service, f"printf '%s\\n' {shlex.join(lines)}", *also)
 

@@ -25,7 +25,7 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from primetime.verify.collect import all_checks
 from primetime.verify.runner import SSH_CHECK
-from tests.checks.breaking import CONVERGED, KEPT, OPENED, UNDECLARED, Break, do, merged, table, way
+from tests.checks.breaking import CONVERGED, KEPT, NOTHING, OPENED, UNDECLARED, Break, do, merged, table, way
 from tests.conftest import Cli, Demo
 from tests.fault.store import store
 from tests.support.servers import hudson
@@ -152,7 +152,7 @@ def until(settled: Callable[[int, list[dict[str, str]]], bool], cli: Cli, *words
 
     def is_settled() -> bool:
         code, failed = verify(cli, *words)
-        print(f"verify exits {code} and names {failed}")
+        print(f"verify exits {code} and names {len(failed)}: {failed[:5]}")
         return settled(code, failed)
 
     wait_for(is_settled, "the expected findings", SETTLED_S)
@@ -277,6 +277,11 @@ class Damage(NamedTuple):
             f"{self.walk.sentence}: " == CONVERGED and finding["promise"].startswith(CONVERGED)
         )
 
+    def renew(self, cli: Cli) -> None:
+        """Change the service's process again. HBase restarts by itself when ZooKeeper or HDFS was away."""
+        if self.way.drop_in and (then := self.way.drop_in[1].then) != NOTHING:
+            cli.ssh(self.node, f"{then} || true")
+
     def explains(self, finding: dict[str, str]) -> bool:
         on_the_host = f"{finding['role']}: {finding['promise']}"
         anywhere = f"{finding['node']}: {on_the_host}"
@@ -291,9 +296,11 @@ def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
     nodes = sorted({damage.node for damage in damages})
 
     def named(code: int, failed: list[dict[str, str]]) -> bool:
-        missed = [str(damage.walk) for damage in damages if not any(map(damage.is_named_by, failed))]
+        missed = [damage for damage in damages if not any(map(damage.is_named_by, failed))]
         unexpected = [finding for finding in failed if not any(damage.explains(finding) for damage in damages)]
-        print(f"missed: {missed}, unexpected: {unexpected}")
+        print(f"missed: {[str(damage.walk) for damage in missed]}, unexpected: {unexpected}")
+        for damage in missed:
+            damage.renew(cli)
         return (code, missed, unexpected) == (3, [], [])
 
     assert topology not in unrepaired, f"not run, since this was not repaired: {unrepaired[topology]}"
