@@ -25,7 +25,7 @@ from tests.support.hosts.outages import CUT_OFF, DESTROYED, HANGING, STOPPED, ta
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.independent]
 
 RECOVERY_S = 600
 AT_ONCE = 12

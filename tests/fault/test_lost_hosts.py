@@ -24,6 +24,8 @@ from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store, running, store
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.independent
+
 HOST_LOST_S = 60  # until every region answers again
 PROCESS_KILLED_S = 20
 REPLACED_S = 1800.0  # a new host is made and converged meanwhile

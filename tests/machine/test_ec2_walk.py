@@ -23,6 +23,8 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.sizes import VPC, with_less_memory, with_two_hosts
 from tests.support.simulated_ec2.walk import Walk, walking
 
+pytestmark = pytest.mark.independent
+
 REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
 OPEN = """primetime open {} --port 9999 >&2 & trap 'kill $!' EXIT
 curl -fsS --retry 100 --retry-delay 1 --retry-connrefused http://127.0.0.1:9999{}"""
