@@ -189,7 +189,8 @@ def names() -> list[str]:
 
 def absolute(name_or_path: str) -> str:
     """A name or path that refers to the same topology from any folder."""
-    return str(Path(name_or_path).absolute()) if _is_path(name_or_path) else name_or_path
+    path = path_of(name_or_path)
+    return name_or_path if path.is_absolute() else str(path.absolute())
 
 
 def _is_path(name_or_path: str) -> bool:

@@ -88,7 +88,7 @@ def test_a_topology_of_the_current_folder_is_found_last(tmp_path: Path, monkeypa
     for name in ("small", "demo"):
         (tmp_path / "inventories" / f"{name}.yml").write_text((paths.REPO / "inventories/ha.yml").read_text())
     monkeypatch.chdir(tmp_path)
-    assert topology.load("small").file == str(tmp_path / "inventories" / "small.yml")
+    assert topology.load("small").file == topology.absolute("small") == str(tmp_path / "inventories" / "small.yml")
     assert topology.load("demo").name == "demo"
 
 
