@@ -293,7 +293,7 @@ def _run_lanes(arguments: argparse.Namespace, options: list[str]) -> dict[str, i
                 words += ["-n", str(min(8, (os.cpu_count() or 1) + 2)), "--dist=loadfile", "--no-loadscope-reorder"]
                 within = (*(LESS_URGENT if place else ()), *_isolation())
             else:
-                words.append(f"--claims={claims}")
+                words += [f"--claims={claims}", *(["--hidden"] if place else [])]
             running[name] = beside.submit(_pytest, words, within, subprocess.PIPE if place else None)
         try:
             wait(running.values())

@@ -25,6 +25,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--record", type=Path, help="append each result to this file")
     parser.addoption("--resume", action="store_true", help="leave out what passed in the files beside --record")
     parser.addoption("--claims", type=Path, help="share the tests with the other processes that have this folder")
+    parser.addoption("--hidden", action="store_true", help="with --claims: leave the first tests to another process")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -34,7 +35,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.option.record:
         config.pluginmanager.register(Recorder(config))
     if config.option.claims:
-        config.pluginmanager.register(sharing.Sharer(config.option.claims))
+        config.pluginmanager.register(sharing.Sharer(config.option.claims, config.option.hidden))
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -42,10 +42,13 @@ def series(file: str, test: str, has_demo: bool) -> str:
 
 
 class Sharer:
-    """`claims` is a folder that all processes share. It gets an entry for each series that one has taken."""
+    """`claims` is a folder that all processes share. It gets an entry for each series that one has taken.
 
-    def __init__(self, claims: Path) -> None:
-        self.claims = claims
+    A hidden process leaves the first series to the one whose output is shown live.
+    """
+
+    def __init__(self, claims: Path, is_hidden: bool) -> None:
+        self.claims, self.is_hidden = claims, is_hidden
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtestloop(self, session: pytest.Session) -> bool | None:
@@ -55,7 +58,7 @@ class Sharer:
         for item in session.items:
             file = item.nodeid.partition("::")[0]
             found[series(file, item.nodeid, DEMO in getattr(item, "fixturenames", ()))].append(item)
-        for name, items in found.items():
+        for name, items in [(name, items) for name, items in found.items() if items][self.is_hidden :]:
             # The last test has no next one, so its cluster is removed, also that of a fixture for the whole session.
             for item, following in zip_longest(items, items[1:]) if self._take(name) else ():
                 item.ihook.pytest_runtest_protocol(item=item, nextitem=following)

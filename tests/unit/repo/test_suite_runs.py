@@ -82,14 +82,14 @@ def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run,
     )
     (claims := tmp_path / "claims").mkdir()
 
-    def printed():
-        words = [sys.executable, "-m", "pytest", "-sqq", f"--claims={claims}", "tests/unit"]
+    def printed(*options):
+        words = [sys.executable, "-m", "pytest", "-sqq", f"--claims={claims}", *options, "tests/unit"]
         return subprocess.check_output(words, cwd=suite.REPO, text=True).replace(".", "").split()
 
-    assert printed() == ["up", "b", "c", "down", "a", "d"]
-    assert printed() == []
+    assert printed("--hidden") == ["a", "d"]
     next(claims.glob("*test_d.py")).unlink()
-    assert printed() == ["d"]
+    assert printed() == ["up", "b", "c", "down", "d"]
+    assert printed() == []
 
 
 def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path):
