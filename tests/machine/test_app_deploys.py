@@ -24,7 +24,6 @@ pytestmark = pytest.mark.long
 
 NAME = "test-app"
 REQUESTS = 20_000
-PAUSE_S = 0.05  # between the requests of a visitor, in tests that take minutes
 SERVER = """\
 import os, sys, threading, time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -78,7 +77,7 @@ def app(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Deployed]:
     folder = tmp_path_factory.mktemp("app")
     made = Deployed(folder / f"{NAME}.yml", source=folder / "page")
     made.source.mkdir()
-    made.declare(watch="2s")
+    made.declare(watch="70s")
     made.write("first")
     with made.converged():
         made.run("app", "deploy")
@@ -123,11 +122,9 @@ def test_a_release_that_fails_on_the_second_host_is_reverted_on_the_first(app: D
 
 
 def test_the_previous_release_takes_over_from_one_that_dies_after_a_minute(app: Deployed) -> None:
-    app.declare(watch="70s")
-    app.run("converge")
     before = app.serving()
     app.write("mortal", more=DIES.format(after_s=60))
-    with Visitors(*app.way_in, pause_s=PAUSE_S) as crowd:
+    with Visitors(*app.way_in) as crowd:
         done = app.run("app", "deploy", check=False)
         crowd.more(200)
     assert (done.returncode, crowd.failed) == (3, {})
@@ -139,7 +136,7 @@ def test_the_previous_release_takes_over_from_one_that_dies_after_a_minute(app: 
 def test_a_deploy_killed_at_any_step_completes_when_it_is_repeated(app: Deployed) -> None:
     app.declare(watch="1s", drain_within="1s")
     app.run("converge")
-    with Visitors(*app.way_in, visitors=2, pause_s=PAUSE_S / 10) as crowd:
+    with Visitors(*app.way_in, visitors=2) as crowd:
         for step in itertools.count(1):
             app.write(f"after {step}")
             if not killed(app, step):

@@ -76,7 +76,7 @@ def test_a_show_can_be_exported_and_queried_after_postgresql_has_dropped_it(cli:
 def test_shows_settle_under_the_unit_s_limits(cli: Cli) -> None:
     """The timer's unit may do less than the verb, which is root's: no other files, no network, no new privileges."""
     with warehouse_of(live(load(str(cli.topology)))) as postgres:
-        postgres.execute("UPDATE settled SET declared = 'otherwise' WHERE show_id = 'quiz-4'")
+        postgres.execute("UPDATE settled SET declared = 'otherwise'")
         cli.ssh("warehouse-1", "systemctl", "start", "primetime-settle.service")
         assert postgres.execute("SELECT count(*) FROM settled WHERE declared = 'otherwise'").fetchone() == (0,)
     assert cli.run("audience", "export", "loyal").stdout == "anna\nben\n"

@@ -13,8 +13,8 @@ from tests.support.waiting import wait_for
 class Visitors:
     """Asks for `path` again and again: half of the visitors on connections that they keep, half on a new one each."""
 
-    def __init__(self, address: str, port: int, path: str = "/", visitors: int = 8, pause_s: float = 0) -> None:
-        self._at, self._path, self._pause_s = (address, port), path, pause_s
+    def __init__(self, address: str, port: int, path: str = "/", visitors: int = 8) -> None:
+        self._at, self._path = (address, port), path
         self._ending = threading.Event()
         self._one_at_a_time = threading.Lock()
         self._threads = [
@@ -47,7 +47,7 @@ class Visitors:
 
     def _visit(self, keeps: bool) -> None:
         connection = http.client.HTTPConnection(*self._at, timeout=30)
-        while not self._ending.wait(self._pause_s):
+        while not self._ending.is_set():
             was_open = connection.sock is not None
             try:
                 connection.request("GET", self._path, headers={} if keeps else {"Connection": "close"})
