@@ -32,7 +32,7 @@ class DropIn(NamedTuple):
     """Shell commands for a restart with a drop-in.
 
     `lines` prints it, and `files` makes what it names. `then` follows the restart. `after` repairs, before the service
-    starts again, what it left as somebody else.
+    starts again, the files that it wrote as another user.
     """
 
     lines: str
