@@ -183,7 +183,7 @@ def cloud_of(topology: Topology) -> Cloud:
 
 def names() -> list[str]:
     """Names of the user's and primetime's topologies, without `NAME.exceptions.yml` files."""
-    found = {path.stem for place in search_path() for path in (place / "inventories").glob("*.yml")}
+    found = {path.stem for place in _places() for path in (place / "inventories").glob("*.yml")}
     return sorted(name for name in found if not name.endswith(".exceptions"))
 
 
@@ -197,9 +197,13 @@ def _is_path(name_or_path: str) -> bool:
     return "/" in name_or_path or name_or_path.endswith((".yml", ".yaml"))
 
 
+def _places() -> tuple[Path, ...]:
+    """Where a name is looked up: in the project, then in primetime, then in the current folder."""
+    return (*reversed(search_path()), Path())
+
+
 def _named(name: str) -> Path:
-    """The file of a topology by its name: the project's, or else primetime's, or else the current folder's."""
-    files = [place / "inventories" / f"{name}.yml" for place in (*reversed(search_path()), Path())]
+    files = [place / "inventories" / f"{name}.yml" for place in _places()]
     return next((file for file in files if _exists(file)), files[0])
 
 

@@ -90,6 +90,7 @@ def test_a_topology_of_the_current_folder_is_found_last(tmp_path: Path, monkeypa
     monkeypatch.chdir(tmp_path)
     assert topology.load("small").file == topology.absolute("small") == str(tmp_path / "inventories" / "small.yml")
     assert topology.load("demo").name == "demo"
+    assert "small" in topology.names()
 
 
 def test_a_relative_path_means_the_same_file_in_any_folder(folder: Path) -> None:
