@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import subprocess
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -61,4 +62,5 @@ def laptop(scratch: Path) -> Iterator[Laptop]:
             yield Laptop(holder.pid, hosts)
         finally:
             # The kernel would do it seconds later. After Ctrl-C, which also ends the holder, it may have done it.
-            subprocess.run(["ip", "link", "delete", LINK], capture_output=True)
+            deleted = subprocess.run(["ip", "link", "delete", LINK], capture_output=True, text=True)
+            assert LINK not in dict(socket.if_nameindex()).values(), deleted.stderr
