@@ -118,6 +118,9 @@ class Recorder:
             return
         reports = self.reports[report.nodeid]
         reports.append(report)
+        if report.failed:  # pytest prints it only at its end, which can be hours away
+            with self.run.with_suffix(".txt").open("a") as failures:
+                failures.write(f"FAILED {report.nodeid}\n{report.longreprtext}\n{report.capstdout}{report.capstderr}\n")
         if report.failed or report.when == "teardown":
             outcome = min((phase.outcome for phase in reports), key=["failed", "skipped", "passed"].index)
             if outcome != "passed" or any(phase.when == "call" for phase in reports):

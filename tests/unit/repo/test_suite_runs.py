@@ -55,6 +55,13 @@ def test_c(): subprocess.run(['misspelt'])"""
     assert run(test_a=text) == (1, "0 passed, 3 failed, 0 skipped")
 
 
+def test_a_failure_can_be_read_before_the_run_ends(run, tmp_path):
+    run(test_a="def test_a(): raise ValueError('the cause')\ndef test_b(): os._exit(0)")
+    (failures,) = (tmp_path / "cache").rglob("*.txt")
+    assert failures.read_text().startswith("FAILED tests/unit/test_a.py::test_a\n")
+    assert "ValueError: the cause" in failures.read_text()
+
+
 def test_resume_repeats_unfinished_files_of_the_same_source(run, monkeypatch):
     text = """
 def test_a(): pass
