@@ -13,11 +13,14 @@ FIRST_PAUSE_S, MAX_PAUSE_S, MAX_REST_S = 0.01, 0.1, 5.0
 
 
 def wait_for(condition: Callable[[], T], what: str = "the condition", deadline_s: float = TIMEOUT_S) -> T:
-    """Return the first true result of `condition`. Raises AssertionError with `what` after `deadline_s`."""
+    """Return the first true result of `condition`. Raises AssertionError with `what` after `deadline_s`.
+
+    The last look starts after the deadline, because a slow one may describe the time at which it began.
+    """
     start = asked = time.monotonic()
     while not (result := condition()):
         waited_s, took_s = time.monotonic() - start, time.monotonic() - asked
-        assert waited_s < deadline_s, f"not within {deadline_s} s: {what}"
+        assert asked - start < deadline_s, f"not within {deadline_s} s: {what}"
         # A costly condition, such as a command, would take the CPU from what it waits for.
         rest_s = min(took_s, waited_s / 5, MAX_REST_S)
         time.sleep(max(rest_s, min(MAX_PAUSE_S, max(FIRST_PAUSE_S, waited_s / 100))))
