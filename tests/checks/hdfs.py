@@ -4,6 +4,7 @@ from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
 from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode, stopped
 from tests.checks.hbase import DROPPED
+from tests.checks.shipper import UNSCRAPED
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
@@ -12,7 +13,9 @@ AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
 ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
 SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"
 LIVE = "hdfs/namenode: every datanode is live"
-NO_HBASE = ("hbase/*: *", DROPPED)  # it fails as soon as it needs a file
+# HBase stops as soon as it needs a file, and its metrics are missing while it starts again.
+NO_HBASE = ("hbase/*: *", DROPPED, UNSCRAPED)
+NO_DATANODE = (LIVE, "hdfs/namenode: no blocks are missing", *NO_HBASE)  # the demo has only one
 
 
 def said(key: str, value: str) -> str:
@@ -34,7 +37,7 @@ def edited(group: str) -> Break:
 NAMENODE = {
     "primetime-hdfs-namenode is running": stopped("hdfs/namenode", "primetime-hdfs-namenode", *NO_HBASE),
     "rpc listens on port 8020": Break(closed(8020), "systemctl restart primetime-hdfs-namenode", NO_HBASE),
-    "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave"),
+    "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave", NO_HBASE),
     "every datanode is live": configured("hdfs_datanode", SITE, said("dfs.datanode.hostname", "stranger")),
     "no blocks are missing": Break(
         # a file of its own, whose only block is then taken from the disk; without a core-site.xml FsShell does nothing
@@ -83,15 +86,13 @@ JOURNALNODE = {
 }
 
 ZKFC = {
-    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", DROPPED)),
+    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", *NO_HBASE)),
     "heap has the declared size": heap("hdfs_zkfc"),
     "matches the declaration": edited("hdfs_zkfc"),
 }
 
 DATANODE = {
-    "primetime-hdfs-datanode is running": stopped(
-        "hdfs/datanode", "primetime-hdfs-datanode", LIVE, "hdfs/namenode: no blocks are missing", *NO_HBASE
-    ),
+    "primetime-hdfs-datanode is running": stopped("hdfs/datanode", "primetime-hdfs-datanode", *NO_DATANODE),
     # HBase stops as soon as it needs a new block
     "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", NO_HBASE),
     "is registered with every namenode": configured(
@@ -99,7 +100,7 @@ DATANODE = {
         SITE,
         said("dfs.namenode.rpc-address", f"localhost:{HdfsNamenode().rpc_port}"),
         "hdfs/datanode: no disk has failed",  # it looks at its disks when it has been told whose they are
-        LIVE,
+        *NO_DATANODE,
     ),
     "no disk has failed": configured(
         "hdfs_datanode",
