@@ -22,7 +22,7 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 
-SETTLES_S = 180  # until what was started serves
+SETTLES_S = 180 + 360  # until what was started serves, and timers have repeated the jobs that failed without it
 ARRIVES_S = 180  # a session ends, a DataNode is given up, on a busy machine
 
 

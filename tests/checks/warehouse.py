@@ -25,6 +25,11 @@ def configured(line: str) -> Break:
 
 
 BREAKS = {
+    "primetime-warehouse is running": Break(  # the timer may start the job at any moment, and its failure stays
+        "systemctl stop primetime-warehouse && ! systemctl start primetime-settle",
+        "systemctl start primetime-warehouse && systemctl start primetime-settle",
+        (f"warehouse: {CONVERGED}Keep *", "warehouse/audience: finished shows are settled"),
+    ),
     "each login can run its queries": asked(
         "REVOKE EXECUTE ON FUNCTION lane.position FROM shipper", "GRANT EXECUTE ON FUNCTION lane.position TO shipper"
     ),
