@@ -86,7 +86,7 @@ JOURNALNODE = {
 }
 
 ZKFC = {
-    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", *NO_HBASE)),
+    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", DROPPED)),
     "heap has the declared size": heap("hdfs_zkfc"),
     "matches the declaration": edited("hdfs_zkfc"),
 }
