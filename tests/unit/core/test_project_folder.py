@@ -93,6 +93,12 @@ def test_a_topology_of_the_current_folder_is_found_last(tmp_path: Path, monkeypa
     assert "small" in topology.names()
 
 
+def test_names_are_listed_beside_an_unreadable_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "inventories").symlink_to("x" * 300)  # unreadable for root too
+    monkeypatch.chdir(tmp_path)
+    assert "demo" in topology.names()
+
+
 def test_a_relative_path_means_the_same_file_in_any_folder(folder: Path) -> None:
     (folder / "own.yml").write_text(SMALL.format(name="own"))
     assert topology.load("own.yml").file == topology.absolute("own.yml") == str(folder / "own.yml")
