@@ -6,6 +6,7 @@ Connections of the drivers inherit from this one. libcloud's own methods call `r
 from __future__ import annotations
 
 import copy
+import logging
 import random
 import threading
 import time
@@ -20,10 +21,10 @@ from libcloud.common.aws import AWSBaseResponse, SignedAWSConnection
 from libcloud.common.base import BaseDriver
 from libcloud.common.types import MalformedResponseError
 
-from primetime.core.errors import Problem
+from primetime.core.errors import Problem, UsageError
 from primetime.core.waiting import stretch
 from primetime.drivers.aws import call_log, query_protocol, regions
-from primetime.drivers.aws.credentials import Credentials, fixed, shared
+from primetime.drivers.aws.credentials import Credentials, CredentialSource, fixed, shared
 from primetime.drivers.aws.errors import AwsError, Faulty, NotAws, Refusal, Throttled, Unanswered, refused
 from primetime.drivers.aws.signing import Signer
 
@@ -189,6 +190,19 @@ def _never_sent(error: Exception) -> bool:
     return isinstance(error, requests.ConnectTimeout) or _root(error) == "NewConnectionError"
 
 
+def _credentials(key: str | None, secret: str | None, token: str | None) -> CredentialSource:
+    """The given credentials, or else this machine's, which may belong to another account."""
+    if key and secret:
+        return fixed(Credentials(key, secret, token))
+    if key or secret:
+        raise UsageError(f"the AWS driver's {'secret' if key else 'key'} is empty", hint="pass both, or neither")
+    if token or "" in (key, secret):
+        logging.getLogger("primetime").warning(
+            "the AWS driver's key and secret are empty, so it uses the environment, a profile or a role"
+        )
+    return shared()
+
+
 class AwsDriver:
     """Base of our AWS drivers: region, credentials, endpoint, and a connection for each thread.
 
@@ -210,7 +224,7 @@ class AwsDriver:
     ) -> None:
         """Without a key: the environment, a profile or a role. Without a host: the region's endpoint."""
         self.region_name = region or regions.configured_region()
-        self.credentials = fixed(Credentials(key, secret, token)) if key and secret else shared()
+        self.credentials = _credentials(key, secret, token)
         self.calls: list[str] = []
         self._connections = threading.local()
         where = regions.Endpoint(host, port or (443 if secure else 80), secure) if host else None

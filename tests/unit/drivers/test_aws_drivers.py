@@ -120,3 +120,21 @@ import paramiko; paramiko.SSHClient
 """
     done = subprocess.run([sys.executable, "-c", program, "plan", "--help"], cwd=REPO, capture_output=True, text=True)
     assert (done.stdout.splitlines()[-1], done.stderr) == ("False", "")
+
+
+@pytest.fixture
+def other_account(monkeypatch):
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "other")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "other")
+
+
+@pytest.mark.parametrize(("key", "secret", "empty"), [("k", "", "secret"), ("k", None, "secret"), ("", "s", "key")])
+def test_half_a_key_never_selects_other_credentials(other_account, key, secret, empty):
+    with pytest.raises(UsageError, match=f"{empty} is empty"):
+        Ec2Driver(key, secret, region="eu-central-1")
+
+
+@pytest.mark.parametrize("given", [{}, {"key": "", "secret": ""}, {"token": "session"}])
+def test_empty_credentials_select_the_environment_with_a_warning(other_account, caplog, given):
+    assert Ec2Driver(region="eu-central-1", **given).credentials.current().access_key == "other"
+    assert ("uses the environment" in caplog.text) == bool(given)
