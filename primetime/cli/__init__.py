@@ -19,7 +19,7 @@ from typing import NoReturn
 from primetime import drivers
 from primetime.cli import environment
 from primetime.cli.parser import Main, in_order
-from primetime.core import disk_space, notices, program, subprocesses, waiting
+from primetime.core import confirmation, disk_space, notices, program, subprocesses, waiting
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import process_folder
@@ -109,6 +109,7 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
             if at_end is not None:
                 at_end.append(Recorder(arguments, words).end)
         notices.listen(lambda text: console.print_error(f"primetime: {text}"))
+        confirmation.ask_with(console.ask if console.can_ask() else None)
         run = import_module(f"primetime.cli.{arguments.verb}").run
         gc.freeze()  # imported objects are permanent, so collections can skip them
         gc.enable()

@@ -123,6 +123,24 @@ class Console:
             ours = painted("primetime:", "red", sys.stderr) + " " if mark and not ours else ours + mark
             print(f"{ours}{rest}", file=sys.stderr, flush=True)
 
+    def can_ask(self) -> bool:
+        """Whether a person sees a question and can answer it: this is a terminal's foreground job, without --json."""
+        try:
+            streams = (sys.stdin, sys.stdout, sys.stderr)
+            is_terminal = all(stream and stream.isatty() for stream in streams)
+            return is_terminal and not self.as_json and os.tcgetpgrp(0) == os.getpgrp()
+        except OSError:  # not the controlling terminal, so reading does not suspend the process
+            return True
+
+    def ask(self, question: str) -> str:
+        """Read the answer to a question from the terminal. Progress pauses meanwhile."""
+        with self._one_at_a_time:
+            self._wipe()
+            print(_escaped(question), end="", file=sys.stderr, flush=True)
+            answer: str = sys.stdin.readline()
+        self._note(question + answer.strip(), is_work=False)
+        return answer
+
     def fail(self, message: str, hint: str, code: int, refusal: str = "") -> int:
         """Print the path of the log, then the error with the next step on the last line. Returns the exit code."""
         self._name_log()

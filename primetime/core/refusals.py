@@ -27,6 +27,18 @@ class Frozen(Refusal):
     code = "frozen"
 
 
+class DataProtected(Refusal):
+    """The cluster has `protect_data`, and the action would delete data or put it at risk."""
+
+    code = "data_protected"
+
+
+class NotConfirmed(Refusal):
+    """The operator was asked, and did not answer yes."""
+
+    code = "not_confirmed"
+
+
 class CheckoutBehind(Refusal, NotAsDeclared):
     """The checkout lacks the commit that was last applied."""
 

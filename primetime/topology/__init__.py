@@ -27,6 +27,7 @@ from primetime.topology import (
     ec2_cluster,
     ec2_schedule,
     flows,
+    handover,
     inheritance,
     keys,
     notify,
@@ -104,6 +105,7 @@ class Topology:
     protect_shows: bool = False  # during a show or a freeze, refuse the changes that otherwise only warn
     extends: tuple[str, ...] = field(default=(), compare=False)  # names of the topologies that it inherits from
     conflicts: tuple[Problem, ...] = field(default=(), compare=False)  # with those; they forbid applying this one
+    protect_data: bool = False  # refuse every action that would delete the data of the store or of a spool
 
     def can(self, ability: Ability) -> bool:
         """Whether the topology's provider has an ability."""
@@ -227,6 +229,8 @@ def load(name_or_path: str, fresh: bool = False) -> Topology:
     With `fresh`, `hosts_from` asks its sources again.
     """
     path = path_of(name_or_path)
+    if pinned := handover.find_pinned(str(path.absolute())):
+        return pinned
     if not _exists(path):
         others = f"choose one of {', '.join(names())}, or give the path of a file"
         hint = suggestion(path.stem, names()) or others

@@ -66,6 +66,7 @@ KEYS = (
     Key("seeded", shows.SEEDED, (LOCAL,), read=True),
     Key("keep_shows", whole(1), read=True),
     Key("protect_shows", FLAG, read=True),
+    Key("protect_data", FLAG, read=True),
     Key("polls", custom(polls.validate, "name each poll and its choices", type="object"), read=polls.read),
     Key("flows", flows.VALUE, read=lambda source: flows.read(source.data)),
     Key("partial", FLAG),
