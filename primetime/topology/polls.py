@@ -5,18 +5,22 @@ Clients can send votes for any poll and choice, so only declared ones are shown.
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from primetime.core import notices
 from primetime.core.errors import Problem
+from primetime.core.plurals import plural
 from primetime.core.poll_spec import SECRET, VISIBILITIES, PollSpec
 from primetime.core.quantities import kind
 from primetime.topology.yaml_source import Source
 
-MAX_CHOICES, MAX_LETTERS = 10, 64  # limited by the space on a screen
+MAX_CHOICES, MAX_LETTERS = 40, 64  # limited by the space on a screen
 MAX_QUESTION = 200
 KEYS = ("question", "choices", "counts", "preview")
+_FORMULA = re.compile(r"\s*(?:[=@].|[+-](?![\d.]*$))")  # to a spreadsheet; a number with a sign is none
 
 
 def validate(source: Source, value: Any) -> Iterator[Problem]:
@@ -64,11 +68,12 @@ def _validate_mapping(source: Source, name: str, poll: dict[str, Any]) -> Iterat
 
 def _validate_choices(source: Source, choices: Any, name: str, *keys: str) -> Iterator[Problem]:
     path = ("polls", name, *keys)
-    if not isinstance(choices, list | dict) or not 2 <= len(choices) <= MAX_CHOICES:
-        yield Problem(
-            f"{source.at(*path)}: {'choices of ' if keys else ''}poll {kind(name)} is {kind(choices)}",
-            f"list 2 to {MAX_CHOICES} choices, as in [a, b]",
-        )
+    hint = f"list 2 to {MAX_CHOICES} choices, as in [a, b]"
+    if not isinstance(choices, list | dict):
+        yield Problem(f"{source.at(*path)}: {'choices of ' if keys else ''}poll {kind(name)} is {kind(choices)}", hint)
+        return
+    if not 2 <= len(choices) <= MAX_CHOICES:
+        yield Problem(f"{source.at(*path)}: poll {kind(name)} has {plural(len(choices), 'choice')}", hint)
         return
     for step, choice, label in _entries(source, choices, *path):
         if not is_line(choice, MAX_LETTERS) or "\n" in choice:
@@ -78,6 +83,22 @@ def _validate_choices(source: Source, choices: Any, name: str, *keys: str) -> It
         else:
             continue
         yield Problem(f"{source.at(*path, step)}: {problem}", f"write 1 to {MAX_LETTERS} characters")
+
+
+def _warn_of_choices(source: Source, choices: Any, *path: str) -> None:
+    """No refusal, since version 0.4.0 accepted these choices."""
+    labels = set()
+    for step, choice, label in _entries(source, choices, *path):
+        warning = f"warning: {source.at(*path, step)}: poll {kind(path[1])}"
+        displayed = " ".join(unicodedata.normalize("NFC", label).split())
+        if displayed in labels:
+            notices.send(f"{warning} has {kind(displayed)} twice: give each choice a label of its own")
+        labels.add(displayed)
+        if _FORMULA.match(choice):
+            notices.send(
+                f"{warning} has the choice {kind(choice)}, which a spreadsheet reads as a formula in ballots.csv: "
+                "make it the label of a plain key, as in choices: {a: LABEL}"
+            )
 
 
 def is_line(text: str, most: int) -> bool:
@@ -97,6 +118,7 @@ def read_specs(source: Source) -> Mapping[str, PollSpec]:
     specs = {}
     for name, poll in (source.data.get("polls") or {}).items():
         choices, *keys = (poll["choices"], "choices") if isinstance(poll, dict) else (poll,)
+        _warn_of_choices(source, choices, "polls", name, *keys)
         specs[name] = PollSpec(
             {choice: label.strip() for _, choice, label in _entries(source, choices, "polls", name, *keys)},
             source.written("polls", name, "question").strip(),

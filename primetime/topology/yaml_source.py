@@ -9,6 +9,7 @@ from typing import Any
 
 import yaml
 
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError, joined, prefixed
 from primetime.core.text_files import read_text
 from primetime.topology import yaml_traps
@@ -19,6 +20,7 @@ _TEXT = "tag:yaml.org,2002:str"
 _FAST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _DEEP = 50
 _UNNAMED = "<unicode string>"  # the name in the marks of both parsers
+_FREE_TEXT = ("polls", "title", "tags", "env", "reason", "owner")  # keys of topologies and of exceptions
 
 
 @dataclass(frozen=True)
@@ -88,6 +90,7 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
         found = list(_problems(root, where, text)) if root else []
         if found:
             raise UsageError(joined(found))
+        _warn_of_cut_texts(root, where, text)
         return Source(where, loader.construct_document(root) if root else None, root)
     except yaml.YAMLError as error:
         raise UsageError(prefixed(f"{where}", _not_yaml(error, text))) from error
@@ -109,6 +112,14 @@ def _composed(text: str, name: str) -> tuple[Any, yaml.Node | None]:
     loader = yaml.SafeLoader(text)
     loader.name = name
     return loader, loader.get_single_node()
+
+
+def _warn_of_cut_texts(root: yaml.Node | None, where: str, text: str) -> None:
+    """No refusal, since version 0.4.0 accepted these files. After other values, `#word` is an ordinary comment."""
+    pairs = (pair for node in _nodes(root) if isinstance(node, yaml.MappingNode) for pair in node.value)
+    for node in (node for key, value in pairs if key.value in _FREE_TEXT for node in _nodes(value)):
+        if isinstance(node, yaml.ScalarNode) and (problem := yaml_traps.cut_text(text, node)):
+            notices.send(f"warning: {where}{_position(node.start_mark)}: {problem}")
 
 
 def _culprit(root: yaml.Node | None) -> str:

@@ -1,4 +1,4 @@
-"""Detects text that YAML reads differently than people: octal and sexagesimal numbers, decimal commas, odd spaces."""
+"""Detects text that YAML reads differently than people: octal numbers, decimal commas, odd spaces, `#` and `&`."""
 
 from __future__ import annotations
 
@@ -37,6 +37,22 @@ def number(node: yaml.ScalarNode) -> Problem | None:
         value = yaml.SafeLoader("").construct_yaml_int(node)
         return Problem(f"{text} is {value} to YAML, where a leading 0 means octal", f"write {digits.lstrip('0') or 0}")
     return None
+
+
+def cut_text(text: str, node: yaml.ScalarNode) -> Problem | None:
+    """Why YAML drops a part of unquoted text, as of `Symphony #5` or `&ME live`; None if it does not."""
+    if node.style:
+        return None
+    lines = [*text.splitlines(), ""]
+    comment = re.match(r" (#[^\s#]\S*)", lines[node.end_mark.line][node.end_mark.column :])
+    anchor = re.match(r"&(\S+)", lines[node.start_mark.line][node.start_mark.column :])
+    if comment:
+        cause, hint = f"{comment[1]} begins a comment", "put the text in quotes, or a space after #"
+    elif anchor and f"*{anchor[1]}" not in text:
+        cause, hint = f"{anchor[0]} is an anchor", "put the text in quotes"
+    else:
+        return None
+    return Problem(f"{cause} to YAML, so the text is only {node.value!r}", hint)
 
 
 def comma(text: str, key: yaml.Node) -> str:

@@ -79,8 +79,8 @@ def test_votes_without_a_valid_token_are_shown_as_a_number_beside_the_others(mon
     ("polls", "says"),
     [
         ("[final]", "t.yml:7:8: polls is a list: name each poll and its choices, as in {final: [a, b]}"),
-        ("{final: a}", "t.yml:7:16: poll 'final' is 'a': list 2 to 10 choices, as in [a, b]"),
-        ("{final: [a]}", "t.yml:7:16: poll 'final' is a list: list 2 to 10 choices, as in [a, b]"),
+        ("{final: a}", "t.yml:7:16: poll 'final' is 'a': list 2 to 40 choices, as in [a, b]"),
+        ("{final: [a]}", "t.yml:7:16: poll 'final' has 1 choice: list 2 to 40 choices, as in [a, b]"),
         ("{final: [a, [b]]}", "t.yml:7:20: a choice of poll 'final' is a list: write 1 to 64 characters"),
     ],
 )

@@ -6,6 +6,7 @@ import re
 
 import pytest
 
+from primetime.core import notices
 from primetime.core.brand import contrast
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
@@ -40,7 +41,7 @@ def test_texts_are_read_as_they_are_written(text, spec):
     ("text", "problem"),
     [
         ("{a: Anna, b: Ben}", "write labels as in choices"),
-        ("{question: Who}", "list 2 to 10 choices"),
+        ("{question: Who}", "list 2 to 40 choices"),
         ("{choices: {a: Anna, b: }}", "the label of 'b'"),
         ("{choices: [a, b], counts: [public]}", "secret, live, after_close"),
         ("{choices: [a, b], question: [x]}", "one line"),
@@ -49,6 +50,31 @@ def test_texts_are_read_as_they_are_written(text, spec):
 def test_a_mistake_is_refused_with_its_cause(text, problem):
     with pytest.raises(UsageError, match=problem):
         demo_with(f"polls:\n  final: {text}\n")
+
+
+POLL = "polls:\n  final:\n    choices:\n      a: Zoë\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "warning"),
+    [
+        (f"{POLL}      b: Ben\n    question: 🎤 Who is #1 tonight?", "#1 begins a comment .* only '🎤 Who is'"),
+        (f"{POLL}      b: Symphony #9\r\n", "only 'Symphony'"),
+        (f"{POLL}      b: &ME live", "&ME is an anchor .* only 'live'"),
+        ("brand:\n  title: The #1 Show", "only 'The'"),
+        (f"{POLL}      b: Zoe\u0308", "has 'Zoë' twice"),
+        ("polls: {final: [a, b, a]}", "has 'a' twice"),
+        (f"{POLL}      =1+1: Two", "as a formula"),
+        ("polls: {final: [a, '@SUM(A1)']}", "as a formula"),
+        (f"{POLL}      b: 'No #9' #quoted\n      c: C# # note\n      d: =1+1  #note\n      '-1': Less", ""),
+        (f"{POLL}      b: &ben Ben\n    question: *ben\nprotect_shows: true #note", ""),
+    ],
+)
+def test_text_that_would_be_misread_loads_with_a_warning(text, warning, monkeypatch):
+    sent = set()
+    monkeypatch.setattr(notices, "send", sent.add)
+    demo_with(text)
+    assert len(sent) == bool(warning) and all(re.match(rf"warning: t.yml:\d+:\d+: .*{warning}", line) for line in sent)
 
 
 def test_the_comments_of_init_become_a_brand_and_a_poll():
