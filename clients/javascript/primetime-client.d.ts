@@ -32,7 +32,7 @@ export interface Options {
   prefix?: string
   /** How long a request may take on an open connection: 5000 when left out. */
   timeoutMs?: number
-  /** The viewer's token, or a function that brings one: called first, and again when a collector answers 401. */
+  /** The viewer's token, or a function that fetches one: called first, before the token ends, and after a 401. */
   token?: string | (() => string | Promise<string>)
 }
 

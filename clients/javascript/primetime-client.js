@@ -1,8 +1,5 @@
-// A client for primetime's collectors, for browsers: keeps each event until a collector has acknowledged it, also when
-// the page is closed meanwhile. One file without dependencies: copy it. docs/develop/clients.md says why it does what it does.
-//
-//   const client = new PrimetimeClient(["https://collector.example"])
-//   client.send({ show: "quiz-20261121", pos_ms: 10500, user: "u1", type: "vote", data: { poll: "q1", choice: "a" } })
+// A browser client for primetime's collectors: keeps each event until a collector has acknowledged it, also when the
+// page is closed. See docs/develop/clients.md, and primetime-client.d.ts for the public methods.
 
 const MAX_BATCH = 100 // events in one request
 const MAX_BODY = 60000 // bytes: browsers let a closing page send 64 KiB
@@ -11,6 +8,7 @@ const TIMEOUT_MS = 5000 // a collector answers within 2 s, if only with 503
 const CONNECTING = 3 // times as long for a request that may have to connect first: in a crowd, TLS handshakes queue
 const FIRST_PAUSE_MS = 250, LAST_PAUSE_MS = 30000
 const IDLE_MS = 1000 // between looks for what other pages have left
+const RENEW_MS = 120000, EXPIRING_MS = 20000 // before a token ends
 const REFUSED = [400, 413] // it is the events' fault: sending the same again cannot help. Everything else is tried again.
 const ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
@@ -24,9 +22,7 @@ export function newId(now = Date.now()) {
 }
 
 export class PrimetimeClient {
-  // `storage` keeps the events: localStorage unless said otherwise. Its keys are `<prefix>:<id>`, and
-  // `<prefix>-parked:<id>` for what collectors refuse.
-  // `token`: the viewer's, or a function that brings one, where collectors ask for it.
+  // The keys in `storage` are `<prefix>:<id>`, and `<prefix>-parked:<id>` for refused events.
   constructor(collectors, { storage = pageStorage(), prefix = "primetime", timeoutMs = TIMEOUT_MS, token } = {}) {
     if (!collectors.length) throw new Error("a client needs the address of a collector, for example https://collector.example")
     this.urls = [collectors].flat().map((collector) => collector.replace(/\/$/, "") + "/events")
@@ -35,7 +31,9 @@ export class PrimetimeClient {
     this.locks = globalThis.navigator?.locks
     this.timeoutMs = timeoutMs
     this.token = token
-    this.pass = null // the token in use, until a collector refuses it
+    this.pass = null // the token in use
+    this.askedMs = 0 // when `token` was called
+    this.skewMs = 0 // the collector's clock minus the phone's
     this.connected = false // whether the last request was answered
     this.most = MAX_BATCH // events in the next request
     this.roof = MAX_BATCH // above it, `most` grows slowly: a request of that many has timed out
@@ -54,8 +52,6 @@ export class PrimetimeClient {
     this.running = this.run()
   }
 
-  // Keeps an event and has it sent; its id. The id is made here unless the event has one, and never changes.
-  // Throws when the event cannot be kept. Once it is, it is delivered, or `trouble` says why it is not.
   send(event) {
     const kept = { id: null, ...event }
     kept.id ??= newId()
@@ -67,7 +63,6 @@ export class PrimetimeClient {
     return kept.id
   }
 
-  // The same, and resolves when a collector has acknowledged it. Rejects when it is refused.
   save(event) {
     return new Promise((resolve, reject) => {
       const kept = { id: null, ...event }
@@ -82,22 +77,18 @@ export class PrimetimeClient {
     })
   }
 
-  // Events that no collector has acknowledged yet, oldest first, parked ones not counted.
   waiting() {
     return this.outbox.waiting()
   }
 
-  // Events that were refused, each alone: [{ event, reason }].
   parked() {
     return this.outbox.parked()
   }
 
-  // The same, and forgets them: what is still wanted is mended and sent anew.
   takeParked() {
     return this.outbox.takeParked()
   }
 
-  // Why something that `send` took is not on a collector's disk, or may be lost before it is; null when all is well.
   get trouble() {
     const [first] = this.stubborn.values()
     return this.failure ?? (first ? `${this.stubborn.size} of the events cannot be delivered: ${first.reason}` : this.outbox.trouble())
@@ -107,21 +98,19 @@ export class PrimetimeClient {
     this.failure = seen // programs forget what they have shown
   }
 
-  // Connects at some moment within so long, for what is sent in the next minutes: a crowd's handshakes take the collectors
-  // more time than its events do.
+  // A crowd's handshakes take the collectors more time than its events.
   async connect(withinMs = 60000) {
     await new Promise((resolve) => setTimeout(resolve, Math.random() * withinMs))
     await fetch(this.urls[0].replace(/events$/, "live")).catch(() => {}) // an event will say what is wrong
   }
 
-  // Connects within 20 s and stays connected, until `keepWarm(false)`. Browsers close an idle connection after 30 to 300 s.
+  // Browsers close an idle connection after 30 to 300 s.
   keepWarm(on = true) {
     clearTimeout(this.warming)
     const after = (ms) => (this.warming = setTimeout(() => (this.connect(0), after(15000 + Math.random() * 10000)), ms))
     if (on && !this.closed) after(Math.random() * 20000)
   }
 
-  // Stops sending. What waits stays in the storage, for the next client.
   close() {
     this.closed = true
     this.keepWarm(false)
@@ -160,6 +149,7 @@ export class PrimetimeClient {
   async step(shared) {
     this.idle = this.fresh = false
     this.outbox.tidy()
+    this.renewToken()
     const batch = this.batch(shared)
     if (!batch.length) {
       if (!this.stubborn.size) this.failure = null
@@ -181,6 +171,19 @@ export class PrimetimeClient {
     this.saving.get(event)?.(new Error(`${answer.status} ${answer.said}`))
     this.stubborn.delete(key)
     return 0
+  }
+
+  // A collector may acknowledge a vote with an ended token, and not count it. performance.now() stops while a phone sleeps.
+  renewToken() {
+    const leftMs = 1000 * /^v1\.(\d+)/.exec(this.pass)?.[1] - Date.now() - this.skewMs
+    if (typeof this.token !== "function") return
+    if (leftMs < EXPIRING_MS) this.pass = null
+    else if (leftMs < Math.min(RENEW_MS, Date.now() - this.askedMs)) this.fetchToken().then((pass) => (this.pass = pass), () => {})
+  }
+
+  async fetchToken() {
+    this.askedMs = Date.now()
+    return typeof this.token === "function" ? this.token() : this.token
   }
 
   // What to send next: events that failed alone only when there are no others, and alone again.
@@ -247,13 +250,14 @@ export class PrimetimeClient {
     const over = new Promise((_, reject) => patience.signal.addEventListener("abort", reject))
     over.catch(() => {})
     try {
-      if (!this.pass) this.pass = await Promise.race([typeof this.token === "function" ? this.token() : this.token, over])
+      if (!this.pass) this.pass = await Promise.race([this.fetchToken(), over])
       let answer = await fetch(this.address(), request)
       // A redirect may have made a GET of it, whose 204 says nothing of the events.
       if (answer.redirected && answer.status === 204) answer = await fetch(answer.url, { ...request, redirect: "error" })
       const said = answer.status === 204 ? "" : (await answer.text()).trim().slice(0, 300)
       this.connected = true
       if (answer.status === 401) this.pass = null
+      if (answer.status === 204) this.skewMs = Date.parse(answer.headers.get("Date")) - Date.now() || 0
       return { status: answer.status, said, retryAfterMs: 1000 * Number(answer.headers.get("Retry-After")) || 0 }
     } catch (error) {
       this.connected = false

@@ -9,6 +9,8 @@ export interface Poll {
   /** "closing" is the grace period, in which votes on their way still count. */
   state: "unopened" | "open" | "closing" | "closed" | "final"
   final: boolean
+  /** Grows with each correction of the window and each new round. Collectors before 0.5.0 omit it. */
+  revision?: number
   opened_ms: number | null
   closed_ms: number | null
   /** Choice → voters; null while the counts are secret or unknown. */
@@ -22,11 +24,13 @@ export interface FollowOptions {
   token?: string
   /** The mean time between requests: 2000 when left out. */
   everyMs?: number
+  /** Goes on after a final result, to see the next round. */
+  allRounds?: boolean
   /** Called with the reason of each failed request. The next one follows by itself. */
   onTrouble?: (reason: string) => void
 }
 
-/** Calls `onPoll` with each answer until the result is final. The state never goes back. Returns a function that stops it. */
+/** Calls `onPoll` with each answer until the result is final. The state goes back only with a new `revision`. Returns a function that stops it. */
 export declare function followPoll(
   collectors: string | readonly string[],
   show: string,

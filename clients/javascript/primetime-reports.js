@@ -80,8 +80,9 @@ export class ClientReports {
         client.pass ||= pass
       }
       const { pass } = client
-      const { status } = await fetch(client.address(), { method: "POST", body, keepalive: true, signal: patience.signal })
+      const { status, headers } = await fetch(client.address(), { method: "POST", body, keepalive: true, signal: patience.signal })
       if (status === 401 && client.pass === pass) client.pass = null
+      if (status === 204) client.skewMs = Date.parse(headers.get("Date")) - Date.now() || 0
       return status
     } catch {
       return 0

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import email.utils
 import http.client
 import io
 import json
@@ -35,6 +36,7 @@ TIMEOUT_S = 5.0  # a collector answers within 2 s, if only with 503
 CONNECTING = 3  # times as long for a TLS handshake: in a crowd they queue
 FIRST_PAUSE_S, LAST_PAUSE_S = 0.25, 30.0
 GIVEN_UP_S = 300.0  # after which a call of `token` that has not returned is made again
+RENEW_S, EXPIRING_S = 120.0, 20.0  # before a token ends: the next one is fetched, and this one is no longer sent
 REFUSED = (400, 413)  # it is the events' fault: sending the same again cannot help. Everything else is tried again.
 POLL_STATES = ("unopened", "open", "closing", "closed", "final")
 OLD_POLL_MS = 5000  # an older answer means that this collector has lost its stores
@@ -56,6 +58,7 @@ class _Answer(NamedTuple):
     said: str
     retry_after_s: float = 0.0
     timed_out: bool = False
+    date: str = ""  # the header
 
     @property
     def reason(self) -> str:
@@ -74,7 +77,7 @@ class Client:
     """`send` returns when the event is on this disk; a thread of its own takes it from there to a collector.
 
     `outbox` is an SQLite file. One client at a time uses it; after a crash the next one goes on with what is in it.
-    `token`, where collectors ask for one: called first, and again when a collector answers 401.
+    `token`, where collectors ask for one: called first, before the token ends, and after a 401.
     """
 
     def __init__(
@@ -91,6 +94,7 @@ class Client:
         self._timeout_s = timeout_s
         self._token, self._pass = token, ""
         self._asked_s = 0.0  # when `token` was called
+        self._skew_s = 0.0  # the collector's clock minus this machine's
         self._said: list[str | Exception] | None = None  # what it has said since; None: it is not being called
         self._outbox = _Outbox(outbox)
         self._changed = threading.Condition()
@@ -217,6 +221,7 @@ class Client:
     def _step(self) -> float | None:
         """Send one batch; how long to wait before the next one, None when there was nothing to send."""
         self._outbox.tidy()
+        self._renew_token()
         batch = self._outbox.oldest(self._most, MAX_BODY, self._stubborn) or self._overdue()
         if not batch:
             if not self._stubborn:
@@ -290,14 +295,28 @@ class Client:
         alone = self._stubborn.get(batch[0][0]) if len(batch) == 1 else None
         patience_s = self._timeout_s * min(8, 2 ** (alone.tries if alone else 0))
         if self._token and not self._pass:
-            self._pass = self._new_pass(self._token)
+            self._pass = self._wait_for_token(self._token)
         answer = self._lines[0].post(b"[" + b",".join([event for _, event in batch]) + b"]", patience_s, self._pass)
         if answer.status == 401:
             self._pass = ""
+        elif answer.status == 204 and (date := email.utils.parsedate_tz(answer.date)):
+            self._skew_s = email.utils.mktime_tz(date) - time.time()
         return answer
 
-    def _new_pass(self, token: Callable[[], str]) -> str:
-        """What `token` returns. It has a thread of its own, since it may wait for a server that never answers."""
+    def _renew_token(self) -> None:
+        """Replace the token before it ends: a collector may acknowledge a vote with an ended one, and not count it."""
+        if self._pass and self._said:
+            renewed, self._said = self._said[0], None
+            self._pass = renewed if isinstance(renewed, str) else self._pass
+        if self._token and (ends := re.match(r"v1\.(\d+)", str(self._pass))):
+            left_s = int(ends[1]) - time.time() - self._skew_s  # the monotonic clock stops while a machine sleeps
+            if left_s < EXPIRING_S:
+                self._pass, self._said = "", None
+            elif left_s < min(RENEW_S, time.monotonic() - self._asked_s):  # so each try waits for half of the rest
+                self._call_token(self._token)
+
+    def _call_token(self, token: Callable[[], str]) -> list[str | Exception]:
+        """Call `token` in a thread, since its server may never answer. Returns the list that gets its result."""
         if self._said is None or time.monotonic() > self._asked_s + GIVEN_UP_S:
             said: list[str | Exception] = []
 
@@ -311,7 +330,10 @@ class Client:
 
             self._said, self._asked_s = said, time.monotonic()
             threading.Thread(target=ask, name="primetime-token", daemon=True).start()
-        answer = self._said
+        return self._said
+
+    def _wait_for_token(self, token: Callable[[], str]) -> str:
+        answer = self._call_token(token)
         with self._changed:
             self._changed.wait_for(lambda: self._closed or bool(answer), self._timeout_s * CONNECTING)
         if not answer:
@@ -336,15 +358,17 @@ def follow_poll(
     *,
     token: str = "",
     every_s: float = 2.0,
+    all_rounds: bool = False,
     on_trouble: Callable[[str], object] = lambda reason: None,
 ) -> Iterator[dict[str, Any]]:
-    """Yield the answers of GET /polls/SHOW/POLL until the result is final. The state never goes back.
+    """Yield the answers of GET /polls/SHOW/POLL until the result is final, or with `all_rounds` for ever.
 
-    `token` is a read token, for secret counts. A failed request goes to `on_trouble`, and is repeated.
+    The state goes back only with a new `revision`. `token` is a read token, for secret counts. A failed request goes
+    to `on_trouble`, and is repeated.
     """
     path = f"/polls/{show}/{urllib.parse.quote(poll, safe='')}"
     urls = [address.rstrip("/") + path for address in ([collectors] if isinstance(collectors, str) else collectors)]
-    failures = reached = 0
+    failures, reached = 0, (0, 0)
     while True:
         request = urllib.request.Request(urls[0], headers={"Authorization": f"Bearer {token}"} if token else {})
         try:
@@ -352,15 +376,16 @@ def follow_poll(
                 answer = json.load(response)
             state, failures = POLL_STATES.index(answer["state"]), 0
         except (OSError, ValueError, KeyError, TypeError, http.client.HTTPException) as error:
-            failures += 1
+            is_unopened = getattr(error, "code", 0) == 404  # a list of choices is 404 until it opens
+            answer, failures = None, 0 if is_unopened else failures + 1
             on_trouble(f"{urls[0]}: {error}")
         else:
-            if state >= reached:
-                reached = state
+            if (progress := (answer.get("revision", 0), state)) >= reached:
+                reached = progress
                 yield answer
-            if answer["final"]:
-                return
-        if failures or answer["age_ms"] > OLD_POLL_MS:
+                if answer["final"] and not all_rounds:
+                    return
+        if not answer or answer["age_ms"] > OLD_POLL_MS:
             urls.append(urls.pop(0))
         time.sleep(max(every_s * random.uniform(0.75, 1.25), _pause_s(failures) if failures else 0))
 
@@ -411,7 +436,8 @@ class _Line:
             if not answer.isclosed() or answer.will_close:
                 self._forget()
             seconds = float(after) if re.fullmatch("[0-9]{1,9}", after) else 0.0
-            return _Answer(answer.status, f"{said} (it leads to {where})" if where else said, seconds)
+            said += f" (it leads to {where})" if where else ""
+            return _Answer(answer.status, said, seconds, date=answer.headers.get("Date", ""))
 
 
 def _connection(url: str, timeout_s: float) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:

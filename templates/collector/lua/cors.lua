@@ -23,7 +23,7 @@ function M.headers()
     local origin = allowed()
     if not origin then return end
     ngx.header["Access-Control-Allow-Origin"] = origin
-    ngx.header["Access-Control-Expose-Headers"] = "Retry-After"
+    ngx.header["Access-Control-Expose-Headers"] = "Retry-After, Date" -- clients renew tokens by this clock
 end
 
 -- Responds to a preflight request for `method` and returns true. Returns nil for any other request.

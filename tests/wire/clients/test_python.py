@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import random
 import signal
@@ -13,9 +14,11 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from itertools import islice
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from urllib.error import HTTPError
 
 import pytest
 
@@ -236,6 +239,50 @@ def test_an_expired_token_is_replaced(tmp_path: Path) -> None:
         event_id = client.send(an_event(1))
         assert client.flush(60), client.trouble
         assert (ids(identities(server)), tokens) == ([event_id], [])
+
+
+@pytest.mark.parametrize("skew_s", [0, -3600, 3600])
+def test_a_token_is_renewed_before_it_ends_without_a_401(tmp_path, skew_s):
+    module, slept_s, tokens = load(), 0, []
+    module.time = SimpleNamespace(
+        time=lambda: time.time() + skew_s + slept_s, monotonic=lambda: time.monotonic() + slept_s, time_ns=time.time_ns
+    )
+
+    def token():
+        tokens.append(viewer_token("first", SHOW, "u1", 900 + slept_s))
+        return tokens[-1]
+
+    with (
+        collector(tokens="marked") as server,
+        module.Client([address(server)], str(tmp_path / "outbox.db"), token=token) as client,
+    ):
+        for _ in range(2):
+            client.save(an_event(1)).result(60)
+        assert len(tokens) == 1
+        slept_s = 790
+        wait_for(lambda: tokens[1:] == [client._pass], "a renewal while idle")
+        slept_s = 5000
+        client.save(an_event(1)).result(60)
+        assert tokens[2:] == [client._pass]
+
+
+def test_a_follower_keeps_its_interval_before_the_opening_and_sees_corrections(monkeypatch):
+    module, pauses = load(), []
+    answers = [None] * 9 + [(0, "closed"), (0, "open"), (1, "open"), (0, "final"), (1, "final"), (2, "open")]
+
+    def urlopen(request, timeout):
+        if not (answer := next(script)):
+            raise HTTPError(request.full_url, 404, "Not Found", {}, None)
+        revision, state = answer
+        return io.StringIO(json.dumps({"revision": revision, "state": state, "final": state == "final", "age_ms": 0}))
+
+    monkeypatch.setattr(module.urllib.request, "urlopen", urlopen)
+    module.time = SimpleNamespace(sleep=pauses.append)
+    for all_rounds, more in ((False, []), (True, ["open"])):
+        script = iter(answers)
+        polls = islice(module.follow_poll(["http://collector.example"], SHOW, "final", all_rounds=all_rounds), 4)
+        assert [poll["state"] for poll in polls] == ["closed", "open", "final", *more]
+    assert max(pauses) <= 2.5
 
 
 def test_a_long_request_can_be_cancelled() -> None:

@@ -43,7 +43,7 @@ def test_a_page_of_a_declared_origin_can_send_events_and_read_the_answer(server:
     sent = event()
     answer = server.request("POST", "/events", compact([sent]), Origin=ORIGIN)
     assert (answer.status, answer.headers["Access-Control-Allow-Origin"]) == (204, ORIGIN)
-    assert (answer.headers["Vary"], answer.headers["Access-Control-Expose-Headers"]) == ("Origin", "Retry-After")
+    assert (answer.headers["Vary"], answer.headers["Access-Control-Expose-Headers"]) == ("Origin", "Retry-After, Date")
     assert server.stored()[-1] == compact(sent)
 
 
