@@ -34,7 +34,7 @@ def nothing(cli: Cli) -> None:
 class Fault:
     """`how` breaks it, on the hosts of `cluster`, a fixture. Then its runbook's commands are run, after what that asks
     somebody to do by hand; those with the word SEGMENT for each of `segments`. `after` takes away what only the test
-    has made."""
+    has made. The `other_alerts` fire and end with `alert`."""
 
     alert: str
     how: Step
@@ -42,16 +42,21 @@ class Fault:
     segments: Callable[[Cli], list[str]] = lambda cli: []
     after: Step = nothing
     cluster: str = "watched"
+    other_alerts: tuple[str, ...] = ()
+
+    @property
+    def alerts(self) -> tuple[str, ...]:
+        return (self.alert, *self.other_alerts)
 
 
-def stopped(alert: str, service: str, *nodes: str) -> Fault:
+def stopped(alert: str, service: str, *nodes: str, other_alerts: tuple[str, ...] = ()) -> Fault:
     """A service that does not run."""
 
     def stop(cli: Cli) -> None:
         for node in nodes:
             cli.ssh(node, "systemctl", "stop", service)
 
-    return Fault(alert, stop)
+    return Fault(alert, stop, other_alerts=other_alerts)
 
 
 # A text as long as nine tenths of its memory: the user that may load others makes one that may write.
@@ -178,8 +183,7 @@ def leave_a_show_unsettled(cli: Cli) -> None:
 
 FIRED = (
     stopped("TargetDown", "primetime-base-exporter", "redis-1"),
-    stopped("EndpointSilent", "primetime-collector", "collector-1"),
-    stopped("ShowSoon", "primetime-collector", "collector-1"),
+    stopped("EndpointSilent", "primetime-collector", "collector-1", other_alerts=("ShowSoon",)),
     stopped("QuorumThin", "primetime-zookeeper", "side-1"),
     Fault("SpoolOld", leave_an_event),
     Fault("SpoolFilling", fill_the_spool),
@@ -192,12 +196,10 @@ FIRED = (
     Fault("ShowsUnsettled", leave_a_show_unsettled),
     Fault("RedisNearlyFull", fill_redis, by_hand=give_redis_more),
     Fault("DiskFullSoon", disk.fill, by_hand=disk.make_room, after=disk.take_away),
-    stopped("RegionServerDead", "primetime-hbase-regionserver", "store-1"),
-    stopped("RegionsUnavailable", "primetime-hbase-regionserver", "store-1"),
-    stopped("BlocksUnderReplicated", "primetime-hdfs-datanode", "side-2"),
-    stopped("DataNodeDead", "primetime-hdfs-datanode", "side-1"),
+    stopped("RegionServerDead", "primetime-hbase-regionserver", "store-1", other_alerts=("RegionsUnavailable",)),
+    stopped("BlocksUnderReplicated", "primetime-hdfs-datanode", "side-2", other_alerts=("DataNodeDead",)),
     Fault("CertificateExpiring", let_a_certificate_run_out, cluster="signed"),
     Fault("CertificateExpiring", let_a_collector_s_run_out, cluster="signed"),
     stopped("BlocksMissing", "primetime-hdfs-datanode", "store-1", "side-1", "side-2"),
 )
-NAMES = {fault.alert for fault in FIRED}
+NAMES = {alert for fault in FIRED for alert in fault.alerts}

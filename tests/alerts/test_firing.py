@@ -41,14 +41,19 @@ def firing(cli: Cli) -> set[str]:
         return {alert["labels"]["alertname"] for alert in json.load(answer)}
 
 
-def run_the_runbook(cli: Cli, fault: Fault) -> None:
+def wait_until_told(cli: Cli, fault: Fault, status: str) -> None:
+    expected = {(alert, status) for alert in fault.alerts}
+    wait_for(lambda: expected <= set(told(cli)), f"the notifications {expected}", ARRIVES_S)
+
+
+def run_the_runbooks(cli: Cli, fault: Fault) -> None:
     """What looks may find it broken; what mends has to work, and what it says at its end to be good."""
-    page = f"docs/runbooks/{fault.alert}.md"
-    for verb, *words in commands("console", page):
+    pages = [f"docs/runbooks/{alert}.md" for alert in fault.alerts]
+    for verb, *words in (line for page in pages for line in commands("console", page)):
         assert cli.run(verb, *words, check=False).returncode != 2, (verb, words)
     segments = fault.segments(cli)
     fault.by_hand(cli)
-    for words in commands("sh", page):
+    for words in (line for page in pages for line in commands("sh", page)):
         for segment in segments if "SEGMENT" in words else [""]:
             mend(cli, [word.replace("SEGMENT", segment) for word in words])
 
@@ -77,9 +82,9 @@ def test_an_alert_arrives_and_its_runbook_resolves_it(request: pytest.FixtureReq
     watched.ssh(WATCH, "rm", "-f", TOLD)
     try:
         fault.how(watched)
-        wait_for(lambda: (fault.alert, "firing") in told(watched), f"{fault.alert} arrives", ARRIVES_S)
-        run_the_runbook(watched, fault)
-        wait_for(lambda: (fault.alert, "resolved") in told(watched), f"word that {fault.alert} is over", ARRIVES_S)
-        wait_for(lambda: fault.alert not in firing(watched), f"{fault.alert} is over everywhere", ARRIVES_S)
+        wait_until_told(watched, fault, "firing")
+        run_the_runbooks(watched, fault)
+        wait_until_told(watched, fault, "resolved")
+        wait_for(lambda: firing(watched).isdisjoint(fault.alerts), f"the end of {fault.alerts}", ARRIVES_S)
     finally:
         fault.after(watched)

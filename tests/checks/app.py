@@ -1,16 +1,14 @@
 """How to make the checks of an app's hosts fail. Its sample app is deployed there, in slot blue."""
 
-from tests.checks.breaking import CONVERGED, Break, changed, closed, mode, stopped
+from tests.checks.breaking import CONVERGED, Break, changed, closed, mode, outage
 
 FRONT = "/etc/primetime/app/web.cfg"
 WRITTEN = f"app/web: {CONVERGED}Write the proxy's configuration for web"
 LOADED = f"app/web: {CONVERGED}Load the proxy's changed configuration"
 SERVES = f"app/web: {CONVERGED}Let the recorded release serve web"
-# Nothing else serves the app, and others look at it.
-NOTICED = ("*: balancer: forwards to the app", "*: nagios: listening services are reported as ok")
 
 WORKER = {
-    "jobs listens on port 8119": Break(closed(8119), "systemctl restart primetime-app-jobs"),
+    "jobs listens on port 8119": outage(closed(8119), "systemctl restart primetime-app-jobs"),
     "matches the declaration": changed(
         "/etc/primetime/app/jobs.toml",
         "$ a # by hand",
@@ -20,8 +18,7 @@ WORKER = {
 }
 
 WEB = {
-    "primetime-app-web is running": stopped("app/web", "primetime-app-web", *NOTICED),
-    "http listens on port 8100": Break(closed(8100), "systemctl restart primetime-app-web", NOTICED),
+    "http listens on port 8100": outage(closed(8100), "systemctl restart primetime-app-web"),
     "the deployed release is active": Break(
         "systemctl stop primetime-app-web-blue", "systemctl start primetime-app-web-blue", (SERVES,)
     ),

@@ -10,7 +10,7 @@ import importlib
 import shlex
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from primetime.core.paths import REPO
@@ -47,12 +47,15 @@ class Break:
 
     `also` are the declared consequences, `role: promise` on the same host or `node: role: promise`, with * for any
     text: what cannot be kept either, or not for a while. Keep it minimal.
+
+    An outage stops or halts a daemon, or closes its port. It declares no consequences, since they depend on its length.
     """
 
     how: Way
     mend: Way
     also: tuple[str, ...] = ()
     drop_in: tuple[str, DropIn] | None = None  # with its service, if `how` does nothing else
+    is_outage: bool = False
 
 
 def way(promise: Check) -> Break | None:
@@ -81,7 +84,7 @@ def table(group: str) -> Mapping[str, Break]:
 def generic(promise: Check) -> Break | None:
     """Stop, disable, close: the same for each service and endpoint."""
     if promise.function.__name__ == "test_is_running":
-        return stopped(promise.role, promise.given["service"])
+        return stopped(promise.given["service"])
     if promise.function.__name__ == "test_is_enabled":
         service = promise.given["service"]
         kept = f"{promise.role}: {CONVERGED}Keep *"
@@ -97,13 +100,21 @@ def generic(promise: Check) -> Break | None:
     endpoint = promise.given.get("endpoint") or promise.given.get("elected")
     if endpoint and endpoint.transport == "tcp":
         # the kernel takes the listening socket away, and the process goes on without it; UDP's it would leave bound
-        return Break(closed(endpoint.port), f"systemctl restart {unit(promise.group)}")
+        return outage(closed(endpoint.port), f"systemctl restart {unit(promise.group)}")
     return None
 
 
-def stopped(role: str, service: str, *also: str) -> Break:
-    """Stop a service; what follows from it within its own role `verify` tells by itself."""
-    return Break(f"systemctl stop {service}", f"systemctl start {service}", (f"{role}: {CONVERGED}Keep *", *also))
+def outage(how: Way, mend: Way) -> Break:
+    return Break(how, mend, is_outage=True)
+
+
+def stopped(service: str) -> Break:
+    return outage(f"systemctl stop {service}", f"systemctl start {service}")
+
+
+def halted(group: str, then: str = NOTHING, mend: str = "kill -CONT $PID") -> Break:
+    """Halt a service's main process, and `then` run a command."""
+    return replace(process(group, f"kill -STOP $PID; {then}", mend), is_outage=True)
 
 
 def closed(port: int) -> str:
@@ -230,9 +241,9 @@ def commanded(service: str, edit: str, *also: str, files: str = "true") -> Break
     return overridden(service, lines, *also, files=files)
 
 
-def moved(service: str, port: int, *also: str) -> Break:
+def moved(service: str, port: int) -> Break:
     """Restart a server on another port: one in Go ends when the kernel takes its socket away, and is soon up again."""
-    return commanded(service, f"s/:{port}$/:{port + 10_000}/; s/:{port} /:{port + 10_000} /", UNDECLARED, *also)
+    return replace(commanded(service, f"s/:{port}$/:{port + 10_000}/; s/:{port} /:{port + 10_000} /"), is_outage=True)
 
 
 def configured(group: str, file: str, edit: str, *also: str) -> Break:

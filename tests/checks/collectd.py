@@ -1,6 +1,6 @@
 """How to make the checks of collectd and its agents fail."""
 
-from tests.checks.breaking import CONVERGED, Break, changed, overridden, stopped
+from tests.checks.breaking import CONVERGED, Break, changed, overridden
 
 PROGRAM = "/opt/primetime/collectd-receiver/receiver"
 AGENT_CONFIG = "/etc/primetime/collectd-agent/agent.conf"
@@ -20,9 +20,6 @@ ARRIVING = (
 )
 
 RECEIVER = {
-    "primetime-collectd-receiver is running": stopped(
-        "collectd/receiver", "primetime-collectd-receiver", "collectd/receiver: *"
-    ),
     "receives metrics from every host": changed(PROGRAM, 's/"host", /"guest", /', *ALSO, *ARRIVING, reload=RESTART),
     "drops no metrics": changed(
         PROGRAM, "s/Figures(keep_s, most)/Figures(keep_s, 5)/", *ALSO, *ARRIVING, reload=RESTART
@@ -40,7 +37,6 @@ RECEIVER = {
 }
 
 AGENT = {
-    "primetime-collectd-agent is running": stopped("collectd/agent", "primetime-collectd-agent", *ARRIVING),
     "runs as its own user": overridden(
         "primetime-collectd-agent", "printf '%s\\n' User=root Group=root CapabilityBoundingSet=CAP_DAC_OVERRIDE"
     ),

@@ -2,7 +2,7 @@
 
 from primetime.storage.hbase import admin
 from roles.hbase.settings import HbaseThrift
-from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, stopped
+from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, outage
 from tests.conftest import Demo
 
 PORT = HbaseThrift().port
@@ -45,12 +45,8 @@ DIVIDED = "tables have the declared regions"
 LISTED = "lists all tables"
 
 LIVE = "hbase/master: every regionserver is live"
-STOPPED_GATEWAY = (DROPPED, f"hbase/master: {DIVIDED}")  # through which the tables are looked at
 
 MASTER = {
-    "primetime-hbase-master is running": stopped(
-        "hbase/master", "primetime-hbase-master", DROPPED, f"hbase/thrift: {LISTED}"
-    ),
     DIVIDED: Break(drop_a_table, converge, (DROPPED, f"hbase/thrift: {LISTED}")),
     "one master is active": renamed("hbase_master", "hbase.master.hostname"),
     "every regionserver is live": renamed(
@@ -69,9 +65,6 @@ MASTER = {
 }
 
 REGIONSERVER = {
-    "primetime-hbase-regionserver is running": stopped(
-        "hbase/regionserver", "primetime-hbase-regionserver", LIVE, f"hbase/master: {DIVIDED}"
-    ),
     "the write ahead log is synced to disk": configured("hbase_regionserver", SITE, said("hbase.wal.hsync", "false")),
     "tables cannot load coprocessors": configured(
         "hbase_regionserver", SITE, said("hbase.coprocessor.user.enabled", "true")
@@ -84,12 +77,10 @@ REGIONSERVER = {
 }
 
 THRIFT = {
-    "primetime-hbase-thrift is running": stopped("hbase/thrift", "primetime-hbase-thrift", *STOPPED_GATEWAY),
     # halted first: its loop would go on accepting from what is closed, and log each failure
-    f"thrift listens on port {PORT}": Break(
+    f"thrift listens on port {PORT}": outage(
         f"systemctl kill -s STOP primetime-hbase-thrift; {closed(PORT)}",
         "systemctl restart primetime-hbase-thrift",
-        STOPPED_GATEWAY,
     ),
     LISTED: Break(drop_a_table, converge, (DROPPED, f"hbase/master: {DIVIDED}")),
     "heap has the declared size": heap("hbase_thrift"),

@@ -2,9 +2,8 @@
 
 from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
-from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode, stopped
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, configured, heap, mode, outage
 from tests.checks.hbase import DROPPED
-from tests.checks.shipper import UNSCRAPED
 from tests.conftest import Cli
 
 SITE = "hdfs-site.xml"
@@ -14,7 +13,7 @@ ADMIN = f"{JAVA} org.apache.hadoop.hdfs.tools.DFSAdmin {AT}"
 SHELL = f"{JAVA} org.apache.hadoop.fs.FsShell {AT}"
 LIVE = "hdfs/namenode: every datanode is live"
 # HBase stops as soon as it needs a file, and its metrics are missing while it starts again.
-NO_HBASE = ("hbase/*: *", DROPPED, UNSCRAPED)
+NO_HBASE = ("hbase/*: *", DROPPED, "*: monitoring: scrapes every reachable target")
 NO_DATANODE = (LIVE, "hdfs/namenode: no blocks are missing", *NO_HBASE)  # the demo has only one
 
 
@@ -35,8 +34,6 @@ def edited(group: str) -> Break:
 
 
 NAMENODE = {
-    "primetime-hdfs-namenode is running": stopped("hdfs/namenode", "primetime-hdfs-namenode", *NO_HBASE),
-    "rpc listens on port 8020": Break(closed(8020), "systemctl restart primetime-hdfs-namenode", NO_HBASE),
     "accepts writes": Break(f"{ADMIN} -safemode enter", f"{ADMIN} -safemode leave", NO_HBASE),
     "every datanode is live": configured("hdfs_datanode", SITE, said("dfs.datanode.hostname", "stranger")),
     "no blocks are missing": Break(
@@ -75,7 +72,7 @@ def led(cli: Cli) -> None:
 
 
 JOURNALNODE = {
-    "has all edits": Break(
+    "has all edits": outage(
         "systemctl kill -s STOP primetime-hdfs-journalnode", "systemctl kill -s CONT primetime-hdfs-journalnode"
     ),
     "heap has the declared size": heap("hdfs_journalnode"),
@@ -86,15 +83,12 @@ JOURNALNODE = {
 }
 
 ZKFC = {
-    "one namenode is active": Break(unled, led, ("*: hdfs/zkfc: *", "*: hbase/*: *", DROPPED)),
+    "one namenode is active": outage(unled, led),
     "heap has the declared size": heap("hdfs_zkfc"),
     "matches the declaration": edited("hdfs_zkfc"),
 }
 
 DATANODE = {
-    "primetime-hdfs-datanode is running": stopped("hdfs/datanode", "primetime-hdfs-datanode", *NO_DATANODE),
-    # HBase stops as soon as it needs a new block
-    "data listens on port 9866": Break(closed(9866), "systemctl restart primetime-hdfs-datanode", NO_HBASE),
     "is registered with every namenode": configured(
         "hdfs_datanode",
         SITE,

@@ -3,7 +3,7 @@
 import shlex
 from dataclasses import replace
 
-from tests.checks.breaking import CONVERGED, NO_FILTER, Break, changed, commanded, mode, overridden, stopped
+from tests.checks.breaking import CONVERGED, NO_FILTER, Break, changed, commanded, mode, outage, overridden
 
 FOLDER, PROXY = "/etc/primetime/jenkins", "/etc/primetime/jenkins-proxy"
 PEM = f"{PROXY}/certificate.pem"
@@ -46,13 +46,11 @@ RELOAD = "systemctl reload primetime-jenkins-proxy"
 NONSENSE = changed(f"{PROXY}/nginx.conf", "$ a nonsense", WRITTEN, LOADED)  # it would not be loaded
 
 BREAKS = {
-    "primetime-jenkins is running": stopped("jenkins", "primetime-jenkins", *ASKED),
-    "primetime-jenkins-proxy is running": stopped("jenkins", "primetime-jenkins-proxy", *ASKED),
-    "http listens on port 8080": Break(
-        "for _ in $(seq 8); do ss -K -ltn sport = :8080; done", "systemctl restart primetime-jenkins", ASKED
+    "http listens on port 8080": outage(
+        "for _ in $(seq 8); do ss -K -ltn sport = :8080; done", "systemctl restart primetime-jenkins"
     ),
-    "https listens on port 443": Break(
-        "for _ in $(seq 8); do ss -K -ltn sport = :443; done", "systemctl restart primetime-jenkins-proxy", ASKED
+    "https listens on port 443": outage(
+        "for _ in $(seq 8); do ss -K -ltn sport = :443; done", "systemctl restart primetime-jenkins-proxy"
     ),
     "answers over tls with its certificate": another_certificate(90, "DNS:stranger"),
     "the certificate is valid for another week": another_certificate(3, "DNS:jenkins-1,IP:127.0.0.1"),

@@ -1,6 +1,6 @@
 """How to make the checks of the log store and its senders fail."""
 
-from tests.checks.breaking import CONVERGED, Break, changed, stopped
+from tests.checks.breaking import CONVERGED, Break, changed, outage
 
 PROGRAM = "/opt/primetime/logs-sender/sender"
 SWEEP = "/etc/primetime/logs/sweep"
@@ -15,7 +15,6 @@ STORE_ALSO = (
 )
 
 STORE = {
-    "primetime-logs-store is running": stopped("logs/store", "primetime-logs-store", "logs/store: *"),
     "has logs from every host": Break(
         "mv /var/lib/primetime-logs-store /var/lib/elsewhere && install -d -m 750 -o logs-store -g logs-store "
         "/var/lib/primetime-logs-store",
@@ -31,8 +30,7 @@ STORE = {
 }
 
 SENDER = {
-    "primetime-logs-sender is running": stopped("logs/sender", "primetime-logs-sender"),
-    "has saved its position": Break(  # halted: while it runs, it would remember again
+    "has saved its position": outage(  # halted: while it runs, it would remember again
         "systemctl kill --signal=STOP primetime-logs-sender; mv /var/lib/primetime-logs-sender/cursor /root/cursor",
         "mv /root/cursor /var/lib/primetime-logs-sender/cursor; systemctl kill --signal=CONT primetime-logs-sender",
     ),

@@ -12,9 +12,9 @@ DEAF = (
 )
 
 BREAKS = {
-    "prometheus listens on port 9091": moved("primetime-prometheus", 9091, "monitoring: *"),
-    "alertmanager listens on port 9093": moved("primetime-alertmanager", 9093, "monitoring: alerts reach alertmanager"),
-    "prober listens on port 9115": moved("primetime-prober", 9115, "monitoring: probes every endpoint open to it"),
+    "prometheus listens on port 9091": moved("primetime-prometheus", 9091),
+    "alertmanager listens on port 9093": moved("primetime-alertmanager", 9093),
+    "prober listens on port 9115": moved("primetime-prober", 9115),
     "scrape targets match the declaration": changed(
         f"{TARGETS}/scrapes.json", 's/"node": "/&stranger-/', f"{WRITTEN}scrapes"
     ),

@@ -1,7 +1,19 @@
 """How to make the checks of the shipper fail."""
 
 from roles.shipper.settings import Shipper
-from tests.checks.breaking import CONVERGED, KEPT, Break, changed, closed, commanded, mode, overridden, process
+from tests.checks.breaking import (
+    CONVERGED,
+    KEPT,
+    Break,
+    changed,
+    closed,
+    commanded,
+    halted,
+    mode,
+    outage,
+    overridden,
+    process,
+)
 
 FILE = "/etc/primetime/shipper/shipper.toml"
 COPY = f"{KEPT}/shipper.toml"
@@ -14,20 +26,12 @@ def configured(edit: str, *also: str) -> Break:
 
 
 METRICS = "metrics match the status file"
-UNSCRAPED = "*: monitoring: scrapes every reachable target"  # with an old status, the metrics answer 503
 TELLER = f"$(ss -Hltnp sport = :{Shipper.metrics_port} | grep -o 'pid=[0-9]*' | cut -d= -f2)"  # who tells metrics
 
 BREAKS = {
     # halted first: who tells metrics is started again a second after its port is gone
-    f"metrics listens on port {Shipper.metrics_port}": process(
-        "shipper",
-        f"kill -STOP $PID; {closed(Shipper.metrics_port)}",
-        "kill -CONT $PID",
-        "shipper: the status file is up to date",
-        f"shipper: {METRICS}",
-    ),
-    # once its queue of connections is full, the port looks blocked
-    METRICS: Break(f"kill -STOP {TELLER}", f"kill -CONT {TELLER}", ("base: ports open to *",)),
+    f"metrics listens on port {Shipper.metrics_port}": halted("shipper", closed(Shipper.metrics_port)),
+    METRICS: outage(f"kill -STOP {TELLER}", f"kill -CONT {TELLER}"),
     "runs as its own user": overridden("primetime-shipper", "printf '%s\\n' User=root Group=root"),
     "password files are private": mode(
         "/etc/primetime/shipper/redis.password",
@@ -42,17 +46,10 @@ BREAKS = {
     ),
     "has its declared cpu priority": process("shipper", "renice -n 0 -p $PID", "renice -n 10 -p $PID"),
     "each lane has a process": configured(r"/^\[hbase\]/,/^\[/s/^lanes = .*/lanes = 1/"),
-    "the status file is up to date": process(
-        "shipper", "kill -STOP $PID", "kill -CONT $PID", f"shipper: {METRICS}", UNSCRAPED
-    ),
+    "the status file is up to date": halted("shipper"),
     # its status is read as it is on disk: the writer must not put it right again
-    "the status file lists every sink": process(
-        "shipper",
-        "kill -STOP $PID; sed -i s/redis/stranger/ /run/primetime-shipper/status.json",
-        "kill -CONT $PID",
-        "shipper: the status file is up to date",
-        f"shipper: {METRICS}",
-        UNSCRAPED,
+    "the status file lists every sink": halted(
+        "shipper", "sed -i s/redis/stranger/ /run/primetime-shipper/status.json"
     ),
     "matches the declaration": changed(
         FILE,

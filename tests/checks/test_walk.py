@@ -1,5 +1,7 @@
 """Makes every check of every role fail: `verify` names exactly this check and host, and exits with 3.
 
+During an outage (see `Break`), it may name other checks too.
+
 All: `bin/primetime test --all --group promises`. `test --hosts` runs those in QUICK.
 """
 
@@ -29,6 +31,7 @@ from tests.checks.breaking import CONVERGED, KEPT, NOTHING, OPENED, UNDECLARED, 
 from tests.conftest import Cli, Demo
 from tests.fault.store import store
 from tests.support.servers import hudson
+from tests.support.suite.shards import marks
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.independent
@@ -39,6 +42,7 @@ QUICK = {
     "hbase_thrift: primetime-hbase-thrift is running",
     "hdfs_datanode: matches the declaration",
 }
+GATE = ("has its declared unit, half", "data is private, half")  # of the demo
 # Checks whose generic Break only changes the unit of its own service, so that many services can have all at once.
 OF_UNITS = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
 HEAP = "heap has the declared size"
@@ -93,7 +97,7 @@ def batches(topology: str) -> dict[str, list[Walked]]:
     The other half shows that intact services are not blamed.
     """
     functions = {(check.group, check.text): check.function.__name__ for check in all_checks()}
-    alone, alike, by_role = {}, defaultdict(list), defaultdict(list)
+    alone, alike, by_role, outages = {}, defaultdict(list), defaultdict(list), defaultdict(list)
     for walk in walked()[topology]:
         is_of_unit = walk.sentence == HEAP or (
             functions.get(walk) in OF_UNITS and walk.sentence not in table(walk.group)
@@ -104,10 +108,10 @@ def batches(topology: str) -> dict[str, list[Walked]]:
             alike["has its declared unit"].append(walk)
         elif walk.sentence in BATCHED_FROM_TABLES:
             alike[walk.sentence].append(walk)
-        elif SIDE_PORT.match(walk.sentence) and stays_in_its_role(walk):
+        elif SIDE_PORT.match(walk.sentence) and stays_in_its_role(walk) and the_way(*walk).is_outage:
             alike["listens on a side port"].append(walk)
         elif stays_in_its_role(walk):
-            by_role[RELATED.get(walk.role, walk.role)].append(walk)
+            (outages if the_way(*walk).is_outage else by_role)[RELATED.get(walk.role, walk.role)].append(walk)
         else:
             alone[str(walk)] = [walk]
     halves = defaultdict(list)
@@ -115,13 +119,13 @@ def batches(topology: str) -> dict[str, list[Walked]]:
         groups = list(dict.fromkeys(walk.group for walk in walks))
         for walk in walks:
             halves[f"{name}, half {groups.index(walk.group) % 2 + 1}"].append(walk)
-    rows = [[walk for walk in row if walk] for row in zip_longest(*by_role.values())]
+    rows = [[walk for walk in row if walk] for kind in (by_role, outages) for row in zip_longest(*kind.values())]
     mixed = {str(row[0]) + (f", and {len(row) - 1} more" if row[1:] else ""): row for row in rows}
     return alone | mixed | halves
 
 
 def stays_in_its_role(walk: Walked) -> bool:
-    """Whether the Break fails no check of another role, and its repair touches none."""
+    """Whether the Break declares no consequence for another role, and its repair touches none."""
     found = the_way(*walk)
     if walk.group == "base" or callable(found.how) or callable(found.mend):
         return False
@@ -130,7 +134,9 @@ def stays_in_its_role(walk: Walked) -> bool:
 
 def cases(topology: str) -> list[Any]:
     return [
-        pytest.param(walks, id=name, marks=() if name in QUICK else pytest.mark.long)
+        pytest.param(
+            walks, id=name, marks=marks(long=name not in QUICK, gate=topology == "demo" and name.startswith(GATE))
+        )
         for name, walks in batches(topology).items()
     ]
 
@@ -230,7 +236,7 @@ def test_each_check_is_tested_once() -> None:
     walks = [walk for walks in walked().values() for walk in walks]
     batched = [walk for topology in walked() for batch in batches(topology).values() for walk in batch]
     assert sorted(batched) == sorted(set(walks))
-    assert batches("demo").keys() >= QUICK
+    assert batches("demo").keys() >= QUICK | {f"{name} {half}" for name in GATE for half in (1, 2)}
 
 
 def test_the_checks_of_every_daemon_are_tested() -> None:
@@ -294,6 +300,8 @@ class Damage(NamedTuple):
 def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
     damages = [Damage(walk, load(topology).in_group(walk.group)[0].name, the_way(*walk)) for walk in walks]
     nodes = sorted({damage.node for damage in damages})
+    is_outage = all(damage.way.is_outage for damage in damages)
+    only_these_hosts = ("--node", ",".join(nodes))
 
     def named(code: int, failed: list[dict[str, str]]) -> bool:
         missed = [damage for damage in damages if not any(map(damage.is_named_by, failed))]
@@ -301,7 +309,7 @@ def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
         print(f"missed: {[str(damage.walk) for damage in missed]}, unexpected: {unexpected}")
         for damage in missed:
             damage.renew(cli)
-        return (code, missed, unexpected) == (3, [], [])
+        return code == 3 and not missed and (is_outage or not unexpected)
 
     assert topology not in unrepaired, f"not run, since this was not repaired: {unrepaired[topology]}"
     repairs = ExitStack()
@@ -312,11 +320,11 @@ def names_exactly(cli: Cli, topology: str, walks: list[Walked]) -> None:
             for each in merged([damage.way for damage in damages if damage.node == node]):
                 repairs.callback(do, each.mend, cli, node)
                 do(each.how, cli, node)
-        until(named, cli)
+        until(named, cli, *(only_these_hosts if is_outage else ()))
     finally:
         try:
             repairs.close()
-            until(whole, cli, *(["--node", *nodes] if len(nodes) == 1 else []))
+            until(whole, cli, *(only_these_hosts if is_outage or len(nodes) == 1 else ()))
         except AssertionError:
             unrepaired[topology] = walks
             restart_and_converge(cli, nodes)

@@ -1,7 +1,18 @@
 """How to make the checks of the warehouse fail."""
 
 from roles.warehouse.settings import WarehouseAudience, WarehouseExporter
-from tests.checks.breaking import CONVERGED, KEPT, UNDECLARED, Break, changed, commanded, mode, moved, overridden
+from tests.checks.breaking import (
+    CONVERGED,
+    KEPT,
+    UNDECLARED,
+    Break,
+    changed,
+    commanded,
+    mode,
+    moved,
+    outage,
+    overridden,
+)
 
 FOLDER = "/etc/primetime/warehouse"
 LOGINS = f"{FOLDER}/server/pg_ident.conf"
@@ -25,10 +36,9 @@ def configured(line: str) -> Break:
 
 
 BREAKS = {
-    "primetime-warehouse is running": Break(  # the timer may start the job at any moment, and its failure stays
+    "primetime-warehouse is running": outage(  # the timer may start the job at any moment, and its failure stays
         "systemctl stop primetime-warehouse && ! systemctl start primetime-settle",
         "systemctl start primetime-warehouse && systemctl start primetime-settle",
-        (f"warehouse: {CONVERGED}Keep *", "warehouse/audience: finished shows are settled"),
     ),
     "each login can run its queries": asked(
         "REVOKE EXECUTE ON FUNCTION lane.position FROM shipper", "GRANT EXECUTE ON FUNCTION lane.position TO shipper"

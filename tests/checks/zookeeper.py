@@ -1,7 +1,7 @@
 """How to make the checks of ZooKeeper fail."""
 
 from roles.zookeeper.settings import Zookeeper
-from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, mode, process
+from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, halted, heap, mode
 
 HOME = "/var/lib/zookeeper"
 PROGRAM = "/opt/primetime/zookeeper-exporter/exporter"
@@ -16,35 +16,16 @@ def words(allowed: str) -> str:
     return f"s/^4lw.commands.whitelist=.*/4lw.commands.whitelist={allowed}/"
 
 
-HALTED = (
-    "zookeeper: answers ruok",
-    "zookeeper: refuses commands outside the allowlist",
-    "zookeeper/exporter: exports zookeeper metrics",
-)
-
-
 def deaf(port: int) -> Break:
     """Close a port for good: halted first, for a listener binds again a second after its socket is gone."""
-    return process(
-        "zookeeper",
-        f"kill -STOP $PID; {closed(port)}",
-        "systemctl restart primetime-zookeeper",
-        *HALTED,
-        "zookeeper: is leader or follower",
-        "zookeeper: the ensemble includes every host of the group",
-    )
+    return halted("zookeeper", closed(port), "systemctl restart primetime-zookeeper")
 
 
 BREAKS = {
     f"election listens on port {Zookeeper.election_port}": deaf(Zookeeper.election_port),
     f"peer has exactly one listener on port {Zookeeper.peer_port}": deaf(Zookeeper.peer_port),
     "answers ruok": configured("zookeeper", "zoo.cfg", words("srvr,mntr")),
-    "is leader or follower": process(  # it always answers this word; halted it answers none
-        "zookeeper",
-        "kill -STOP $PID",
-        "kill -CONT $PID",
-        *HALTED,
-    ),
+    "is leader or follower": halted("zookeeper"),  # no setting keeps it from answering this command
     "refuses commands outside the allowlist": configured("zookeeper", "zoo.cfg", words("*")),
     "the ensemble includes every host of the group": changed(
         "/etc/primetime/zookeeper/zoo.cfg", "s/^server.1=[^:]*/server.1=stranger/", *WRITTEN

@@ -18,6 +18,7 @@ import pytest
 
 from primetime.core.paths import REPO
 from tests.conftest import Cli
+from tests.support import rotation
 from tests.support.docs.operations_page import commands
 from tests.support.hosts.command_table import EVERY_HOST, ONE_AT_A_TIME, STORE, TOGETHER, Row
 from tests.support.hosts.complete_cluster import declare
@@ -109,13 +110,16 @@ def stored(cluster: Cli) -> set[str]:
     return set() if done.returncode else {json.loads(line)["id"] for line in done.stdout.splitlines()}
 
 
+OUTAGES = [
+    pytest.param(EVERY_HOST, HANGING, id="one of each group hangs"),
+    pytest.param((STORE,), DESTROYED, id=f"a store is {DESTROYED}"),
+    *(pytest.param((STORE,), how, id=f"a store is {how}") for how in (STOPPED, CUT_OFF)),
+    pytest.param(BESIDE_THE_STORE, DESTROYED, id="one of each other group is destroyed"),
+]
+
+
 @pytest.mark.parametrize(
-    ("down", "how"),
-    [
-        pytest.param(EVERY_HOST, HANGING, id="one of each group hangs"),
-        *(pytest.param((STORE,), how, id=f"a store is {how}") for how in (STOPPED, CUT_OFF, DESTROYED)),
-        pytest.param(BESIDE_THE_STORE, DESTROYED, id="one of each other group is destroyed"),
-    ],
+    ("down", "how"), OUTAGES[:2] if rotation.seed == "0" else rotation.rotating("outages", OUTAGES, 2)
 )
 def test_commands_work_with_the_hosts_that_answer(
     cluster: Cli, down: tuple[str, ...], how: str, tmp_path: Path

@@ -15,6 +15,7 @@ from primetime.core.event import ulid
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
+from primetime.storage.hbase import admin
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
@@ -56,11 +57,11 @@ def inventory(cli):
     return live(load(str(cli.topology)))
 
 
-def vote(inventory, show, choices, pos_ms):
+def vote(inventory, show, choices, pos_ms, first_viewer=0):
     events = [
         {"id": ulid(int(time.time() * 1000), int.from_bytes(os.urandom(10))), "show": show, "pos_ms": pos_ms}
         | {"user": f"u-{number}", "type": "vote", "data": {"poll": "q1", "choice": choice}}
-        for number, choice in enumerate(choices)
+        for number, choice in enumerate(choices, first_viewer)
     ]
     url = "http://{}:{}/events".format(*inventory.endpoint("collector", "http"))
     request = urllib.request.Request(url, json.dumps(events).encode(), phones.headers(inventory.topology, show))
@@ -116,6 +117,28 @@ def test_the_oldest_is_deleted_and_the_others_stay(cli):
     assert (deleted["show"], deleted["events"], deleted["warehouse_rows"]) == (OLDEST, 5, 5)
     assert cli.run("events", OLDEST).stdout == ""
     assert [reported(cli, show) for show in (MIDDLE, ON_AIR)] == [{"a": 2, "b": 3}, {"a": 1, "b": 4}]
+
+
+@pytest.mark.long
+@pytest.mark.gate
+def test_dropped_tables_return_from_a_snapshot_without_a_viewer_who_was_forgotten_since(cli, inventory):
+    events = cli.run("events", ON_AIR).stdout
+    vote(inventory, ON_AIR, "b", 8, first_viewer=5)
+    wait_for(lambda: "u-5" in cli.run("events", ON_AIR).stdout, "the vote in HBase", CLUSTER_S)
+    wait_for(lambda: not cli.json("ledger")["totals"]["open"], "a ledger that no longer changes", CLUSTER_S)
+    cli.ssh("store-1", "systemctl", "start", "primetime-hbase-snapshot")
+    [daily] = cli.json("snapshot", "list")["snapshots"]
+    cli.run("forget", "u-5", "--yes")
+    gateway = inventory.endpoint("hbase_thrift", "thrift")
+    for table in admin.tables(*gateway):
+        admin.drop_table(*gateway, table)
+
+    assert cli.run("snapshot", "restore", daily["name"], check=False).returncode == 2
+    assert cli.run("snapshot", "restore", "unknown", "--yes", check=False).returncode == 2
+    cli.run("snapshot", "restore", daily["name"], "--yes")
+    assert cli.run("events", ON_AIR).stdout == events
+    taken = cli.json("snapshot", "take")["name"]
+    assert [each["name"] for each in cli.json("snapshot", "list")["snapshots"]] == [daily["name"], taken]
 
 
 def test_forgotten_viewers_leave_all_broadcasts_and_do_not_return_while_hbase_is_down(cli, inventory):

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.event import ulid
+from primetime.core.paths import home
 from primetime.inventory.live import live
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.topology import load
@@ -20,7 +21,7 @@ from tests.support.docs.documented import Shell, typed
 from tests.support.servers import seaweedfs
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.gate, pytest.mark.long]
 
 S3 = "198.51.100.8"  # an address of this machine outside the cluster's network, as AWS has
 SHOW, ANNA = "quiz-20261121", "anna-karenina"
@@ -111,6 +112,9 @@ def test_the_page_brings_back_all_but_what_was_erased(
     assert files_with_anna(cluster) == ["collector-1", "warehouse-1"]
     assert "backups in s3://backups/nightly" in cluster.json("forget", ANNA, "--yes")["remains"][0]
     assert files_with_anna(cluster) == []
+    drill = cluster.json("restore", "--from", f"s3://{seaweedfs.BUCKET}/nightly", "--drill")
+    assert (drill["events"], drill["differ"]) == (3, [])
+    assert list((home() / "drill").glob("test-total-loss*")) == []
     Path(shell.topology).write_text(TOPOLOGY.replace(", news]", "]"))
     shell.run("bin/primetime show delete news --yes", "bin/primetime down")
 

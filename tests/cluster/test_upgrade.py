@@ -14,7 +14,7 @@ import pytest
 
 from primetime.project.upgrade_trial.trial import STEPS
 from tests.conftest import Cli
-from tests.support.checkouts import RELEASES, build_first_image, checkout, git
+from tests.support.checkouts import RELEASES, UPGRADES, build_first_image, checkout, git
 
 pytestmark = [pytest.mark.long, pytest.mark.independent]
 
@@ -35,7 +35,7 @@ def before() -> str:
 
 
 @pytest.mark.needs("history")
-@pytest.mark.parametrize("version", ["recent", *RELEASES])
+@pytest.mark.parametrize("version", ["recent", *UPGRADES])
 def test_an_upgrade_while_phones_send_loses_nothing_and_leaves_no_changes(tmp_path: Path, version: str) -> None:
     """The topology stays that of the earlier revision's demo, which this revision must still accept."""
     revision = RELEASES.get(version) or before()

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.conftest import Cli
-from tests.support.checkouts import RELEASES, build_first_image, checkout
+from tests.support.checkouts import RELEASES, UPGRADES, build_first_image, checkout
 
 pytestmark = [pytest.mark.long, pytest.mark.independent, pytest.mark.needs("history")]
 
@@ -24,7 +24,7 @@ settings:
 """
 
 
-@pytest.mark.parametrize("version", RELEASES)
+@pytest.mark.parametrize("version", UPGRADES)
 def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch, version):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     topology, backups = tmp_path / "test-old-data.yml", str(tmp_path / "backups")

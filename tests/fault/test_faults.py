@@ -21,18 +21,32 @@ from tests.fault.cluster import Cluster, Rehearsal
 from tests.fault.faults import Fault
 from tests.fault.matrix import ELSEWHERE, FAULTS
 from tests.support.rotation import rotating
+from tests.support.suite.shards import marks
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.independent
 
 QUICK = 3  # in `test --hosts`
 BURST_S = 8
-PATIENCE_WITHOUT_S = 3  # for a proof of what was not done
+GATE = {
+    "collector's nginx killed -9",
+    "shipper killed -9",
+    "RegionServer killed -9",
+    "DataNode away for longer than HBase waits",
+    "power of the collector's host and disk lost",
+    "power of the store's host and disk lost after a flush",
+    "disk of the spool full, and freed",
+    "a byte of a sealed segment flipped",
+}
 
 
 def cases() -> list[Any]:
+    assert {fault.name for fault in FAULTS} >= GATE
     quick = rotating("faults", [fault for fault in FAULTS if fault.quick], QUICK)
-    return [pytest.param(fault, id=fault.name, marks=() if fault in quick else pytest.mark.long) for fault in FAULTS]
+    return [
+        pytest.param(fault, id=fault.name, marks=marks(long=fault not in quick, gate=fault.name in GATE))
+        for fault in FAULTS
+    ]
 
 
 @pytest.fixture(scope="module")
@@ -92,18 +106,6 @@ def plan(cluster: Cluster, fault: Fault) -> Plan:
 def until(moment: float) -> None:
     """The fault's duration is the test's subject, not a wait for anything."""
     time.sleep(max(0, moment - time.monotonic()))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("fault", FAULTS, ids=str)
-def test_the_proof_of_a_fault_fails_without_the_fault(
-    cluster: Cluster, fault: Fault, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(cluster, "patience_s", PATIENCE_WITHOUT_S)
-    with fault.around(cluster):
-        seen = fault.look(cluster)
-        with pytest.raises(AssertionError):
-            fault.proof(cluster, seen)
 
 
 @pytest.mark.parametrize("proof", [proof for each in ELSEWHERE for proof in each.proofs])

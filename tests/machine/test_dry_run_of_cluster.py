@@ -19,7 +19,7 @@ from tests.support.hosts.predictions import mispredicted
 
 pytestmark = pytest.mark.long
 
-ROUNDS = 6
+ROUNDS = 2  # --seed draws others
 AT_ONCE = 4  # changes on each host; with more, few operations would be left without a change
 OF_FILES = ("echo >> {}", "rm -f {}", "chmod 666 {}", "touch {}")
 OF_CONFIGURATION = ("rm -rf $(dirname {})", "chown nobody {}")  # roles declare no modes of these folders

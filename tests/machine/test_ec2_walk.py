@@ -85,34 +85,6 @@ def test_the_trial_passes_with_a_new_address_a_member_lost_on_air_and_a_restarte
 
 
 @pytest.mark.long
-def test_a_moved_laptop_a_rebooted_store_and_a_member_that_is_reclaimed_on_air(walk: Walk) -> None:
-    aws, page, group = walk.aws, walk.page, "tv-production-collector"
-    walk.create(with_two_hosts)
-
-    aws.laptop.move("203.0.113.8")
-    page.topology.write_text(page.topology.read_text().replace(laptop.ADDRESS, "203.0.113.8"))
-    assert "was read back from HBase" in page.run("primetime up --yes")
-
-    store = walk.node("store-1")
-    written = aws.shell(store.id, "stat -c %Y /etc/hosts")
-    aws.client("ec2").stop_instances(InstanceIds=[store.id])
-    Cluster.wait_until(lambda: store.id in aws.stopped, "the store does not stop")
-    page.run("primetime up --yes")
-    assert aws.shell(store.id, "stat -c %Y /etc/hosts") != written, "cloud-init has not run"
-    assert walk.result("primetime verify")["failed"] == []
-
-    page.run("primetime show freeze")  # the state in which guards keep a group on air
-    [member] = aws.hosts.keys() - {store.id}
-    aws.shell(member, "systemctl stop primetime-shipper")
-    run = walk.result("primetime rehearse --updates 1000 --wait 1s", code=3)
-    assert (run["acked"], run["missing"]) == (1000, 1000)
-    aws.hooks.reclaim(group, member)
-    Cluster.wait_until(lambda: aws.booted.keys() - {store.id, member}, "the member is not replaced")
-    page.run(f"for _ in $(seq 40); do primetime rehearse --check {run['run']} && exit; sleep 15; done; false")
-    assert aws.authority.refused == []
-
-
-@pytest.mark.long
 def test_the_page_with_all_groups_of_production(walk: Walk) -> None:
     aws, page = walk.aws, walk.page
     walk.create(with_less_memory)

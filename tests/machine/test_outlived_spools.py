@@ -15,6 +15,8 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.servers.collector_server import event
 
+pytestmark = pytest.mark.gate
+
 TOPOLOGY = """
 name: test-outlived
 provider: nspawn

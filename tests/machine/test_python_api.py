@@ -3,9 +3,13 @@
 import subprocess
 import sys
 
+import pytest
+
 from primetime.core.paths import REPO, child_environment
 from primetime.drivers.nspawn import leftovers
 from tests.conftest import Cli
+
+pytestmark = pytest.mark.gate
 
 TOPOLOGY = """\
 name: test-api

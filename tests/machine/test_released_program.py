@@ -4,7 +4,11 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from primetime.core.paths import REPO
+
+pytestmark = pytest.mark.gate
 
 TOPOLOGY = """\
 name: test-released

@@ -1,7 +1,11 @@
 """Commands for local hosts keep the exit codes and JSON fields of version 0.3.0."""
 
+import pytest
+
 from tests.conftest import Cli
 from tests.support.released_surface import RECORDED, broken_promises
+
+pytestmark = pytest.mark.gate
 
 
 def test_a_recorded_session_has_the_same_results(tmp_path, monkeypatch):

@@ -12,6 +12,8 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.gate
+
 STAYS, LEAVES = (key_pair(Ed25519PrivateKey.generate(), "laptop")[1].strip() for _ in range(2))
 TOPOLOGY = f"""\
 name: test-state

@@ -27,7 +27,7 @@ from primetime.topology.secrets import topology as store
 from tests.conftest import Cli
 from tests.support.hosts.hidden import Processes, Search, forms
 
-pytestmark = pytest.mark.long  # tests/cluster/test_secrets.py is the quick look
+pytestmark = [pytest.mark.gate, pytest.mark.long]  # tests/cluster/test_secrets.py is the quick look
 
 TOPOLOGY = """\
 name: test-hidden

@@ -6,10 +6,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from primetime.core.paths import REPO
 from tests.support.suite.capabilities import require
 
-RELEASES = {"0.1.0": "57ea3e3", "0.2.0": "cbf971f", "0.3.0": "d1d28467"}
+RELEASES = {"0.1.0": "57ea3e3", "0.2.0": "cbf971f", "0.3.0": "d1d28467", "0.4.0": "88e648c2"}
+*_OLDER, _LAST = RELEASES
+UPGRADES = [*_OLDER, pytest.param(_LAST, marks=pytest.mark.gate)]
 
 
 def checkout(folder: Path, revision: str = "HEAD") -> Path:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from fnmatch import fnmatch
 
+import pytest
+
 LOCAL = ("unit/*", "wire/*")
 # Besides the tests marked as quick. They pass without privileges.
 QUICK = (
@@ -40,9 +42,9 @@ HOSTS = (
 # The first match counts.
 OTHERS = {
     "wire": LOCAL,
-    "vms": ("machine/*qemu*", "machine/test_vagrant_*", "machine/test_control_machines.py"),
+    "vms": ("machine/*qemu*", "machine/test_vagrant_*", "machine/test_control_machines.py", "*/test_ha_on_servers.py"),
     "ec2": ("*ec2*", "machine/test_cloud_demo.py", "machine/test_scaling_*", "machine/test_self_configuration.py"),
-    "ha": ("*/test_ha_*", "*/test_upgrade*", "*/test_total_loss.py", "*/test_second_namenode.py", "*/test_quorum.py"),
+    "ha": ("*/test_upgrade*", "*/test_total_loss.py", "*/test_second_namenode.py", "*/test_quorum.py"),
     "checks": ("checks/*", "alerts/*"),
     "faults": ("fault/*", "crash/*"),
     "cluster": ("cluster/*",),
@@ -61,3 +63,8 @@ def shard(file: str, marks: Collection[str]) -> str:
 
 def matches(file: str, patterns: Collection[str]) -> bool:
     return any(fnmatch(file.removeprefix("tests/"), pattern) for pattern in patterns)
+
+
+def marks(**applies: bool) -> list[pytest.MarkDecorator]:
+    """The marks of one case of a test, by their names."""
+    return [getattr(pytest.mark, name) for name, is_set in applies.items() if is_set]

@@ -1,7 +1,7 @@
 """The proof of each fault, with a simulated cluster: it fails without the fault and after another one, and holds after
 it.
 
-On real hosts: tests/fault/test_faults.py.
+tests/fault/test_faults.py causes the faults on real hosts.
 """
 
 from __future__ import annotations

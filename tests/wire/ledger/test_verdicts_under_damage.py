@@ -135,6 +135,7 @@ def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
 
 
 @pytest.mark.long
+@pytest.mark.gate
 @pytest.mark.parametrize("seed", os.environ.get("PRIMETIME_SEEDS", "1 2 3 4").split())
 def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
     random = Random(seed)
@@ -142,6 +143,7 @@ def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
 
 
 @pytest.mark.long
+@pytest.mark.gate
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
     random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:

@@ -93,6 +93,7 @@ def test_a_reset_starts_a_dead_node_and_restores_the_seeded_state(cluster):
 
 
 @pytest.mark.long
+@pytest.mark.gate
 def test_nothing_is_lost_when_all_processes_are_killed(cluster):
     run = burst(cluster)["run"]
     for name in ("store-1", "collector-1", "redis-1"):
@@ -103,6 +104,7 @@ def test_nothing_is_lost_when_all_processes_are_killed(cluster):
 
 
 @pytest.mark.long
+@pytest.mark.gate
 def test_the_live_pages_faults_lose_nothing(cluster):
     for pressed in (["vote", "kill"], ["burst", "unplug"], ["count"]):
         for name in pressed:

@@ -65,6 +65,7 @@ def test_groups_are_removed_one_by_one(account: StrictAccount, monkeypatch: pyte
 
 
 @pytest.mark.long
+@pytest.mark.gate
 def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     account.up(declared(MASTER, QUORUM))
     services, smaller = account.as_user(OPERATOR), parse(declared(QUORUM.replace("count: 3", "count: 1")), "t.yml")

@@ -15,7 +15,7 @@ from primetime.machines.maintenance.snapshots import Snapshots
 from primetime.storage.hbase import Hbase, admin
 from tests.support.hbase.loopback import LoopbackHbase
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.gate, pytest.mark.long]
 
 RESTORED = ("events", "deadletters", "ledger")
 MERGED = ("forgotten", "polls")

@@ -1,7 +1,5 @@
 """Applies a change to all hosts of the store, one by one, while phones send: no event is missing, and a bad change
 stops.
-
-`--on TOPOLOGY` uses a running topology like inventories/ha.yml, and leaves it running.
 """
 
 from __future__ import annotations
@@ -10,14 +8,13 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.conftest import Cli
 from tests.fault.cluster import Rehearsal
-from tests.fault.store import Store, running, store
+from tests.fault.store import Store
 from tests.support.checkouts import checkout
 from tests.support.hosts.bursts import Bursts
 from tests.support.waiting import wait_for
@@ -36,15 +33,6 @@ NEWER = [
         ("commons-io", "commons-io", "2.18.0"),
     )
 ]
-
-
-@pytest.fixture(scope="module")
-def ha(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
-    if path := request.config.getoption("--on"):
-        yield running(Path(path))
-        return
-    with store(tmp_path_factory.mktemp("topology"), "test-ha") as made:
-        yield made
 
 
 def declared(ha: Store, folder: Path, settings: str) -> Cli:
@@ -94,6 +82,7 @@ def test_a_converge_restarts_all_datanodes_without_leaving_a_block_with_one_copy
     assert ha.demo.json("converge")["failed"] == []
 
 
+@pytest.mark.gate
 def test_a_fourth_host_joins_and_leaves_while_phones_send(ha: Store, tmp_path: Path) -> None:
     wait_for(ha.is_ready, "a whole store before", 600)
     path = tmp_path / "four.yml"

@@ -1,15 +1,11 @@
 """A store that survives the loss of any host: killed, cut off or deleted during a burst. No event is missing.
 
 Three of these faults run in `bin/primetime test --group fault`, all of them with `--all`.
-
-`--on TOPOLOGY` uses a running topology like inventories/ha.yml, and leaves it running.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 from redis import Redis
@@ -21,7 +17,7 @@ from roles.hdfs.settings import HdfsNamenode
 from roles.java.deploy import TOOL
 from tests.fault import results
 from tests.fault.cluster import Rehearsal
-from tests.fault.store import Store, running, store
+from tests.fault.store import Store
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.independent
@@ -29,15 +25,6 @@ pytestmark = pytest.mark.independent
 HOST_LOST_S = 60  # until every region answers again
 PROCESS_KILLED_S = 20
 REPLACED_S = 1800.0  # a new host is made and converged meanwhile
-
-
-@pytest.fixture(scope="module")
-def ha(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
-    if path := request.config.getoption("--on"):
-        yield running(Path(path))
-        return
-    with store(tmp_path_factory.mktemp("topology"), "test-ha") as made:
-        yield made
 
 
 @pytest.fixture(autouse=True)
@@ -63,7 +50,7 @@ def regions_back_s(cluster: Store, within_s: float) -> float:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("lost", ["store-1", "store-2", "third-1"])
+@pytest.mark.parametrize("lost", [pytest.param("store-1", marks=pytest.mark.gate), "store-2", "third-1"])
 def test_a_deleted_host_of_the_store_is_replaced(ha: Store, lost: str) -> None:
     cluster = ha.besides(lost)
     rehearsal = Rehearsal(cluster, cluster.burst(REPLACED_S))
@@ -77,6 +64,7 @@ def test_a_deleted_host_of_the_store_is_replaced(ha: Store, lost: str) -> None:
     wait_for(ha.is_ready, "a whole store with the new host", 600)
 
 
+@pytest.mark.gate
 def test_other_regionservers_take_over_from_a_killed_one(ha: Store) -> None:
     cluster = ha.besides("third-1")
     rehearsal = Rehearsal(cluster, cluster.burst(600))
@@ -86,6 +74,7 @@ def test_other_regionservers_take_over_from_a_killed_one(ha: Store) -> None:
     nothing_is_missing(rehearsal, cluster, "a RegionServer killed -9", back_s)
 
 
+@pytest.mark.gate
 def test_the_standby_takes_over_from_an_active_namenode_that_is_cut_off(ha: Store) -> None:
     cut = ha.active()
     cluster = ha.besides(cut)
@@ -136,7 +125,9 @@ def test_a_standby_leaves_safe_mode_although_files_were_replaced_before_its_star
     ha.ssh(active, f"{shell} -rm -r -skipTrash /many; rm -r /tmp/few /tmp/many")
 
 
-@pytest.mark.parametrize("how", ["cut off", pytest.param("gone for good", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "how", [pytest.param("cut off", marks=pytest.mark.gate), pytest.param("gone for good", marks=pytest.mark.long)]
+)
 def test_a_replica_takes_over_from_the_primary_redis_and_counts_each_event_once(ha: Store, how: str) -> None:
     client = ha.demo.redis()
     lost = counting_host(ha, client)

@@ -1,0 +1,1 @@
+"""A package, so that its files share one cluster, which is deleted after the last of them."""

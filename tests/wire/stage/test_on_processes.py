@@ -1,0 +1,108 @@
+"""The live page on a demo of processes: its numbers agree with the ledger, and only one page runs."""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import socket
+import urllib.request
+from collections.abc import Iterator
+from urllib.parse import urlsplit
+
+import pytest
+
+from bench.ports import free_port
+from primetime.cli.stage import PORT
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import home
+from primetime.stage import background
+from primetime.topology import load
+from primetime.workflows.control import page_process
+from tests.conftest import Cli
+from tests.support.hosts.live_page import GOAL, ask, by_hand, played
+from tests.support.servers.process_cluster import NAME, process_cluster
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def demo(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cli]:
+    with process_cluster(tmp_path_factory.mktemp("demo")) as cluster, pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PRIMETIME_HOME", str(cluster.home))
+        cluster.run("demo", "--updates", "2e4", "--no-stage")
+        yield Cli(cluster.file)
+
+
+@pytest.fixture
+def url(demo: Cli) -> Iterator[str]:
+    with by_hand(demo) as found:
+        yield found
+
+
+def test_a_burst_moves_the_numbers_and_they_agree_with_the_ledger(demo: Cli, url: str) -> None:
+    before = demo.json("ledger")["totals"]["stored"]
+    parts = urlsplit(url)
+    most = 0
+    stream = urllib.request.urlopen(f"http://{parts.netloc}/snapshots?token={parts.fragment}", timeout=60)
+    with stream:
+        ask(url, "/moments/burst", "POST")
+        for line in stream:
+            snapshot = json.loads(line[6:]) if line.startswith(b"data: ") else None
+            if snapshot:
+                most = max(most, snapshot["counter"]["last"])
+                burst = snapshot["moments"][0]
+                proof = snapshot["proof"]
+                if burst["state"] in ("done", "failed") and proof["stored"] >= before + GOAL and not proof["comparing"]:
+                    break
+    assert (burst["state"], burst["id"]) == ("done", "burst"), burst["line"]
+    assert 0 < most <= GOAL
+    ledger = demo.json("ledger")
+    assert proof["stored"] == ledger["totals"]["stored"] == before + GOAL
+    assert (proof["missing"], proof["waiting"], ledger["problems"]) == (0, 0, [])
+    assert snapshot["poll"]["name"] == "q1"
+    assert {node["state"] for node in snapshot["nodes"]} == {"up"}
+
+
+def test_the_demo_s_live_page_is_served_until_another_one_replaces_it(demo: Cli) -> None:
+    topology = load(str(demo.topology))
+    with by_hand(demo), pytest.raises(PrimetimeError, match=f"served by `stage -t {NAME}`"):
+        background.start(topology, free_port())
+    first = background.start(topology, free_port())
+    assert ask(first, "/snapshot")["topology"] == NAME
+    assert background.start(topology, free_port()) == first
+    with by_hand(demo) as second:
+        assert ask(second, "/snapshot")["topology"] == NAME
+        assert page_process.background_process(NAME).told() is None
+
+
+def test_the_live_page_takes_another_port_if_its_own_is_in_use(demo: Cli) -> None:
+    taken = background.free_port(PORT)
+    with socket.create_server(("127.0.0.1", taken)), by_hand(demo) as url:
+        assert urlsplit(url).port != taken
+        assert ask(url, "/snapshot")["topology"] == NAME
+
+
+def test_the_demo_s_live_page_can_be_stopped_and_leaves_no_token_after_a_kill(demo: Cli) -> None:
+    topology, attendant = load(str(demo.topology)), page_process.background_process(NAME)
+    for by in (signal.SIGINT, signal.SIGKILL):
+        background.start(topology, free_port())
+        told = attendant.told()
+        assert told
+        if by == signal.SIGKILL:
+            os.kill(told["pid"], by)
+        page_process.discard(NAME)
+        wait_for(lambda: attendant.told() is None, "it has ended")
+        assert not list((home() / "stage").glob(f"{NAME}.*"))
+
+
+def test_a_vote_moves_the_poll_each_time_and_each_phone_counts_once(demo: Cli, url: str) -> None:
+    polls = set()
+    for _ in range(2):
+        line = played(url, "vote")["line"]
+        assert "2,000 phones voted within" in line
+        poll = ask(url, "/snapshot")["poll"]
+        assert sum(users for _, users in poll["choices"]) == 2_000
+        polls.add(poll["name"])
+    assert len(polls) == 2, polls
