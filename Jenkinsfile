@@ -23,6 +23,13 @@ node('primetime') {
                         sh "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml${since}"
                     }
                 }
+                if (env.TAG_NAME) {
+                    stage('release') {
+                        timeout(time: 3, unit: 'HOURS') {
+                            sh '.ci/run --release --junit reports/release'
+                        }
+                    }
+                }
             } finally {
                 junit allowEmptyResults: true, testResults: 'reports/**/*.xml'
                 archiveArtifacts allowEmptyArchive: true, artifacts: 'home/runs/**/certificate.*'

@@ -10,7 +10,7 @@ node('primetime') {
             }
             stage('all') {
                 timeout(time: 12, unit: 'HOURS') {
-                    sh '.ci/run --all --junit reports'
+                    sh '.ci/run --all --seed=$BUILD_NUMBER --junit reports'
                 }
             }
         } finally {

@@ -3,6 +3,7 @@ name: ci
 on:
   push:
     branches: [main]
+    tags: ["**"]
   pull_request:
 
 permissions:
@@ -29,28 +30,31 @@ jobs:
 
   quick:
     runs-on: ubuntu-24.04
-    container: python:${{ matrix.python }}-bookworm
+    container: ${{ matrix.image }}
     timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.14"]  # the oldest and the newest
+        include:  # the oldest and the newest Python and Debian, and the runner itself
+          - {name: python-3.11, image: "python:3.11-bookworm", python: /usr/local/bin/python3}
+          - {name: python-3.14, image: "python:3.14-trixie", python: /usr/local/bin/python3}
+          - {name: ubuntu, image: "", python: /usr/bin/python3}
     env:
-      PRIMETIME_PYTHON: /usr/local/bin/python3
+      PRIMETIME_PYTHON: ${{ matrix.python }}
     steps:
       - uses: actions/checkout@v5
       - run: bin/primetime test --junit reports
       - uses: actions/upload-artifact@v6
         if: always()
         with:
-          name: reports-python-${{ matrix.python }}
+          name: reports-${{ matrix.name }}
           path: reports/*.xml
 
   suite:
     needs: checks
     # These need root, which forks do not get on our own machines.
     runs-on: [self-hosted, debian]
-    if: ${{ !github.event.pull_request.head.repo.fork }}
+    if: ${{ !github.event.pull_request.head.repo.fork && github.ref_type != 'tag' }}
     timeout-minutes: 90
     strategy:
       fail-fast: false
@@ -65,6 +69,22 @@ jobs:
         if: always()
         with:
           name: reports-${{ matrix.shard }}
+          path: reports/*.xml
+
+  release:
+    needs: checks
+    runs-on: [self-hosted, debian]
+    if: github.ref_type == 'tag'
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0  # the tests of upgrades check out the last release
+      - run: .ci/run --release --junit reports
+      - uses: actions/upload-artifact@v6
+        if: always()
+        with:
+          name: reports-release
           path: reports/*.xml
 
   validate:

@@ -1,4 +1,4 @@
-# Every night: each shard with its slow tests, which ci.yml leaves out.
+# Every night: each shard with its extended tests, which ci.yml leaves out, and with new random cases.
 name: nightly
 on:
   schedule:
@@ -25,7 +25,7 @@ jobs:
         with:
           fetch-depth: 0  # the tests of upgrades check out earlier revisions
       - name: ${{ matrix.shard }}
-        run: .ci/run --all --shard ${{ matrix.shard }} --junit reports
+        run: .ci/run --all --seed="$GITHUB_RUN_NUMBER" --shard ${{ matrix.shard }} --junit reports
       - uses: actions/upload-artifact@v6
         if: always()
         with:

@@ -9,13 +9,14 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
 from primetime.artifacts import jars, jvm_class_archive, loops, programs
-from primetime.cli import checkout, test_aws
+from primetime.cli import checkout, test_aws, test_release
 from primetime.core import file_lock, subprocesses
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError
@@ -32,16 +33,16 @@ CHECKS = (
     ("format", ["ruff", "format", "-q", "--check", "."]),
     ("types", ["mypy"]),
 )
-# Folders of tests/, by cost.
+# Folders of tests/, in the order in which they use the demo's cluster. Faults come late, since they leave traces.
 GROUPS = {
     "unit": "functions, without hosts or servers",
     "wire": "programs against real servers on this machine",
     "machine": "each role alone on a fresh host, and the drivers",
     "cluster": "events through the whole cluster, from collector to HBase",
-    "fault": "the same, with injected faults",
+    "promises": "each check of verify, made to fail on purpose",
+    "fault": "events through the whole cluster, with injected faults",
     "alerts": "injected faults, and the alerts that they fire (--all)",
     "crash": "demo, interrupted by Ctrl-C or kill -9 at random times",
-    "promises": "each check of verify, made to fail on purpose",
 }
 # Each test is in one of these: see tests/support/suite/shards.py.
 SHARDS = {
@@ -57,7 +58,7 @@ SHARDS = {
     "vms": "QEMU and Vagrant (only when named)",
 }
 FOLDERS = {"promises": "checks"}  # groups whose released name is not that of their folder
-NOTHING_CHOSEN = 5  # pytest's exit code
+TESTS_FAILED, NOTHING_CHOSEN = 1, 5  # pytest's exit codes
 # Folders of PRIMETIME_HOME with an entry for each topology.
 KEPT_BY_TOPOLOGY = (
     "keys",
@@ -89,6 +90,7 @@ ALONE = (
 def add(parser: argparse.ArgumentParser) -> None:
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--hosts", action="store_true", help="test the demo's cluster, faults and each role (needs root)")
+    tier.add_argument("--release", action="store_true", help="run the release gate on the last commit (needs root)")
     tier.add_argument("--all", action="store_true", help="include slow tests: every fault, every failing check")
     tier.add_argument("--aws", metavar="REGION", help="test an evening in your AWS account, which costs money")
     parser.add_argument("--shard", action="append", choices=SHARDS, help="only this part of the suite (repeatable)")
@@ -114,12 +116,18 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return 0
     if arguments.checks:
         return _checks(console)
+    if arguments.release and not test_release.is_clone(REPO):
+        return test_release.run_in_clone(REPO, arguments, console)
     needs_hosts = not {*_groups(arguments)} <= {*LOCAL}
     with _machine_for_hosts(arguments, console) if needs_hosts else nullcontext():
         if not needs_hosts and _shards(arguments) != ["quick"] and "wire" in _groups(arguments):
             _try_to_install(arguments, console)
-        is_whole = arguments.all and not (arguments.shard or arguments.group or arguments.pytest)
+        is_whole = _has_slow_tests(arguments) and not (arguments.shard or arguments.group or arguments.pytest)
         return (_checks(console) if is_whole else 0) or _suite(arguments, console)
+
+
+def _has_slow_tests(arguments: argparse.Namespace) -> bool:
+    return bool(arguments.all or arguments.release)
 
 
 def _words(arguments: argparse.Namespace) -> list[str]:
@@ -147,7 +155,7 @@ def _shards(arguments: argparse.Namespace) -> list[str]:
     named = [*(arguments.shard or ()), *(["hosts"] if arguments.hosts else ())]
     if named or _named_groups(arguments):
         return named
-    return [shard for shard in SHARDS if shard != "vms"] if arguments.all else ["quick"]
+    return [shard for shard in SHARDS if shard != "vms"] if _has_slow_tests(arguments) else ["quick"]
 
 
 def _groups(arguments: argparse.Namespace) -> list[str]:
@@ -175,7 +183,9 @@ def _machine_for_hosts(arguments: argparse.Namespace, console: Console) -> Itera
 
 def _missing_packages(arguments: argparse.Namespace) -> list[str]:
     commands = prerequisites.TEST_ALL if arguments.all else prerequisites.TEST
-    return prerequisites.missing(commands, prerequisites.TEST_MODULES)
+    return prerequisites.missing(
+        commands | (prerequisites.BROWSER if arguments.release else {}), prerequisites.TEST_MODULES
+    )
 
 
 def _try_to_install(arguments: argparse.Namespace, console: Console) -> None:
@@ -205,32 +215,55 @@ def _suite(arguments: argparse.Namespace, console: Console) -> int:
     console.print(f"source {source}, seed {arguments.seed}, results in {record}")
     options = [*_options(arguments), f"--record={record}"]
     try:
-        if words := _words(arguments):
-            codes = {"the selection": _pytest([*options, *words]).returncode}
+        if arguments.release:
+            codes = _run_gate(arguments, options, record, console)
         else:
-            codes = _run_lanes(arguments, options)
+            codes = _run_selection(arguments, options) or _run_lanes(arguments, options, _groups(arguments))
     except KeyboardInterrupt:
         return console.fail("interrupted", "add --resume to continue", 130)
-    finally:
-        totals = suite_record.totals(record)
-        if has_changed := suite_record.source_hash(REPO, arguments.seed) != source:
-            record.unlink()
-            console.print_error("primetime: the source changed during the run, so its results are not kept")
+    totals = suite_record.totals(record)
     failures = {names: code for names, code in codes.items() if code not in (0, NOTHING_CHOSEN)}
     for names, code in failures.items():  # repeated at the end, where it is not lost in the output of other groups
         console.print_error(f"primetime: tests failed in {names}: see above (pytest exit code {code})")
-    console.print(left_out(_shards(arguments), arguments.all))
+    console.print(
+        "left out: extended tests (test --all)" if arguments.release else left_out(_shards(arguments), arguments.all)
+    )
     if totals["passed earlier"]:
         console.print(f"not repeated: {totals['passed earlier']} that had passed for this source")
     if totals["pending"]:
         console.print(f"not reached: {totals['pending']}; continue with --resume")
-    if arguments.all and totals["skipped"]:
-        console.print_error("primetime: --all fails, because skipped tests have not passed: repeat them with --resume")
+    if has_skipped := _has_slow_tests(arguments) and totals["skipped"]:
+        console.print_error("primetime: skipped tests have not passed: repeat them with --resume")
     console.print(f"{totals['passed']} passed, {totals['failed']} failed, {totals['skipped']} skipped")
-    if not totals and (words or arguments.all):
+    if not totals and (_words(arguments) or _has_slow_tests(arguments)):
         return max(codes.values())
-    is_incomplete = totals["pending"] or (arguments.all and (totals["skipped"] or has_changed))
+    is_incomplete = totals["pending"] or totals["failed"] or has_skipped
     return max([1 if is_incomplete else 0, *map(abs, failures.values())])
+
+
+def _run_selection(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
+    """Run pytest with the arguments after `--`, if there are any."""
+    return {"the selection": _pytest([*options, *words]).returncode} if (words := _words(arguments)) else {}
+
+
+def _run_gate(arguments: argparse.Namespace, options: list[str], record: Path, console: Console) -> dict[str, int]:
+    """Run the tests without hosts, then those on hosts, then each failed file once more. Returns the exit codes."""
+    began = time.monotonic()
+    if not (codes := _run_selection(arguments, options)):
+        for is_local in (True, False):
+            codes |= _run_lanes(
+                arguments, options, [name for name in _groups(arguments) if (name in LOCAL) == is_local]
+            )
+    verdicts = []
+    if critical := suite_record.failed_files(record, "failed critically"):
+        verdicts = [f"not repeated, since it guards against loss, deletion or access: {file}" for file in critical]
+    elif files := suite_record.failed_files(record):
+        codes = {names: code for names, code in codes.items() if code != TESTS_FAILED}
+        codes["the repetition"] = _pytest([*options, *_report(arguments, "repeated"), *files]).returncode
+        remaining = suite_record.failed_files(record)
+        verdicts = [f"{'failed twice' if file in remaining else 'unstable'}: {file}" for file in files]
+    console.print("\n".join([*verdicts, f"the tests took {(time.monotonic() - began) / 60:.0f} min"]))
+    return codes
 
 
 def left_out(shards: Sequence[str], has_slow_tests: bool) -> str:
@@ -280,9 +313,10 @@ def _checks(console: Console) -> int:
     return 0
 
 
-def _run_lanes(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
+def _run_lanes(arguments: argparse.Namespace, options: list[str], wanted: Sequence[str]) -> dict[str, int]:
     """The exit code of each lane's pytest. The output of the first is shown live."""
-    lanes = _lanes(_groups(arguments))
+    if not (lanes := _lanes(wanted)):
+        return {}
     with tempfile.TemporaryDirectory(prefix="primetime-test-") as claims, ThreadPoolExecutor(len(lanes)) as beside:
         running = {}
         for place, (name, groups) in enumerate(lanes.items()):
@@ -325,7 +359,8 @@ def _lanes(wanted: Sequence[str]) -> dict[str, list[str]]:
 def _options(arguments: argparse.Namespace) -> list[str]:
     options = [f"--seed={arguments.seed}", *(f"--shard={shard}" for shard in _shards(arguments))]
     options += ["--everything"] if arguments.all else []
-    options += ["--require-capabilities"] if arguments.all or "hosts" in _shards(arguments) else []
+    options += ["--gate"] if arguments.release else []
+    options += ["--require-capabilities"] if _has_slow_tests(arguments) or "hosts" in _shards(arguments) else []
     options += ["--resume"] if arguments.resume else []
     if arguments.random is not None:
         # the tests of a module share hosts, so they stay together

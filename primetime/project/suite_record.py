@@ -17,7 +17,7 @@ from typing import Literal
 
 from primetime.core.paths import cache
 
-Outcome = Literal["pending", "passed", "failed", "skipped", "passed earlier"]
+Outcome = Literal["pending", "passed", "failed", "failed critically", "skipped", "passed earlier"]
 PASSED = ("passed", "passed earlier")
 KEPT_SOURCES = 10
 
@@ -78,4 +78,9 @@ def passed_before(run: Path) -> set[str]:
 
 
 def totals(run: Path) -> Counter[Outcome]:
-    return Counter(outcomes(run).values())
+    return Counter("failed" if outcome == "failed critically" else outcome for outcome in outcomes(run).values())
+
+
+def failed_files(run: Path, kind: Outcome = "failed") -> list[str]:
+    """The files with a failure. The default kind includes critical ones."""
+    return sorted({test.partition("::")[0] for test, outcome in outcomes(run).items() if outcome.startswith(kind)})

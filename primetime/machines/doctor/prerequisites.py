@@ -61,11 +61,11 @@ TEST = {
     "isql": "unixodbc",
     "strace": "strace",
 }
+BROWSER = {"chromium": "chromium", "chromedriver": "chromium-driver"}
 TEST_ALL = {
     **TEST,
+    **BROWSER,
     "shellcheck": "shellcheck",
-    "chromium": "chromium",
-    "chromedriver": "chromium-driver",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
     "certutil": "libnss3-tools",

@@ -15,10 +15,12 @@ from tests.support import rotation
 from tests.support.suite import capabilities, shards, sharing
 
 LONG_S = 5400  # the time limit of a test marked as long
+GATE_S = 900  # that of any test with --gate
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--everything", action="store_true", help="also the tests marked as long")
+    parser.addoption("--gate", action="store_true", help="only the tests of .ci/run and those marked as gate")
     parser.addoption("--shard", action="append", choices=SHARDS, help="only this shard (default without paths: quick)")
     parser.addoption("--seed", default=rotation.seed, help="draw other random cases")
     parser.addoption("--require-capabilities", action="store_true", help="fail where a missing one would skip")
@@ -30,7 +32,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     rotation.seed = config.option.seed
-    if not (config.option.shard or config.option.everything or config.args_source == config.ArgsSource.ARGS):
+    has_slow_tests = config.option.everything or config.option.gate
+    if not (config.option.shard or has_slow_tests or config.args_source == config.ArgsSource.ARGS):
         config.option.shard = ["quick"]
     if config.option.record:
         config.pluginmanager.register(Recorder(config))
@@ -51,11 +54,16 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     others = set()
     for item in items:
         marks = {mark.name for mark in item.iter_markers()}
-        if "long" in marks:
+        shard = shards.shard(_file(item), marks)
+        if config.option.gate:
+            item.add_marker(pytest.mark.timeout(GATE_S))
+            is_in_tier = "gate" in marks or ("long" not in marks and shard in shards.BEFORE_A_MERGE)
+        elif "long" in marks:
             item.add_marker(pytest.mark.timeout(LONG_S))
-        if shards.shard(_file(item), marks) not in (config.option.shard or SHARDS) or (
-            "long" in marks and not config.option.everything
-        ):
+            is_in_tier = config.option.everything
+        else:
+            is_in_tier = True
+        if not is_in_tier or shard not in (config.option.shard or SHARDS):
             others.add(item)
     _deselect(config, items, others)
     gc.freeze()  # so that no collection searches the imported modules again
@@ -123,8 +131,16 @@ class Recorder:
                 failures.write(f"FAILED {report.nodeid}\n{report.longreprtext}\n{report.capstdout}{report.capstderr}\n")
         if report.failed or report.when == "teardown":
             outcome = min((phase.outcome for phase in reports), key=["failed", "skipped", "passed"].index)
+            if self._is_critical(reports):
+                outcome = "failed critically"
             if outcome != "passed" or any(phase.when == "call" for phase in reports):
                 suite_record.append(self.run, [report.nodeid], outcome, sum(phase.duration for phase in reports))
+
+    def _is_critical(self, reports: list[pytest.TestReport]) -> bool:
+        """A cluster that cannot be created has lost nothing, so only a failure of the test itself counts."""
+        return any(
+            phase.failed and phase.when == "call" and shards.matches(phase.fspath, shards.CRITICAL) for phase in reports
+        )
 
 
 def _file(item: pytest.Item) -> str:

@@ -50,6 +50,23 @@ OTHERS = {
     "cluster": ("cluster/*",),
     "machine": ("*",),
 }
+BEFORE_A_MERGE = ("quick", "wire", "hosts")  # the shards of .ci/run
+# A failure of these can mean a missing event, a wrong deletion or an admitted login, so the gate never repeats one.
+CRITICAL = (
+    *("fault/*", "cluster/*", "*/agents/*", "*/durability/*", "*/ledger/*", "*/polls/*", "*/storage/*", "*/clients/*"),
+    *("*/test_collector_*", "*spool*", "*drain*", "*/test_demo_without_root.py", "*/test_self_configuration.py"),
+    *(
+        "*/backup/*",
+        "*/archive/*",
+        "*/workflows/*",
+        "*forget*",
+        "*delet*",
+        "*undeclared*",
+        "*down*",
+        "*/test_change.py",
+    ),
+    *("*secret*", "*operator*", "*token*", "*firewall*", "machine/test_server*", "*/test_team.py", "*running_state*"),
+)
 
 
 def shard(file: str, marks: Collection[str]) -> str:

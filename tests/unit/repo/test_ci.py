@@ -15,13 +15,13 @@ from primetime.cli import _parser
 from primetime.cli.test import SHARDS
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn.images import RELEASES
+from tests.support.suite.shards import BEFORE_A_MERGE
 
 WORKFLOW = yaml.safe_load((REPO / ".github" / "workflows" / "ci.yml").read_text())
 NIGHTLY = yaml.safe_load((REPO / ".github" / "workflows" / "nightly.yml").read_text())
 WORKFLOW_JOBS = WORKFLOW["jobs"] | NIGHTLY["jobs"]
 JENKINSFILE = (REPO / "Jenkinsfile").read_text()
 JOBS = [path.read_text() for path in sorted((REPO / ".ci" / "jenkins").glob("*.groovy"))]
-BEFORE_A_MERGE = {"quick", "wire", "hosts"}
 HOOKS = yaml.safe_load((REPO / ".pre-commit-config.yaml").read_text())["repos"]
 
 
@@ -32,7 +32,12 @@ def commands(job: str) -> list[str]:
 
 
 def test_the_workflow_has_a_stage_for_every_shard_that_a_merge_needs() -> None:
-    assert set(WORKFLOW_JOBS["suite"]["strategy"]["matrix"]["shard"]) == BEFORE_A_MERGE
+    assert set(WORKFLOW_JOBS["suite"]["strategy"]["matrix"]["shard"]) == {*BEFORE_A_MERGE}
+
+
+def test_a_tag_runs_the_release_gate() -> None:
+    assert WORKFLOW[True]["push"]["tags"] and WORKFLOW_JOBS["release"]["if"] == "github.ref_type == 'tag'"
+    assert commands("release") == [".ci/run --release --junit reports"]
 
 
 def test_a_scheduled_workflow_runs_every_shard_with_its_slow_tests() -> None:
@@ -43,7 +48,7 @@ def test_a_scheduled_workflow_runs_every_shard_with_its_slow_tests() -> None:
 
 def test_the_jenkinsfile_has_a_stage_for_every_shard_that_a_merge_needs() -> None:
     [shards] = re.findall(r"for \(shard in \[(.*)\]\)", JENKINSFILE)
-    assert set(re.findall(r"'(\w+)'", shards)) == BEFORE_A_MERGE
+    assert set(re.findall(r"'(\w+)'", shards)) == {*BEFORE_A_MERGE}
 
 
 def test_both_validate_roles_on_every_tested_distribution() -> None:

@@ -1,5 +1,6 @@
 """`test` on a small repository: selection, totals, capabilities and --resume."""
 
+import os
 import shutil
 import subprocess
 import sys
@@ -34,7 +35,8 @@ def run(tmp_path, monkeypatch, capfd):
         for name, text in files.items():
             (repository / f"tests/unit/{name}.py").write_text(f"import os, pytest, subprocess, threading\n{text}\n")
         code = suite.run(parse(f"{options} -- tests/unit"), Console())
-        return code, capfd.readouterr().out.splitlines()[-1]
+        run.output = capfd.readouterr().out
+        return code, run.output.splitlines()[-1]
 
     return run
 
@@ -75,9 +77,50 @@ def test_c(): os.environ.get('SURVIVE') or os._exit(0)"""
     assert run("--all --resume", test_a="def test_a(): assert 1") == (0, "4 passed, 0 failed, 0 skipped")
 
 
-@pytest.mark.parametrize("body", ["pytest.skip()", "open('new.py', 'w').close()"])
-def test_all_fails_unless_each_test_has_passed_for_one_source(run, body):
-    assert run("--all", test_a=f"def test_a(): {body}")[0] == 1
+def test_all_fails_if_a_test_is_skipped(run):
+    assert run("--all", test_a="def test_a(): pytest.skip()")[0] == 1
+
+
+def test_an_edit_during_a_run_keeps_its_results(run):
+    assert run("--all", test_a="def test_a(): open('new.py', 'w').close()")[0] == 0
+    (suite.REPO / "new.py").unlink()
+    assert run("--all --resume") == (0, "0 passed, 0 failed, 0 skipped")
+
+
+FAILS_ONCE = "def test_a(): assert os.path.exists('ran') or os.mkdir('ran')"
+
+
+@pytest.mark.parametrize(
+    ("files", "code", "line"),
+    [
+        ({"test_a": FAILS_ONCE}, 0, "unstable: tests/unit/test_a.py"),
+        ({"test_a": "def test_a(): assert 0"}, 1, "failed twice: tests/unit/test_a.py"),
+        ({"test_forget": FAILS_ONCE}, 1, "loss, deletion or access: tests/unit/test_forget.py"),
+    ],
+)
+def test_the_gate_adds_marked_tests_and_repeats_a_failed_file_unless_it_is_critical(
+    run, monkeypatch, files, code, line
+):
+    monkeypatch.setenv("PRIMETIME_GATE_CLONE", str(suite.REPO))
+    slow = "pytestmark = pytest.mark.long\ndef test_a(): assert 0\n@pytest.mark.gate\ndef test_b(): pass"
+    assert run("--release", test_slow=slow, **files) == (code, f"{2 - code} passed, {code} failed, 0 skipped")
+    assert line in run.output
+
+
+@pytest.mark.needs("git")
+def test_the_gate_tests_the_last_commit_in_a_clone_and_removes_it(run, tmp_path):
+    (command := suite.REPO / "bin/primetime").parent.mkdir()
+    command.write_text('#!/bin/sh\n[ "$PRIMETIME_GATE_CLONE" = "$(pwd -P)" ] && echo "$PWD" "$@"; exit 7')
+    command.chmod(0o755)
+    script = "git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm a"
+    subprocess.run(script, shell=True, cwd=suite.REPO, check=True)
+    command.write_text("an edit")
+    (of_killed_run := tmp_path / "cache/old").mkdir(parents=True)
+    (tmp_path / "cache/gate-clone").symlink_to(of_killed_run)
+    code, line = run("--release --resume --seed 5")
+    clone, words = line.split(" ", 1)
+    assert (code, words) == (7, "test --release --resume --seed=5 -- tests/unit")
+    assert not os.path.lexists(clone) and not of_killed_run.exists()
 
 
 def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run, tmp_path):
@@ -121,14 +164,21 @@ def test_these_need_no_hosts(line):
     assert {*suite._groups(parse(line))} <= {*suite.LOCAL}
 
 
-@pytest.mark.parametrize("line", ["--hosts", "--all", "--shard ec2", "-- tests", "-- tests/unit/../machine"])
+@pytest.mark.parametrize(
+    "line", ["--hosts", "--release", "--all", "--shard ec2", "-- tests", "-- tests/unit/../machine"]
+)
 def test_these_need_hosts(line):
     assert "machine" in suite._groups(parse(line))
 
 
 def test_each_shard_and_each_pattern_has_files():
     files = [str(path.relative_to(REPO)) for path in (REPO / "tests").rglob("test_*.py")]
-    patterns = [*shards.QUICK, *shards.HOSTS, *(pattern for row in shards.OTHERS.values() for pattern in row)]
+    patterns = [
+        *shards.QUICK,
+        *shards.HOSTS,
+        *shards.CRITICAL,
+        *(pattern for row in shards.OTHERS.values() for pattern in row),
+    ]
     patterns += [pattern for row in sharing.SERIES.values() for pattern in row if "/" in pattern]
     assert {shards.shard(file, []) for file in files} | {shards.shard(file, ["long"]) for file in files} == {
         *suite.SHARDS

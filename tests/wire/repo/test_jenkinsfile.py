@@ -65,6 +65,10 @@ def test_it_checks_runs_each_shard_and_validates(library: Path) -> None:
     ]
 
 
+def test_a_tag_runs_the_release_gate(library: Path) -> None:
+    assert shells(run(library, TAG_NAME="v1"))[-1] == ".ci/run --release --junit reports/release"
+
+
 def test_a_branch_validates_the_affected_roles_also_without_a_change_request(library: Path) -> None:
     assert shells(run(library, BRANCH_NAME="new"))[-1].endswith(' --changed-since "origin/${CHANGE_TARGET:-main}"')
 
@@ -93,7 +97,7 @@ def test_every_night_each_role_is_validated_and_the_slow_tests_run(library: Path
     assert (found["failed"], names(found)[-1]) == (None, "junit")
     assert shells(found) == [
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
-        ".ci/run --all --junit reports",
+        ".ci/run --all --seed=$BUILD_NUMBER --junit reports",
     ]
 
 

@@ -1,0 +1,76 @@
+"""`test --release`: runs the release gate in a clone of the last commit, so that work in the checkout can go on."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from primetime.cli import checkout
+from primetime.core import file_lock, subprocesses
+from primetime.core.console import Console
+from primetime.core.errors import UsageError
+from primetime.core.paths import cache
+
+_IN_CLONE = "PRIMETIME_GATE_CLONE"
+
+
+def is_clone(repository: Path) -> bool:
+    return os.environ.get(_IN_CLONE) == str(repository)
+
+
+def run_in_clone(repository: Path, arguments: argparse.Namespace, console: Console) -> int:
+    """Run the same command in a temporary clone, and return its exit code."""
+    if not (repository / ".git").exists() or not shutil.which("git"):
+        raise UsageError("--release tests a commit", hint="run it in a git clone with the whole history")
+    commit = _git(repository, "rev-parse", "HEAD")
+    console.print(f"release gate for commit {commit[:8]}")
+    if _git(repository, "status", "--porcelain"):
+        console.print_error("primetime: uncommitted changes are not tested")
+    last_clone = cache() / "gate-clone"  # a link, by which the next run finds the clone of a killed one
+    with (
+        file_lock.locked(cache() / "gate.lock", "test --release"),
+        tempfile.TemporaryDirectory(prefix="primetime-gate-") as folder,
+    ):
+        if last_clone.is_symlink():
+            shutil.rmtree(last_clone.readlink(), ignore_errors=True)
+            last_clone.unlink()
+        last_clone.symlink_to(clone := Path(folder).resolve())
+        try:
+            clone.chmod(0o755)  # some tests read it as other users
+            _git(repository, "clone", "--quiet", "--no-checkout", ".", folder)
+            _git(clone, "checkout", "--quiet", "--detach", commit)
+            return _run(clone, _options(arguments))
+        finally:
+            last_clone.unlink()
+
+
+def _options(arguments: argparse.Namespace) -> list[str]:
+    options = [f"--{name}={value}" for name in ("shard", "group") for value in getattr(arguments, name) or ()]
+    options += ["--resume"] if arguments.resume else []
+    options += [f"--junit={Path(arguments.junit).absolute()}"] if arguments.junit else []
+    options += [] if arguments.random is None else [f"--random={arguments.random}"]
+    return [*options, f"--seed={arguments.seed}", *arguments.pytest]
+
+
+def _run(clone: Path, options: Sequence[str]) -> int:
+    """The child has its own session, so that it gets each Ctrl-C only once. A second one would end its clean-up."""
+    command = subprocesses.dies_with_parent([str(checkout.COMMAND), "test", "--release", *options])
+    with subprocess.Popen(command, cwd=clone, env=os.environ | {_IN_CLONE: str(clone)}, start_new_session=True) as gate:
+        try:
+            return abs(gate.wait())
+        except KeyboardInterrupt:
+            gate.send_signal(signal.SIGINT)
+            return abs(gate.wait())
+
+
+def _git(folder: Path, *words: str) -> str:
+    done = subprocess.run(["git", *words], cwd=folder, capture_output=True, text=True)
+    if done.returncode:
+        raise UsageError(f"git {words[0]} failed: {done.stderr.strip()}", hint="--release needs a commit to clone")
+    return done.stdout.strip()
