@@ -46,6 +46,10 @@ class Change:
         rule, topology = self.policy.on_air, self._topology
         if rule is OnAir.ALLOWED or self._overrides.during_show:
             return
+        if rule is OnAir.ONLY_WARNS:
+            if show := self._show():
+                notices.send(f"warning: {show.message}")
+            return
         is_refused = rule is OnAir.REFUSED or (rule is OnAir.REFUSED_ON_EC2 and topology.can(Ability.FREEZE))
         is_refused |= topology.protect_shows
         if obstacle := self._show() or self._freeze(is_refused):

@@ -19,6 +19,7 @@ _APPLY = _DISRUPT._replace(applies_checkout=True)
 _CONVERGE = _APPLY._replace(selectors=("node", "role", "plan"), announced_as="A converge")
 _PARENT = CHANGE  # its child commands take the lock, so it must not hold it
 _SHELL = Policy(CHANGES, selectors=("node",), trace=Trace.NONE)  # the operator's own command may contain secrets
+_RECOUNT = Policy(READS, on_air=OnAir.ONLY_WARNS, harm="the live counts stand still while they are compared")
 _TABLES = "a restore would change its tables"
 
 
@@ -179,8 +180,8 @@ COMMANDS = {
             "deadletters list": READ,
             "deadletters show": READ,
             "deadletters replay": Policy(CHANGES, selectors=("selection",)),
-            "reconcile": READ,
-            "reconcile --apply": Policy(CHANGES, selectors=("show",)),
+            "reconcile": _RECOUNT,
+            "reconcile --apply": _RECOUNT._replace(effect=CHANGES, selectors=("show",)),
             "again": Policy(CHANGES, selectors=("segment",)),
             "accept": Policy(CHANGES, selectors=("segment",), previews=True),
         },

@@ -25,6 +25,7 @@ class OnAir(Enum):
     """The rule during a show and under a freeze. `--during-show` overrides it."""
 
     ALLOWED = auto()
+    ONLY_WARNS = auto()  # about a show, also with `protect_shows`: the action may be a repair
     WARNS = auto()  # refused with `protect_shows: true`
     REFUSED_ON_EC2 = auto()  # elsewhere like WARNS
     REFUSED = auto()

@@ -110,6 +110,15 @@ def test_on_air_with_protected_shows(cluster):
     assert [action for action in refused if cluster.run([*words_of(action), "--during-show"]) != ADMITTED] == []
 
 
+@pytest.mark.parametrize("on_air", [False, True])
+@pytest.mark.parametrize("options", [[], ["--apply"]])
+def test_a_recount_warns_on_air_that_it_pauses_the_counts(cluster, monkeypatch, on_air, options):
+    monkeypatch.setattr("primetime.workflows.ledger.live", admit)
+    cluster.declare(on_air=on_air, protect_shows=True)
+    assert cluster.run(["ledger", "reconcile", *options]) == ADMITTED
+    assert ("live counts stand still" in cluster.stderr) == on_air
+
+
 @pytest.mark.parametrize("cluster", ["ec2"], indirect=True)
 def test_under_a_freeze(cluster):
     cluster.frozen.append(f"{NAME}-collector")

@@ -4,7 +4,12 @@ from primetime.workflows.commands import POLICIES, READ
 from primetime.workflows.policy import Effect, Lock, OnAir, Trace
 from tests.support.docs.reference.markup import table
 
-ON_AIR = {OnAir.WARNS: "warns", OnAir.REFUSED_ON_EC2: "refuses on EC2, else warns", OnAir.REFUSED: "refuses"}
+ON_AIR = {
+    OnAir.ONLY_WARNS: "only warns on air",
+    OnAir.WARNS: "warns",
+    OnAir.REFUSED_ON_EC2: "refuses on EC2, else warns",
+    OnAir.REFUSED: "refuses",
+}
 
 
 def blocks():
