@@ -25,6 +25,7 @@ from primetime.core.paths import home
 MAX_LOGS = 200  # logs, about 10 KB each
 _NAME = re.compile(r"(\d{8}T\d{6}\.\d{3}Z)-([a-z]+)-(.*)\.log")
 _ENDED = re.compile(r"ended: exit code (\d+) after ([\d.]+) s")
+_PAGE_TOKEN = re.compile(r"(?<=/#)[\w-]{16,}")  # in the address of a live page
 RUNNING, CUT_SHORT = "at work", "cut short"
 
 
@@ -52,7 +53,7 @@ class RunLog:
         """Write lines with their time. They are buffered until the run starts to work."""
         now = datetime.now(UTC)
         stamp = f"{now:%H:%M:%S}.{now.microsecond // 100_000}"
-        lines = [masked(f"{stamp}  {line}\n") for line in text.splitlines()]
+        lines = [masked(f"{stamp}  {line}\n") for line in _PAGE_TOKEN.sub("<token>", text).splitlines()]
         if self._file is None and is_work and self._is_possible:
             self._open()
         if self._file is None:

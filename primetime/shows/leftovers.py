@@ -41,6 +41,7 @@ def remaining(inventory: Inventory) -> list[str]:
         "HBase's snapshots: erased again by a return to one; until hbase_snapshot_days (default: 7) after that",
         "spools: until their segments are shipped; `ledger` lists those that are kept as corrupt or gated",
         *(f"stream {flow.stream}: until its retention ends" for flow in inventory.topology.flows),
+        "collectors' logs: addresses of failed requests, with their tokens; until the logs are dropped",
         "archives, exports and reports: until you write them again or delete them",
     ]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import secrets
 import signal
 import sys
 from collections.abc import Iterator
@@ -231,3 +232,10 @@ def test_every_verb_and_each_of_its_actions_has_help(verb: str) -> None:
         assert parser.format_help()
         chosen = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
         waiting += [each for action in chosen for each in action.choices.values()]
+
+
+def test_a_log_does_not_keep_the_token_of_the_live_page():
+    log = run_log.RunLog("stage", "a", ["stage"])
+    log.write(f"live page: http://127.0.0.1:8000/#{secrets.token_urlsafe(16)}")
+    log.end(0)
+    assert "live page: http://127.0.0.1:8000/#<token>\n" in log.path.read_text()
