@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from primetime.archive.hadoop import Hadoop, Shell, local
+from primetime.core import outputs
 from primetime.core.errors import PrimetimeError, UsageError
 
 _HDFS = re.compile(r"(hdfs://[a-zA-Z0-9.-]*(?::[0-9]+)?)(/.*)")
@@ -79,10 +80,10 @@ class Folder:
     def write(self, name: str, content: bytes) -> None:
         target = self._folder / name
         created = [folder for folder in target.parents if not folder.exists()]
-        target.parent.mkdir(parents=True, exist_ok=True)
+        outputs.make_folder(target.parent)
         new = target.with_name(f".{target.name}.new")
         try:
-            with new.open("wb") as file:
+            with outputs.create(new) as file:
                 file.write(content)
                 file.flush()
                 os.fsync(file.fileno())

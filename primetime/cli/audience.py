@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
+from primetime.core import outputs
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -124,7 +125,7 @@ def export(postgres: psycopg.Connection[Any], name: str, to: str | None, console
     viewers = audience.members(postgres, name)
     lines = csv_output.lines([(viewer,) for viewer in viewers], exact=exact)
     if to:
-        Path(to).write_bytes(b"".join(line + b"\n" for line in lines))
+        outputs.write(Path(to), b"".join(line + b"\n" for line in lines))
         console.print(f"{plural(len(viewers), 'viewer')} of {name} written to {to}")
     else:
         console.pass_all(lines)

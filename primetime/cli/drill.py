@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from primetime.cli import add_topology
-from primetime.core import program
+from primetime.core import outputs, program
 from primetime.core.console import Console, table
 from primetime.core.errors import Problem, UsageError, joined, prefixed
 from primetime.core.files import source_files
@@ -62,7 +62,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             console.print(table(rows_of(results[-1]), HEAD, colours={OK: "green", FAILED: "red", ERROR: "red"}))
             console.print()
     for file, write in reports.items():
-        file.write_text(masked(write(results)), encoding="utf-8")
+        outputs.write(file, masked(write(results)))
     console.print(summary(results))
     console.result({"topology": topology.name, "show": show, "scenarios": [_object(result) for result in results]})
     verdicts = [result.verdict for result in results]
@@ -91,8 +91,8 @@ def _cleared(report: str) -> Path:
     file = Path(report).absolute()
     if file.suffix == ".feature":
         raise UsageError(f"the report would replace {report}", hint="write the report's name after its option")
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text("")
+    outputs.make_folder(file.parent)
+    outputs.write(file, "")
     return file
 
 

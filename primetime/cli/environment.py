@@ -9,6 +9,8 @@ import os
 import resource
 import sys
 
+from primetime.core import outputs
+
 SYSTEM_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 LOCALE = "C.UTF-8"
 OPEN_FILES = 10_240  # the most that macOS allows. Its default is 256, and `verify` holds five for each host
@@ -18,7 +20,7 @@ def normalise() -> None:
     """Change this process, and so the programs that it starts. In a locale without UTF-8, it starts again."""
     if sys.getfilesystemencoding() != "utf-8" and "utf8" not in sys._xoptions:  # of paths and arguments; set at start
         os.execv(sys.executable, [sys.executable, "-X", "utf8", *sys.orig_argv[1:]])
-    os.umask(0o022)  # users of a local host must read its files; private files get their mode where they are written
+    outputs.replace_umask(0o022)  # users of a local host must read its files; private files get their own mode
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if 0 <= soft < OPEN_FILES:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard if 0 <= hard < OPEN_FILES else OPEN_FILES, hard))

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, cast
 
+from primetime.core import outputs
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.markdown import code_block
@@ -65,7 +66,9 @@ def reported(run: Run) -> Run:
             code = error.exit_code
             raise
         finally:
-            file.write_text(masked(report(f"{title} `{arguments.topology}`", code, transcript.lines, transcript.data)))
+            outputs.write(
+                file, masked(report(f"{title} `{arguments.topology}`", code, transcript.lines, transcript.data))
+            )
         return code
 
     return reporting

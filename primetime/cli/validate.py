@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from primetime.cli.parser import reading
-from primetime.core import program
+from primetime.core import outputs, program
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.project_file import default_topology
@@ -92,7 +92,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     report = _report_file("--junit", arguments.junit)
     outcomes = validation.run(cases, arguments.name, arguments.keep, console) if cases else []
     if report:
-        report.write_text(junit.report(outcomes))
+        outputs.write(report, junit.report(outcomes))
     _print_outcomes(console, outcomes)
     if not cases:
         console.print(f"nothing to validate: changes since {arguments.changed_since} affect no role")
@@ -120,7 +120,7 @@ def _report_file(option: str, given: str | None) -> Path | None:
     if report.is_dir():
         raise UsageError(f"{option} {report} is a folder", hint="name a file")
     try:
-        report.parent.mkdir(parents=True, exist_ok=True)
+        outputs.make_folder(report.parent)
     except OSError as error:
         raise UsageError(
             f"{option} {report}: cannot create folder {report.parent} ({error.strerror})", hint="choose another one"

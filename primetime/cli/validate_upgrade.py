@@ -6,7 +6,7 @@ import argparse
 from dataclasses import fields, replace
 from pathlib import Path
 
-from primetime.core import program
+from primetime.core import outputs, program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.core.masking import masked
@@ -62,6 +62,6 @@ def _tried(report: Report, base: Base, hosts: Hosts, arguments: argparse.Namespa
 
 def _write(report: Report, junit: Path | None, markdown: Path | None) -> None:
     if junit:
-        junit.write_text(report.junit())
+        outputs.write(junit, report.junit())
     if markdown:
-        markdown.write_text(masked(report.markdown()))
+        outputs.write(markdown, masked(report.markdown()))

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from primetime.core import outputs
 from primetime.core.errors import UsageError
 from primetime.topology import Topology
 
@@ -47,12 +48,12 @@ def write_policies(policy: dict[str, object], folder: str, name: str) -> list[Pa
 
     if not folder or Path(folder).is_file():
         raise UsageError("--output needs the name of a folder")
-    Path(folder).mkdir(parents=True, exist_ok=True)
+    outputs.make_folder(Path(folder))
     for earlier in Path(folder).glob(f"{name}-policy-[1-9].json"):
         earlier.unlink()
     files = {Path(folder, f"{name}-policy-{number}.json"): part for number, part in enumerate(divided(policy), 1)}
     for file, document in files.items():
-        file.write_text(json.dumps(document, indent=2) + "\n")
+        outputs.write(file, json.dumps(document, indent=2) + "\n")
     return list(files)
 
 

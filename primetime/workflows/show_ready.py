@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 
+from primetime.core import outputs
 from primetime.core.errors import UsageError
 from primetime.core.files import write_text
 from primetime.core.paths import home
@@ -33,6 +34,6 @@ def check_readiness(
     with reporter.stage("check"):
         result = check_show(topology, show, now, reporter.progress, with_trial=with_trial, wait_s=wait_s, guard=guard)
     path = Path(output) if output else home() / "reports" / f"{result.show}.ready.html"
-    path.parent.mkdir(parents=True, exist_ok=True)
-    write_text(path, page(result, topology.brand))
+    outputs.make_folder(path.parent)
+    write_text(path, page(result, topology.brand), outputs.mode())
     return result, path

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from pathlib import Path
 
+from primetime.core import outputs
 from primetime.core.errors import UsageError
 from primetime.core.files import write_text
 from primetime.core.paths import home
@@ -30,6 +31,6 @@ def write_report(
     now = datetime.now(UTC)
     report = gather(topology, show, (since, until), runs(topology), now)
     path = Path(output) if output else home() / "reports" / f"{report.show}.html"
-    path.parent.mkdir(parents=True, exist_ok=True)
-    write_text(path, page(report, now, revision()))
+    outputs.make_folder(path.parent)
+    write_text(path, page(report, now, revision()), outputs.mode())
     return report, path

@@ -10,7 +10,7 @@ from importlib import resources
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from primetime.core import html
+from primetime.core import html, outputs
 from primetime.core.brand import Brand
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import read_json
@@ -34,14 +34,14 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     if not is_same and (taken := [name for name in ("ballots.csv", *texts) if (folder / name).exists()]):
         raise UsageError(f"{folder / taken[0]} exists, and is not of this result", hint="choose a new folder")
     try:
-        folder.mkdir(parents=True, exist_ok=True)
+        outputs.make_folder(folder)
         with TemporaryDirectory(prefix=".poll-", dir=folder) as scratch:
             if _unpack(pieces, Path(scratch, "ballots.csv")) != result.ballots_sha256:
                 raise NotAsDeclared(
                     "the ballots in HBase are missing, or do not have the recorded digest", hint="restore a backup"
                 )
             for name, text in texts.items():
-                Path(scratch, name).write_bytes(text.encode())
+                outputs.write(Path(scratch, name), text)
             for name in (*texts, "ballots.csv"):
                 Path(scratch, name).replace(folder / name)
     except OSError as error:
@@ -64,7 +64,7 @@ def _texts(standing: Standing, brand: Brand, page: str) -> dict[str, str]:
 def _unpack(pieces: Iterable[bytes], path: Path) -> str:
     """Write the ballots, and return their SHA-256."""
     digest, decompressor = sha256(), zlib.decompressobj()
-    with path.open("wb") as file:
+    with outputs.create(path) as file:
         try:
             for rows in map(decompressor.decompress, pieces):
                 digest.update(rows)

@@ -20,6 +20,16 @@ def test_a_command_writes_the_same_files_in_any_shell(tmp_path):
     assert {path.stat().st_mode & 0o777 for path in (tmp_path / "tv").rglob("*")} == {0o644, 0o755}
 
 
+@pytest.mark.parametrize(("umask", "modes"), [(0o077, {0o600, 0o700}), (0o027, {0o640, 0o750}), (0, {0o644, 0o755})])
+def test_an_archive_is_no_more_public_than_the_callers_umask_allows(tmp_path, umask, modes):
+    program = (
+        "import sys; from primetime.cli.environment import normalise; normalise(); "
+        "from primetime.archive.places import open_destination; open_destination(sys.argv[1]).write('a/b/c', b'')"
+    )
+    subprocess.run([sys.executable, "-c", program, tmp_path / "out" / "archive"], cwd=REPO, umask=umask, check=True)
+    assert {path.stat().st_mode & 0o777 for path in (tmp_path / "out").rglob("*")} == modes
+
+
 def test_text_is_utf_8_and_system_programs_are_found(tmp_path):
     program = (
         "import os, sys; from primetime.cli.environment import normalise; normalise(); "
