@@ -18,6 +18,7 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import IO
 
@@ -123,19 +124,19 @@ def say_so(caught_up: Path | None) -> None:
         caught_up.touch()
 
 
-def main(url: str, cursor_file: str, batch_kb: str, wait_ms: str) -> None:
-    file, most = Path(cursor_file), int(batch_kb) << 10
+def forward(url: str, file: Path, most: int, wait_s: float, follow: bool) -> None:
+    """Send the entries after the saved cursor: with `follow` until SIGTERM, or else up to the journal's end."""
     folder = os.environ.get("RUNTIME_DIRECTORY")
     caught_up = Path(folder, "caught-up") if folder else None
     last = file.read_bytes() if file.exists() else b""
     # --follow alone reads only this boot, and would lose entries from before a reboot; --merge reads all
-    command = ["journalctl", "--output=export", "--follow", "--no-tail", "--merge", "--all", "--quiet"]
+    command = ["journalctl", "--output=export", "--no-tail", "--merge", "--all", "--quiet"]
+    command += ["--follow"] if follow else []
     command += [f"--after-cursor={last.decode()}"] if last else ["--since=-1h"]
-    signal.signal(signal.SIGTERM, end)
     journal = subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0)
     assert journal.stdout
     batch, cursor = bytearray(), last
-    for found in entries(Stream(journal.stdout, int(wait_ms) / 1000)):
+    for found in chain(entries(Stream(journal.stdout, wait_s)), [] if follow else [None]):
         if found:
             if last and (lost := missed(last, found[0])) > 0:
                 print(f"<4>{lost} lines were deleted before they were sent", flush=True)
@@ -145,12 +146,19 @@ def main(url: str, cursor_file: str, batch_kb: str, wait_ms: str) -> None:
             send(url, bytes(batch))
             remember(file, cursor)
             batch.clear()
-        if found is None:
+        if found is None and follow:
             say_so(caught_up)
             if ending:
                 journal.kill()
                 return
-    sys.exit(f"journalctl ended with exit code {journal.wait()}")
+    if journal.wait() or follow:
+        sys.exit(f"journalctl ended with exit code {journal.returncode}")
+
+
+def main(url: str, cursor_file: str, batch_kb: str, wait_ms: str) -> None:
+    signal.signal(signal.SIGTERM, end)
+    for follow in (True, False):  # on a busy host, a pause of --follow is not the journal's end
+        forward(url, Path(cursor_file), int(batch_kb) << 10, int(wait_ms) / 1000, follow)
 
 
 if __name__ == "__main__":

@@ -251,6 +251,18 @@ def test_the_log_cursor_is_synced_before_it_replaces_the_last(tmp_path: Path) ->
     assert (tmp_path / "cursor").read_bytes() == b"first"
 
 
+def test_a_stopping_log_sender_sends_what_a_slow_journalctl_has_not_printed_yet(tmp_path, monkeypatch) -> None:
+    slow = r"""case $* in *--follow*) exec sleep 60 ;; esac; sleep 0.1; printf '__CURSOR=c\nMESSAGE=last\n\n'"""
+    script(tmp_path / "journalctl", f"#!/bin/sh\n{slow}\n")
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    sender, batches = program("logs/sender.py"), []
+    monkeypatch.setattr(sender, "send", lambda _, batch: batches.append(batch))
+    with monkeypatch.context() as patch:
+        patch.setattr(sender.signal, "signal", lambda _, handler: handler())
+        sender.main("", str(tmp_path / "cursor"), "64", "10")
+    assert (batches, (tmp_path / "cursor").read_bytes()) == ([b"__CURSOR=c\nMESSAGE=last\n\n"], b"c")
+
+
 def test_a_secret_is_overwritten_on_disk_before_its_file_is_removed_from_an_image(tmp_path: Path) -> None:
     script(tmp_path / "etc" / "redis.conf", "requirepass hunter2")
     with traced(tmp_path, fail="fsync"), pytest.raises(OSError, match=EIO):
