@@ -72,8 +72,9 @@ def epmd(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("epmd")
-def test_tsung_counts_what_is_stored(server: Server, tmp_path: Path) -> None:
+def test_tsung_counts_what_is_stored_even_if_it_starts_its_users_slowly(server: Server, tmp_path: Path) -> None:
     plan, name = export(server, "tsung", tmp_path)
+    plan.write_text(re.sub(r'(?<=arrivalrate=")[\d.]+', lambda rate: str(float(rate[0]) / 4), plan.read_text()))
     run("tsung", "-f", plan, "-l", tmp_path / "log", "start")
     (log,) = (tmp_path / "log").glob("*/tsung.log")
     acknowledged = re.findall(r"^stats: 204 \d+ (\d+)$", log.read_text(), re.MULTILINE)[-1]
