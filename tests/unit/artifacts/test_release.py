@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -48,6 +49,10 @@ def test_a_process_begins_in_the_app_s_folder_with_its_wheels(folder: Path, tmp_
     made, there = build(folder), tmp_path / "releases" / "1"
     there.mkdir(parents=True)
     subprocess.run(["tar", "-xf", made.tar, "-C", there], check=True)
+    (python,) = there.rglob("python")
+    assert python.readlink() == Path("/usr/bin/python3.11")  # which this machine may lack
+    python.unlink()
+    python.symlink_to(Path(sys.executable).resolve())
     said = subprocess.run([there / "run" / "web"], env={"PORT": "1", "PATH": "/usr/bin:/bin"}, capture_output=True)
     assert said.stdout.decode().split() == [f"{there}/app", f"{there}/app:{there}/vendor"], said.stderr
 

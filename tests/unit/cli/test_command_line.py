@@ -14,7 +14,7 @@ import pytest
 from primetime.cli import main, ssh
 from primetime.cli.parser import in_order
 from primetime.core import program
-from primetime.core.paths import REPO
+from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn.state import Network
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")
@@ -138,9 +138,15 @@ def test_common_options_may_precede_the_command() -> None:
     assert in_order(["version"]) == ["--version"]
 
 
-def test_it_starts_without_a_home_folder() -> None:
-    """As from cron, or a service."""
-    command = ["env", "-i", f"PATH={os.environ['PATH']}", REPO / "bin" / "primetime", "--version"]
+def test_it_starts_without_a_home_folder(tmp_path: Path) -> None:
+    """As from cron, or a service. The account's home has the cache of this run."""
+    (tmp_path / "getent").write_text(f"#!/bin/sh\necho 'user:x:1:1::{tmp_path}:/bin/sh'\n")
+    (tmp_path / "getent").chmod(0o755)
+    (tmp_path / ".cache").mkdir()
+    cache().mkdir(parents=True, exist_ok=True)
+    (tmp_path / ".cache/primetime").symlink_to(cache())
+    variables = [f"PATH={tmp_path}:{os.environ['PATH']}", f"PRIMETIME_PYTHON={sys._base_executable}"]
+    command = ["env", "-i", *variables, REPO / "bin" / "primetime", "--version"]
     done = subprocess.run(command, capture_output=True, text=True)
     assert (done.returncode, done.stdout.startswith("primetime ")) == (0, True), done.stderr
 

@@ -243,12 +243,10 @@ def test_identities_are_deleted_when_no_resend_is_possible_any_more(tmp_path: Pa
 
 def test_identities_take_few_bytes(tmp_path: Path, client: redis.Redis) -> None:
     Writer(tmp_path).write(*(event(number, pos_ms=0) for number in range(40_000))).seal()
-    before = client.info("memory")["used_memory"]
     count(tmp_path, client, batch_events=5000)
-    assert {client.object("encoding", key) for key in client.scan_iter("seen:*:*", count=10_000)} == {"intset"}
-    assert (
-        client.info("memory")["used_memory"] - before
-    ) / 40_000 < 20  # the keys of 1,024 sets weigh more than what is in them yet
+    keys = set(client.scan_iter("seen:*:*", count=10_000))
+    assert {client.object("encoding", key) for key in keys} == {"intset"}
+    assert sum(map(client.memory_usage, keys)) / 40_000 < 20
 
 
 VOTES = [

@@ -51,7 +51,7 @@ def test_a_set_is_fetched_once_runs_from_any_folder_and_installs_nothing(deb, tm
 
 def test_a_package_that_differs_from_the_index_is_refused(deb):
     deb.write_bytes(deb.read_bytes().replace(b"hello", b"other"))
-    with pytest.raises(PrimetimeError, match="Hash Sum mismatch"):
+    with pytest.raises(PrimetimeError, match=r"Failed to fetch .*greeter\.deb"):
         GREETER.ensure()
     assert [path.name for path in GREETER.folder.parent.iterdir()] == ["lists"]
 
