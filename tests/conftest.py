@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 import redis
 
-from primetime.core import program
+from primetime.core import paths, program
 from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
@@ -41,6 +41,12 @@ def pytest_configure() -> None:
     """Restore Ctrl-C, which a suite ignores if a shell has started it in the background."""
     if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+@pytest.fixture(autouse=True)
+def _forget_loaded_project() -> Iterator[None]:
+    yield
+    paths.note_loaded_project(None)
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from importlib import import_module
 from signal import SIGINT, SIGTERM
 from signal import signal as on_signal  # in this package, `signal` is the module of a command
 from types import FrameType
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from primetime import drivers
 from primetime.cli import environment
@@ -28,6 +28,9 @@ from primetime.core.refusals import Refusal, require_named
 from primetime.core.run_log import RunLog
 from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, action_of
 from primetime.workflows.policy import Effect, Policy, Trace
+
+if TYPE_CHECKING:
+    from primetime.topology import Topology
 
 _Step = Callable[[int, Console], None]  # gets the exit code
 
@@ -89,8 +92,14 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
             sys.stderr.write(_parser(words).format_help())
             return 2
         arguments = _parser(words).parse_args(words)
+        notices.listen(lambda text: console.print_error(f"primetime: {text}"))
+        confirmation.ask_with(console.ask if console.can_ask() else None)
+        loaded: list[Topology] = []
         if hasattr(arguments, "topology"):
+            from primetime.topology.handover import reading_once  # imported here to keep `--help` fast
+
             program.work_on(arguments.topology)
+            cleanup.enter_context(reading_once(arguments.topology, loaded.append))
         policy = POLICIES[action_of(arguments)]
         _require_selected(policy, arguments, words)
         if action_of(arguments) in NEEDS_HOSTS:
@@ -107,9 +116,7 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
             is_command.set()
             cleanup.callback(is_command.clear)
             if at_end is not None:
-                at_end.append(Recorder(arguments, words).end)
-        notices.listen(lambda text: console.print_error(f"primetime: {text}"))
-        confirmation.ask_with(console.ask if console.can_ask() else None)
+                at_end.append(Recorder(arguments, words, loaded).end)
         run = import_module(f"primetime.cli.{arguments.verb}").run
         gc.freeze()  # imported objects are permanent, so collections can skip them
         gc.enable()

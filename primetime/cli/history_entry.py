@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from primetime.core.console import Console
-from primetime.topology import Topology, load, name_in, path_of, series
+from primetime.topology import Topology, as_running, load, name_in, path_of, series
+from primetime.topology.handover import pinned
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.history_entry import PendingEntry
 
@@ -21,8 +22,9 @@ _HARMLESS = re.compile(r"\d[\d.e]{,3}[a-z]?|[\d-]{8,10}T\d{6}Z|(i|vol)-[0-9a-f]{
 class Recorder:
     """Create it when a changing command starts, since the checkout may move on while that runs."""
 
-    def __init__(self, arguments: argparse.Namespace, words: Sequence[str]) -> None:
+    def __init__(self, arguments: argparse.Namespace, words: Sequence[str], loaded: Sequence[Topology] = ()) -> None:
         self._arguments, self._words = arguments, words
+        self._loaded = loaded  # gets the topology when the command reads it
         self._entry = PendingEntry(path_of(arguments.topology))
 
     def end(self, exit_code: int, console: Console) -> None:
@@ -39,12 +41,14 @@ class Recorder:
 
     def _store(self, exit_code: int) -> None:
         try:
-            topology = load(self._arguments.topology)
+            topology = as_running(self._loaded[0]) if self._loaded else load(self._arguments.topology)
         except Exception:  # the file is being edited
             self._entry.queue(name_in(self._arguments.topology), self._arguments.verb, exit_code)
             raise
-        line, note = command_line(topology, self._arguments, self._words), getattr(self._arguments, "history_note", "")
-        self._entry.store(topology, f"{line}  # {note}" if note else line, exit_code)
+        note = getattr(self._arguments, "history_note", "")
+        with pinned(topology):
+            line = command_line(topology, self._arguments, self._words)
+            self._entry.store(topology, f"{line}  # {note}" if note else line, exit_code)
 
 
 def command_line(topology: Topology, arguments: argparse.Namespace, words: Sequence[str]) -> str:

@@ -11,7 +11,7 @@ from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.inventory.providers import choose
 from primetime.machines.provider import PlanOptions, UpOptions
-from primetime.topology import load, optional_groups
+from primetime.topology import load
 from primetime.workflows import cluster
 
 
@@ -49,12 +49,10 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
-    if groups := getattr(arguments, "also", None):
-        if arguments.dry:
-            raise UsageError("--with is remembered, so it excludes --dry-run", hint="remove one of them")
-        declared = load(arguments.topology)
-        optional_groups.add(declared.name, declared.optional, groups)
-    topology = choose(load(arguments.topology, fresh=True), arguments.provider)
+    groups = getattr(arguments, "also", None) or ()
+    if groups and arguments.dry:
+        raise UsageError("--with is remembered, so it excludes --dry-run", hint="remove one of them")
+    topology = choose(load(arguments.topology, fresh=True, with_groups=groups), arguments.provider)
     if arguments.dry:
         return print_plan(console, topology, cluster.plan(topology, PlanOptions(newest_image=arguments.newest_image)))
     options = UpOptions(

@@ -10,7 +10,7 @@ from primetime.core import outputs, program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.core.masking import masked
-from primetime.core.paths import PROJECT_FILE, REPO, enter_project_of, project
+from primetime.core.paths import PROJECT_FILE, REPO, project, project_of, using_project
 from primetime.drivers.nspawn import leftovers
 from primetime.machines.doctor import prerequisites
 from primetime.project.git_history import Base, merge_base
@@ -22,12 +22,16 @@ from primetime.topology import load, path_of
 
 
 def run(arguments: argparse.Namespace, console: Console, junit: Path | None, markdown: Path | None) -> int:
+    with using_project(project_of(path_of(arguments.topology))):
+        return _run(arguments, console, junit, markdown)
+
+
+def _run(arguments: argparse.Namespace, console: Console, junit: Path | None, markdown: Path | None) -> int:
     given, hosts = arguments.topology, Hosts(arguments.name)
     report = Report(given, arguments.upgrade_from, "", Findings())
     try:
         if not path_of(given).is_file():
             load(given)  # names the topologies that exist
-        enter_project_of(path_of(given))
         tracked = "deploy.py" if project() == REPO else PROJECT_FILE
         base = merge_base(project(), arguments.upgrade_from, "--upgrade-from", tracked)
         report = replace(report, commit=base.commit)

@@ -5,8 +5,14 @@ from __future__ import annotations
 import os
 import re
 import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import cache as once
 from pathlib import Path
+from types import ModuleType
+
+from primetime.core.errors import UsageError
 
 PACKAGE = Path(__file__).resolve().parents[1]
 _SHARE = PACKAGE / "_share"
@@ -16,9 +22,15 @@ REPO = _SHARE if INSTALLED else PACKAGE.parent  # roles, templates, topologies, 
 
 PROJECT_FILE = "primetime.toml"
 PROJECT_VARIABLE = "PRIMETIME_PROJECT"
+HOME_VARIABLE = "PRIMETIME_HOME"
 
 STATE = Path("/var/lib/primetime")  # hosts, ssh keys, overlays; removed by the last `down`
 RUN = Path("/run/primetime")  # locks, ssh control sockets; removed by the last `down`
+
+_in_use: list[tuple[int, Path]] = []  # thread and folder of each open `using_project`
+_last_loaded: Path | None = None
+_role_modules: dict[Path, dict[str, ModuleType]] = {}  # of the projects that are not in use
+_switch_lock = threading.Lock()
 
 
 def page(name: str) -> str:
@@ -37,7 +49,7 @@ def cache() -> Path:
 
 def home() -> Path:
     """Permanent data: secret keys, records of rehearsals, certificates."""
-    return _from_env("PRIMETIME_HOME", "~/.primetime")
+    return _from_env(HOME_VARIABLE, "~/.primetime")
 
 
 def process_folder(name: str) -> Path:
@@ -46,11 +58,17 @@ def process_folder(name: str) -> Path:
 
 
 def project() -> Path:
-    """The project folder: PRIMETIME_PROJECT, or the nearest parent of the current folder with a primetime.toml.
+    """The project folder in use. Outside of `using_project`, that of the topology that was loaded last."""
+    is_chosen = _in_use or os.environ.get(PROJECT_VARIABLE)
+    return _last_loaded if _last_loaded and not is_chosen else default_project()
+
+
+def default_project() -> Path:
+    """The folder of `using_project`, PRIMETIME_PROJECT, or the nearest one with a primetime.toml from here upwards.
 
     Without one, it is REPO. On an EC2 instance it is REPO/project, from the bundle.
     """
-    return _project(os.environ.get(PROJECT_VARIABLE, ""))
+    return _in_use[-1][1] if _in_use else _project(os.environ.get(PROJECT_VARIABLE, ""))
 
 
 @once
@@ -69,13 +87,56 @@ def _project_above(folder: Path) -> Path | None:
     return next((each for each in (folder, *folder.parents) if (each / PROJECT_FILE).is_file()), None)
 
 
-def enter_project_of(file: Path) -> None:
-    """Use the project folder of a file, also in child processes, unless PRIMETIME_PROJECT is set."""
-    folder = _project_above(file.absolute().parent)
-    if folder and folder != project() and not os.environ.get(PROJECT_VARIABLE):
-        os.environ[PROJECT_VARIABLE] = str(folder)
-        if "roles" in sys.modules:
-            sys.modules["roles"].__path__[:] = role_folders()
+def project_of(file: Path) -> Path:
+    """The project of a topology file: the one that contains it, unless PRIMETIME_PROJECT is set."""
+    above = None if os.environ.get(PROJECT_VARIABLE) else _project_above(file.absolute().parent)
+    return above or default_project()
+
+
+@contextmanager
+def using_project(folder: Path) -> Iterator[None]:
+    """Take roles, templates and settings from this project during the block, also in threads and child processes.
+
+    A process has only one package `roles`, so this raises UsageError while another thread uses another project.
+    """
+    entry = (threading.get_ident(), folder)
+    with _switching_roles():
+        if _in_use and _in_use[-1][0] != entry[0] and project() != folder:
+            problem = f"another thread works on the project {project()}, so {folder} cannot be used"
+            raise UsageError(problem, hint="use one project after the other, or a process for each")
+        _in_use.append(entry)
+    try:
+        yield
+    finally:
+        with _switching_roles():
+            del _in_use[-1 - _in_use[::-1].index(entry)]
+
+
+def note_loaded_project(folder: Path | None) -> None:
+    """Set the project for code outside of a workflow, such as an inventory of plain pyinfra."""
+    global _last_loaded
+    with _switching_roles():
+        _last_loaded = None if folder == default_project() else folder
+
+
+@contextmanager
+def _switching_roles() -> Iterator[None]:
+    """If the block changes the project, exchange its imported roles: two projects may have roles of one name."""
+    with _switch_lock:
+        before = project()
+        yield
+        if project() == before or not (package := sys.modules.get("roles")):
+            return
+        package.__path__[:] = role_folders()
+        names = [name for name in list(sys.modules) if name.startswith("roles.")]
+        own = [name for name in names if not (REPO / "roles" / name.split(".")[1]).is_dir()]
+        _role_modules[before] = {name: sys.modules.pop(name) for name in own}
+        for name in own:
+            vars(package).pop(name.removeprefix("roles."), None)
+        for name, module in _role_modules.pop(project(), {}).items():
+            sys.modules[name] = module
+            if name.count(".") == 1:
+                setattr(package, name.removeprefix("roles."), module)
 
 
 def search_path() -> tuple[Path, ...]:
@@ -103,7 +164,7 @@ def child_environment() -> dict[str, str]:
     """Environment variables with which a child process finds the same files from any folder."""
     before = [path for path in os.environ.get("PYTHONPATH", "").split(os.pathsep) if path not in ("", str(REPO))]
     own = {"PYTHONPATH": os.pathsep.join([str(REPO), *before]), PROJECT_VARIABLE: str(project())}
-    return {**os.environ, **own}
+    return {name: value for name, value in os.environ.items() if value or name != HOME_VARIABLE} | own
 
 
 places = search_path  # the released name

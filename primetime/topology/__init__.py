@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -15,7 +15,15 @@ from typing import Any
 from primetime.core import distributions, notices, program
 from primetime.core.brand import Brand
 from primetime.core.errors import Problem, UsageError, joined
-from primetime.core.paths import enter_project_of, process_folder, search_path
+from primetime.core.paths import (
+    REPO,
+    default_project,
+    note_loaded_project,
+    process_folder,
+    project,
+    project_of,
+    using_project,
+)
 from primetime.core.poll_spec import PollSpec
 from primetime.core.suggestions import suggestion
 from primetime.drivers.processes.driver import ProcessDriver
@@ -106,6 +114,9 @@ class Topology:
     extends: tuple[str, ...] = field(default=(), compare=False)  # names of the topologies that it inherits from
     conflicts: tuple[Problem, ...] = field(default=(), compare=False)  # with those; they forbid applying this one
     protect_data: bool = False  # refuse every action that would delete the data of the store or of a spool
+    project: Path | None = field(default=None, compare=False)  # the folder of its own roles, templates and group_data
+    text: str = field(default="", compare=False, repr=False)  # the YAML as it was read, with all that it inherits
+    with_groups: tuple[str, ...] = field(default=(), compare=False, repr=False)  # the optional groups of --with
 
     def can(self, ability: Ability) -> bool:
         """Whether the topology's provider has an ability."""
@@ -201,8 +212,8 @@ def _is_path(name_or_path: str) -> bool:
 
 
 def _places() -> tuple[Path, ...]:
-    """Where a name is looked up: in the project, then in primetime, then in the current folder."""
-    return (*reversed(search_path()), Path())
+    """Where a name is looked up: in the project, primetime, the current folder, and the last topology's project."""
+    return tuple(dict.fromkeys((default_project(), REPO, Path(), project())))
 
 
 def _named(name: str) -> Path:
@@ -223,22 +234,35 @@ def name_in(name_or_path: str) -> str:
     return found[1]
 
 
-def load(name_or_path: str, fresh: bool = False) -> Topology:
+def load(name_or_path: str, fresh: bool = False, *, with_groups: Sequence[str] = ()) -> Topology:
     """Load a topology by its name (`inventories/<name>.yml`) or path. Raises UsageError.
 
-    With `fresh`, `hosts_from` asks its sources again.
+    With `fresh`, `hosts_from` asks its sources again. `with_groups` are optional groups, which `up` then adds.
     """
+    if pinned := handover.find_pinned(str(path_of(name_or_path).absolute())):
+        return as_running(pinned)
+    topology = read_file(name_or_path, fresh, with_groups)
+    handover.note_loaded(topology)
+    note_loaded_project(topology.project)
+    return topology
+
+
+def read_file(name_or_path: str, fresh: bool = False, with_groups: Sequence[str] = ()) -> Topology:
+    """`load` for the present content of the file, even if this command has read it before."""
     path = path_of(name_or_path)
-    if pinned := handover.find_pinned(str(path.absolute())):
-        return pinned
     if not _exists(path):
         others = f"choose one of {', '.join(names())}, or give the path of a file"
         hint = suggestion(path.stem, names()) or others
         raise UsageError(f"{name_or_path or repr('')}: no such topology at {path}", hint=hint)
-    enter_project_of(path)
-    topology = replace(parse(yaml_source.read(path), str(path), fresh), given=name_or_path, file=str(path.absolute()))
-    for conflict in topology.conflicts:
-        notices.send(f"warning: {conflict}")
+    with using_project(folder := project_of(path)):
+        topology = parse(yaml_source.read(path), str(path), fresh, with_groups)
+        for conflict in topology.conflicts:
+            notices.send(f"warning: {conflict}")
+        return as_running(replace(topology, given=name_or_path, file=str(path.absolute()), project=folder))
+
+
+def as_running(topology: Topology) -> Topology:
+    """The topology as processes if it declares them, or if its cluster was created with them."""
     has_processes = topology.can(Ability.RUN_HERE) and os.path.isdir(process_folder(topology.name))  # noqa: PTH112
     return as_processes(topology) if has_processes or topology.provider == processes.PROVIDER else topology
 
@@ -269,7 +293,7 @@ def _exists(path: Path) -> bool:
         ) from None
 
 
-def parse(text: str, where: str, fresh: bool = False) -> Topology:
+def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str] = ()) -> Topology:
     """Parse and validate YAML. UsageError with a line per problem: `where:line:column: problem: what to write`."""
     source = inheritance.source(text, where)
     groups: list[Declared] = []
@@ -279,8 +303,9 @@ def parse(text: str, where: str, fresh: bool = False) -> Topology:
     if problems:
         raise UsageError(joined(sorted(problems, key=lambda problem: _position(problem.message, where))))
     optional = [group.name for group in groups if group.optional]
+    optional_groups.require_declared(source.data["name"], optional, with_groups)
     if optional:
-        chosen = optional_groups.chosen(source.data["name"])
+        chosen = [*optional_groups.chosen(source.data["name"]), *with_groups]
         groups = [group for group in groups if not group.optional or group.name in chosen]
     data = source.data
     settings = {
@@ -303,6 +328,8 @@ def parse(text: str, where: str, fresh: bool = False) -> Topology:
         settings=settings,
         extends=tuple(str(base.data["name"]) for base in source.bases if "name" in base.data),
         conflicts=tuple(inheritance.conflicts(source)),
+        text=inheritance.self_contained(text, source),
+        with_groups=tuple(with_groups),
         given=where,
         file=where,
         timed=shows.timed(data["shows"], "acm_certificate" in data),

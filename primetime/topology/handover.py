@@ -4,14 +4,20 @@ from __future__ import annotations
 
 import base64
 import pickle
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, cast
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import wraps
+from typing import TYPE_CHECKING, TypeVar, cast
+
+from primetime.core.paths import project, using_project
 
 if TYPE_CHECKING:
     from primetime.topology import Topology
 
-_pinned: list[Topology] = []
+Workflow = TypeVar("Workflow", bound=Callable[..., object])
+
+_pinned: dict[object, Topology] = {}
+_awaited: dict[str, Callable[[Topology], None]] = {}  # by the value of -t
 
 
 def encode(topology: Topology) -> str:
@@ -26,14 +32,42 @@ def decode(text: str) -> Topology:
 
 @contextmanager
 def pinned(topology: Topology) -> Iterator[Topology]:
-    """Make `load(topology.file)` return this value during the block, in all threads."""
-    _pinned.append(topology)
-    try:
-        yield topology
-    finally:
-        _pinned.remove(topology)
+    """Use the topology's project during the block, and make `load(topology.file)` return this value, in all threads."""
+    key = object()
+    with using_project(topology.project or project()):
+        _pinned[key] = topology
+        try:
+            yield topology
+        finally:
+            del _pinned[key]
+
+
+def pinning(workflow: Workflow) -> Workflow:
+    """Decorate a function whose first parameter is `topology`, so that it runs within `pinned`."""
+
+    @wraps(workflow)
+    def run(topology: Topology, *arguments: object, **options: object) -> object:
+        with pinned(topology):
+            return workflow(topology, *arguments, **options)
+
+    return cast("Workflow", run)
+
+
+@contextmanager
+def reading_once(given: str, on_load: Callable[[Topology], None]) -> Iterator[None]:
+    """Pin the result of the first `load(given)` until the block ends, and pass it to `on_load`."""
+    with ExitStack() as stack:
+        _awaited[given] = lambda topology: on_load(stack.enter_context(pinned(topology)))
+        stack.callback(_awaited.pop, given, None)
+        yield
+
+
+def note_loaded(topology: Topology) -> None:
+    """Tell `reading_once` of a topology that was read from its file."""
+    if pin := _awaited.pop(topology.given, None):
+        pin(topology)
 
 
 def find_pinned(file: str) -> Topology | None:
     """The pinned topology with this absolute path."""
-    return next((topology for topology in reversed(_pinned) if topology.file == file), None)
+    return next((topology for topology in reversed(list(_pinned.values())) if topology.file == file), None)

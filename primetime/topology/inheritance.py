@@ -59,8 +59,12 @@ def conflicts(merged: Source) -> Iterator[Problem]:
 def text_of(path: Path) -> str:
     """The text of a topology file that needs no other file: its own text, unless it extends one."""
     text = yaml_source.read(path)
-    root = source(text, str(path)).root if KEY in text else None
-    return str(yaml.serialize(root)) if root and KEY in yaml_source.source(text, str(path)).data else text
+    return self_contained(text, source(text, str(path))) if KEY in text else text
+
+
+def self_contained(text: str, merged: Source) -> str:
+    """`text_of` for a file that has been read."""
+    return str(yaml.serialize(merged.root)) if merged.root and merged.bases else text
 
 
 def differences(first: Any, second: Any, key: str = "") -> Iterator[tuple[str, Any, Any]]:

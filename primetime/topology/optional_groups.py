@@ -24,14 +24,12 @@ def choose(name: str, groups: Sequence[str]) -> None:
     files.write_json(_note(name), {"groups": sorted({*chosen(name), *groups})})
 
 
-def add(name: str, declared: Sequence[str], groups: Sequence[str]) -> None:
-    """Choose the groups of `--with`. Raises UsageError for one that is not among the `declared` optional groups."""
+def require_declared(name: str, declared: Sequence[str], groups: Sequence[str]) -> None:
+    """UsageError for a group of `--with` that is not among the `declared` optional groups."""
     for group in groups:
         if group not in declared:
             hint = f"choose from {', '.join(declared)}" if declared else "remove --with, it has none"
             raise UsageError(f"{name} has no optional group {group}", hint)
-    if groups:
-        choose(name, groups)
 
 
 def forget(name: str) -> None:

@@ -14,8 +14,9 @@ from primetime.core.refusals import Frozen, ShowOnAir
 from primetime.inventory.applied_commit import Checkout
 from primetime.machines.provider import Provider
 from primetime.machines.providers import provider_for
-from primetime.topology import Topology, ec2_names
+from primetime.topology import Topology, ec2_names, optional_groups
 from primetime.topology.abilities import Ability
+from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
 from primetime.workflows.commands import NEEDS_HOSTS, POLICIES
 from primetime.workflows.history_entry import recording
@@ -131,13 +132,15 @@ def changing(
         topology.require_no_conflicts()
     if checks_show and not dry:
         change.recheck()
-    with ExitStack() as after_lock, change._locking(progress), ExitStack() as under_lock:
+    with pinned(topology), ExitStack() as after_lock, change._locking(progress), ExitStack() as under_lock:
         if policy.effect is not Effect.READS and policy.trace is not Trace.NONE and not dry:
             after_lock.enter_context(recording(topology, action, lambda: change.exit_code))
         if policy.announced_as and not dry:
             under_lock.enter_context(announcing_failure(topology, policy.announced_as))
         if policy.applies_checkout and checks_commit:
             change.check_commit(dry=dry)
+        if topology.with_groups and not dry:
+            optional_groups.choose(topology.name, topology.with_groups)
         yield change
 
 

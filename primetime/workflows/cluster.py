@@ -13,11 +13,13 @@ from primetime.machines.provider import Created, Deleted, DeletionPlan, DownOpti
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
+from primetime.topology.handover import pinning
 from primetime.workflows.changing import changing, require_quiet
 from primetime.workflows.control import page_process
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 
 
+@pinning
 def plan(topology: Topology, options: PlanOptions | None = None) -> Plan:
     """Preview what `up` would change."""
     options = options or PlanOptions()
@@ -27,6 +29,7 @@ def plan(topology: Topology, options: PlanOptions | None = None) -> Plan:
     return provider_for(topology).plan(options)
 
 
+@pinning
 def up(
     topology: Topology,
     options: UpOptions | None = None,
@@ -78,6 +81,7 @@ def _probe(inventory: Inventory, reporter: Reporter) -> dict[str, str]:
     return probes
 
 
+@pinning
 def plan_down(
     topology: Topology, nodes: Sequence[str] | None = None, options: DownOptions | None = None
 ) -> DeletionPlan:
@@ -85,6 +89,7 @@ def plan_down(
     return provider_for(topology).plan_down(None if nodes is None else _names(nodes), options or DownOptions())
 
 
+@pinning
 def down(
     topology: Topology,
     options: DownOptions | None = None,
@@ -103,6 +108,7 @@ def down(
     return provider.confirm_deleted(deleted)
 
 
+@pinning
 def remove_nodes(
     topology: Topology,
     nodes: Sequence[str],

@@ -15,6 +15,7 @@ from primetime.inventory.selection import Selection
 from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology
+from primetime.topology.handover import pinning
 from primetime.workflows.changing import changing, require_quiet
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.selected_hosts import require_selection, selected
@@ -34,6 +35,7 @@ class Converged:
         return 1 if self.report.errors else 3 if self.report.down else 0
 
 
+@pinning
 def converge(
     topology: Topology,
     selection: Selection | None = None,

@@ -29,7 +29,7 @@ from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.seeding import plant_seed, seed_events
 from primetime.rehearsal.seeding.state_hash import Seeded
 from primetime.storage.warehouse.audiences import Suggestions
-from primetime.topology import Topology, load, optional_groups
+from primetime.topology import Topology, as_processes, load
 from primetime.topology.abilities import Ability
 from primetime.topology.series import rehearsal_show
 from primetime.verify import VerifyReport, verify
@@ -103,13 +103,10 @@ def recipe_for(topology: Topology) -> Recipe:
 
 def topology_for(named: str, provider: str | None = None, groups: Sequence[str] = ()) -> tuple[Topology, str]:
     """Return a demo's topology with its optional groups, and the reason if it falls back to processes."""
-    topology = load(named)
+    topology = load(named, with_groups=groups)
     topology.require(Ability.CREATE_HOSTS, "demo", hint="run up and converge")
     if groups and not choose(topology, provider).can(Ability.LOG_IN):
         raise topology.needs_hosts("--with")
-    if groups:
-        optional_groups.add(topology.name, topology.optional, groups)
-        topology = load(named)
     return (choose(topology, provider), "") if provider is not None or groups else fallback.choose(topology)
 
 
@@ -146,7 +143,7 @@ def _start_processes(topology: Topology, seed: int, reporter: Reporter) -> Demo:
     with reporter.stage("processes"), ThreadPoolExecutor(max_workers=1) as pool:
         seeded = pool.submit(Seeded.of, topology.seeded, seed)
         count = process_nodes.up(topology, reporter.progress)
-    inventory = live(load(topology.given))  # with the ports that it has got
+    inventory = live(as_processes(topology))  # with the ports that it has got
     with reporter.stage("seed"):
         return Demo(inventory, count, _plant(inventory, seeded.result(), reporter))
 
@@ -240,7 +237,7 @@ def _reset_processes(topology: Topology, seeded: Future[Seeded], reporter: Repor
         healed = demo_reset.end_faults(topology, reporter.progress)
         if count := process_nodes.up(topology, reporter.progress):
             healed.append(f"started {plural(count, 'node')}")
-    inventory = live(load(topology.given))
+    inventory = live(as_processes(topology))
     with reporter.stage("data"):
         process_nodes.stop_and_clear_spools(topology)
         process_nodes.up(topology, reporter.progress, only_stores=True)

@@ -12,6 +12,7 @@ from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.selection import Selection, require_roles
 from primetime.topology import Topology
+from primetime.topology.handover import pinning
 from primetime.verify import VerifyReport
 from primetime.verify import verify as run_checks
 from primetime.verify.drift import Drift, drift, exceptions_file, read
@@ -19,6 +20,7 @@ from primetime.workflows.changing import changing
 from primetime.workflows.selected_hosts import selected
 
 
+@pinning
 def verify(topology: Topology, selection: Selection | None = None, *, reporter: Reporter = SILENT) -> VerifyReport:
     """Run the checks of all roles, or of the selected ones. Failed checks are in the report, and raise nothing."""
     selection = selection or Selection()

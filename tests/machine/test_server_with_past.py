@@ -84,7 +84,6 @@ def prepared(roles, folders):
         pytest.MonkeyPatch.context() as patch,
     ):
         patch.setenv("PRIMETIME_HOME", str(folders.mktemp("home")))
-        patch.setattr("primetime.topology.enter_project_of", lambda file: None)
         operators = {"ops": (made.folder / "key.pub").read_text().strip()}
         cli = Edited.of(folders.mktemp("project"), topology(roles, made.ssh_config) | {"operators": operators})
         declared, past = load(str(cli.topology)), Past(made)

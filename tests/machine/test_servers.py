@@ -104,7 +104,6 @@ def operator(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
         pytest.MonkeyPatch.context() as patch,
     ):
         patch.setenv("PRIMETIME_HOME", str(tmp_path_factory.mktemp("home")))
-        patch.setattr("primetime.topology.enter_project_of", lambda file: None)  # only the commands enter the project
         made.console(FIRST, AGENT)
         made.console(SECOND, OWN_REDIS)
         yield Operator(made, Shell(project, "racks"), {node: made.state(node) for node in (FIRST, SECOND)})

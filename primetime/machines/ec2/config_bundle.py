@@ -27,7 +27,7 @@ from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project
 from primetime.core.paths import cache as cache_folder
 from primetime.core.progress import Progress
 from primetime.machines.ec2.architectures import of_group
-from primetime.topology import Topology, cloud_of, inheritance, inventory_groups
+from primetime.topology import Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 
 TREE = ("audiences", "deploy.py", "group_data", "jars", "primetime", "requirements", "roles", "templates")
@@ -62,7 +62,7 @@ def version(topology: Topology) -> str:
     for inside, top in _tops().items():
         is_edited = inside.startswith(("project/", "group_data"))  # by a program, between two calls of the API
         digest.update(_digests(_contents(inside, top)) if is_edited else _digests_of_source(inside, top))
-    digest.update(_digests(_topology_file(topology.name, topology.file)))
+    digest.update(_digests(_topology_file(topology)))
     return digest.hexdigest()[:12]
 
 
@@ -81,11 +81,11 @@ def _tops() -> dict[str, Path]:
     return tops | ({f"project/{top}": project() / top for top in OWN} if project() != REPO else {})
 
 
-def _tree(name: str, file: str) -> Iterator[tuple[str, bytes]]:
+def _tree(topology: Topology) -> Iterator[tuple[str, bytes]]:
     """(name in the bundle, content) of all source files, sorted by name within each part."""
     for inside, top in _tops().items():
         yield from _contents(inside, top)
-    yield from _topology_file(name, file)
+    yield from _topology_file(topology)
 
 
 def _contents(inside: str, top: Path) -> Iterator[tuple[str, bytes]]:
@@ -95,9 +95,8 @@ def _contents(inside: str, top: Path) -> Iterator[tuple[str, bytes]]:
         yield f"{inside}/{within}", (top / within).read_bytes()
 
 
-def _topology_file(name: str, file: str) -> Iterator[tuple[str, bytes]]:
-    if Path(file).is_file():
-        yield f"inventories/{name}.yml", inheritance.text_of(Path(file)).encode()
+def _topology_file(topology: Topology) -> Iterator[tuple[str, bytes]]:
+    yield f"inventories/{topology.name}.yml", topology.text.encode()
 
 
 def _files(top: Path) -> Iterator[str]:
@@ -159,7 +158,7 @@ def _files_for(architecture: str, groups: set[str], image: str, scratch: Path, p
 
 def _pack_tree(topology: Topology, tar: Path) -> None:
     with tarfile.open(tar, "w", format=tarfile.PAX_FORMAT) as archive:
-        for inside, content in _tree(topology.name, topology.file):
+        for inside, content in _tree(topology):
             member = tarfile.TarInfo(inside)
             member.size, member.mode = len(content), 0o644
             archive.addfile(member, io.BytesIO(content))

@@ -12,7 +12,7 @@ import yaml
 from primetime.core import files
 from primetime.core.errors import UsageError
 from primetime.core.paths import home
-from primetime.topology import Topology, inheritance
+from primetime.topology import Topology
 
 ROLE = "collector"
 
@@ -34,7 +34,7 @@ def further(topology: Topology) -> str:
 def write(topology: Topology) -> Path:
     """Write the extended topology file. UsageError if the collector group cannot be extended."""
     group = further(topology).rpartition("-")[0]
-    text = inheritance.text_of(Path(topology.file))
+    text = topology.text
     declared = _child(_child(yaml.compose(text), "groups"), group)
     if _child(declared, "addresses") is not None:
         raise UsageError(

@@ -31,7 +31,7 @@ from primetime.drivers.vagrant import boxes, project
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import hosts, lxc_box
-from primetime.topology import Topology, inheritance, load
+from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.verify import verify
 
@@ -47,7 +47,7 @@ def bake(topology: Topology, progress: Progress) -> list[str]:
     """
     plain = boxes.ensure(topology.image, progress)
     with tempfile.TemporaryDirectory(prefix="primetime-bake-") as folder:
-        text = _other(yaml.safe_load(inheritance.text_of(Path(topology.file))), _network(topology))
+        text = _other(yaml.safe_load(topology.text), _network(topology))
         path = Path(folder) / f"{text['name']}.yml"
         path.write_text(yaml.safe_dump(text, sort_keys=False))
         other = load(str(path))

@@ -22,7 +22,7 @@ from primetime.machines.local.spool_disk import SpoolDisk, image_of
 from primetime.machines.maintenance import drain
 from primetime.machines.providers import provider_for
 from primetime.rolespec.settings import value
-from primetime.topology import load
+from primetime.topology import load, read_file
 from primetime.topology.series import rehearsal_show
 from primetime.workflows.changing import changing
 from primetime.workflows.control import node_details
@@ -96,7 +96,7 @@ class ClusterControl:
         argument = self._declared.topology.argument
         report = self._command(["demo", "reset"], say, argument)
         self._compared({})
-        self._declared = live(load(argument))
+        self._declared = live(read_file(argument))
         self._stand_on(self._declared, "")
         return report
 

@@ -12,7 +12,8 @@ import hashlib
 from primetime.converge.dry_run import saved_plan
 from primetime.machines.ec2 import config_bundle
 from primetime.rolespec.group_data import group_data
-for names in (saved_plan.sources(), dict(config_bundle._tree("demo", ""))):
+from primetime.topology import Topology
+for names in (saved_plan.sources(), dict(config_bundle._tree(Topology("demo", "", "", (), ())))):
     print(hashlib.sha256(repr(list(names)).encode()).hexdigest())
 group_data()
 """

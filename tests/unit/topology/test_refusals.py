@@ -126,8 +126,7 @@ def test_a_key_from_the_environment_is_not_written_to_a_file(tmp_path: Path, mon
 @pytest.mark.parametrize(("declared", "hint"), [(["watch"], "choose from watch"), ([], "remove --with, it has none")])
 def test_no_optional_group_is_chosen_if_one_is_unknown(declared: list[str], hint: str) -> None:
     with pytest.raises(UsageError, match=f"small has no optional group cache: {hint}"):
-        optional_groups.add("small", declared, [*declared, "cache"])
-    assert optional_groups.chosen("small") == []
+        optional_groups.require_declared("small", declared, [*declared, "cache"])
 
 
 def test_a_renewal_that_only_the_collectors_know_of_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:

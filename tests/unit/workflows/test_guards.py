@@ -10,6 +10,7 @@ from primetime.core.errors import NotAsDeclared
 from primetime.core.refusals import EmptySelector, Refusal
 from primetime.inventory import history
 from primetime.inventory.selection import Selection
+from primetime.topology import load
 from primetime.workflows.changing import changing
 from primetime.workflows.cluster import creating, plan_down, remove_nodes
 from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, action_of
@@ -217,3 +218,13 @@ def test_ctrl_c_offers_down_only_for_an_unfinished_first_creation(cluster, verb,
     monkeypatch.setattr("primetime.machines.driver_provider.remembered", lambda _: "nspawn")
     cluster.run([verb])
     assert " down " not in cluster.stderr
+
+
+def test_an_optional_group_is_added_only_after_the_guard(cluster):
+    cache = {"roles": ["redis"], "memory_mb": 1024, "count": 1}
+    cluster.declare(groups={"cache": cache, "extra": {**cache, "optional": True}})
+    with cluster.lock("converge"):
+        assert [cluster.run([verb, "--with", "extra"]) for verb in ("up", "demo")] == ["locked", "locked"]
+    assert len(load(str(cluster.file)).nodes) == 1
+    assert cluster.run(["up", "--with", "extra"]) == ADMITTED
+    assert len(load(str(cluster.file)).nodes) == 2
