@@ -32,6 +32,9 @@ def states(hbase: Hbase, of_shows: dict[str, str]) -> dict[str, str]:
         name = f"polls:{split_key(key)[0]}"
         parts[name] = sha256(f"{parts.get(name)}{key}{text}".encode()).hexdigest()
     unfinished = {poll.show for poll in parse_polls(records).values() if not poll.result}
+    for show in unfinished:
+        if erased := in_hbase.count_erased(hbase, show):
+            parts[f"polls:{show}"] = sha256(f"{parts[f'polls:{show}']}{erased}".encode()).hexdigest()
     return parts | {f"receipts:{show}": of_shows[show] for show in unfinished & of_shows.keys()}
 
 

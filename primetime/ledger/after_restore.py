@@ -14,6 +14,7 @@ from primetime.core.progress import Progress
 from primetime.ledger.segment_status import reconcile_segments
 from primetime.ledger.stored_events import StoredEvents
 from primetime.storage.hbase import Hbase
+from primetime.storage.polls import erased_votes
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import digests
 from primetime.storage.tables.ledger import (
@@ -69,6 +70,8 @@ def _write_off_erased(hbase: Hbase, backup: Backup, show: str, cells: Iterable[S
     """Yield the cells that are not erased."""
     for some in batches(cells, digests.PUT_EVENTS):
         erased = {cell[1] for cell in some if backup.erased.has_event(show, *cell[2:])}
+        deleted_ms = backup.erased.shows.get(show, -1)
+        erased_votes.record(hbase, (cell for cell in some if cell[1] in erased and cell[3] > deleted_ms))
         digests.write_off(hbase, show, sorted(erased))
         yield from (cell for cell in some if cell[1] not in erased)
 

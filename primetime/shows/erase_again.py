@@ -19,7 +19,7 @@ from primetime.ledger import dead_letters
 from primetime.shows import erasure_records, forget_viewer
 from primetime.shows.delete import AT_ONCE
 from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.polls import in_hbase
+from primetime.storage.polls import erased_votes, in_hbase
 from primetime.storage.tables import digests, erasures, forgotten
 from primetime.storage.tables.erasures import Erasures
 from primetime.storage.tables.forgotten import Forgotten
@@ -81,7 +81,9 @@ def from_hbase(hbase: Hbase, erased: Erasures, declared: Collection[str] = ()) -
         if show not in declared and max(at_ms for *_, at_ms in cells) <= erased.shows.get(show, -1):
             whole_rows.append(row)
         else:
-            qualifiers = [qualifier for _, qualifier, event, at_ms in cells if erased.has_event(show, event, at_ms)]
+            cells = [cell for cell in cells if erased.has_event(show, *cell[2:])]
+            erased_votes.record(hbase, (cell for cell in cells if cell[3] > erased.shows.get(show, -1)))
+            qualifiers = [cell[1] for cell in cells]
             digests.write_off(hbase, show, qualifiers)
             for qualifier in qualifiers:
                 hbase.delete("events", row, qualifier)

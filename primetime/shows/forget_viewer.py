@@ -17,6 +17,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import job
 from primetime.ledger.dead_letters import read
 from primetime.storage.hbase import Hbase
+from primetime.storage.polls import erased_votes
 from primetime.storage.tables import digests
 from primetime.storage.tables.dead_letters import TABLE
 from primetime.storage.tables.forgotten import Forgotten, viewer_of
@@ -56,6 +57,7 @@ def find_events(hbase: Hbase, viewers: Collection[str], progress: Progress) -> l
 
 
 def from_hbase(hbase: Hbase, events: Sequence[StoredEvent]) -> None:
+    erased_votes.record(hbase, ((*event[:3], at_ms) for event in events for at_ms in event.receipts_ms))
     for show, of_show in groupby(sorted(events, key=attrgetter("show")), attrgetter("show")):
         digests.write_off(hbase, show, [event.qualifier for event in of_show])
     for event in events:

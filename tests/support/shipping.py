@@ -180,12 +180,12 @@ class MemoryHbase(Hbase):
                     if qualifier.startswith(prefix):
                         yield row, qualifier, b"" if keys_only else value, time_ms
 
-    def versions(self, table, start, stop, since_ms=0):
+    def versions(self, table, start, stop, since_ms=0, until_ms=2**63):
         return in_pages(
             (row, qualifier, value, time_ms)
             for row, qualifier, value, newest_ms in self.scan(table, start, stop)
             for time_ms in sorted({newest_ms, *self.receipts.get((row, qualifier), ())}, reverse=True)
-            if since_ms <= time_ms <= newest_ms
+            if since_ms <= time_ms <= newest_ms and time_ms < until_ms
         )
 
     def has_table(self, table):

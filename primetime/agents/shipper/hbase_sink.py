@@ -31,6 +31,7 @@ from primetime.agents.shipper.segment_digests import SegmentDigests
 from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.hbase.regionserver_client import DirectHbase
+from primetime.storage.polls import erased_votes
 from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.segment_reader import MAX_READ_BYTES, Fault, SegmentReader
 from primetime.storage.spool.segment_stream import GRACE_PERIOD_S
@@ -337,6 +338,7 @@ class HbaseSink:
             for segment, progress in batch.progress.items()
         }
         self._record_digests(batch, rows)
+        erased_votes.record(self._evidence, batch.erased)
         differing = self._ledger.advance(rows, {segment: self._shipments[segment].row.bytes for segment in rows})
         self._sent = sent  # not earlier: after an error, `batch` must be retried first
         self._batches += 1

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.segment_reader import Live, SegmentReader
-from primetime.storage.tables import digests
+from primetime.storage.tables import digests, segment_polls
 from primetime.storage.tables.batch import Batch
 from primetime.storage.tables.digests import DigestList
 from primetime.storage.tables.forgotten import Forgotten
@@ -42,10 +42,10 @@ class SegmentDigests:
             batch.add(segment, [record for record in records if record.end <= self._start])
             self._extend(batch.progress[segment].digests)
         self._start = 0
-        digests.add(hbase, f"{segment}/{row.crc:08x}", row.table, self._shows, row.stored_by_show)
+        origin = digests.origin_of(segment, row.crc)
+        digests.add(hbase, origin, row.table, self._shows, row.stored_by_show)
+        segment_polls.add(hbase, origin, self._shows, row.stored_by_show, segment_polls.find_polls(fd, row.bytes))
 
     def _extend(self, shows: Mapping[str, DigestList]) -> None:
         for show, new in shows.items():
-            listed = self._shows.setdefault(show, DigestList(new.first_ms))
-            listed.first_ms = min(listed.first_ms, new.first_ms)
-            listed.digests += new.digests
+            self._shows.setdefault(show, DigestList(new.first_ms)).extend(new.digests, new.first_ms, new.last_ms)

@@ -15,6 +15,7 @@ from primetime.storage.hbase.encoding import (
     LATEST_MS,
     Cell,
     ConditionalPut,
+    Period,
     scan_filter,
     split_into_calls,
     split_into_puts,
@@ -118,9 +119,11 @@ class Hbase:
         """
         return self._scan(table, start, stop, prefix, keys_only, paging, None)
 
-    def versions(self, table: str, start: bytes, stop: bytes, since_ms: int = 0) -> Iterator[KeyValues]:
-        """Like `pages`, but with every version of a cell from `since_ms` on, the newest first."""
-        return in_pages(self._scan(table, start, stop, b"", False, None, since_ms))
+    def versions(
+        self, table: str, start: bytes, stop: bytes, since_ms: int = 0, until_ms: int = LATEST_MS
+    ) -> Iterator[KeyValues]:
+        """Like `pages`, but with every version of a cell from `since_ms` to before `until_ms`, the newest first."""
+        return in_pages(self._scan(table, start, stop, b"", False, None, (since_ms, until_ms)))
 
     def _scan(
         self,
@@ -130,7 +133,7 @@ class Hbase:
         prefix: bytes,
         keys_only: bool,
         paging: Paging | None,
-        since_ms: int | None,
+        period: Period | None,
     ) -> Iterator[ScannedCell]:
         if stop and start >= stop:
             return  # with equal keys, HBase would return that row
@@ -144,8 +147,9 @@ class Hbase:
             batchSize=PART_CELLS,
             readType=api.ReadType.PREAD,
         )
-        if versions := since_ms is not None:
-            scan.maxVersions, scan.timeRange = ALL_VERSIONS, api.TimeRange(since_ms, LATEST_MS)
+        versions = period is not None
+        if period:
+            scan.maxVersions, scan.timeRange = ALL_VERSIONS, api.TimeRange(*period)
         # The first page needs no scanner, and most scans end there. The others continue after its last cell.
         # Without PREAD, HBase reopens its files for all but the smallest scans, which takes half of their CPU time.
         requested, last = paging.parts, (b"", b"", b"", 0)

@@ -7,6 +7,7 @@ from typing import NamedTuple, TypeVar
 
 ALL_VERSIONS = 2**31 - 1
 LATEST_MS = 2**63 - 1
+Period = tuple[int, int]  # from, and until before, in epoch ms
 FAMILY = b"e"
 CALL_BYTES = 4 * 1024 * 1024  # of cells in one call; the server holds several copies of them
 PART_CELLS = 500  # per put, so that a wide row can be split over several calls

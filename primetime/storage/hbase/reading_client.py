@@ -12,6 +12,7 @@ from itertools import dropwhile
 
 from primetime.storage.hbase import scan_request
 from primetime.storage.hbase.client import Hbase
+from primetime.storage.hbase.encoding import LATEST_MS, Period
 from primetime.storage.hbase.key_values import KeyValues, ScannedCell, in_pages, is_after
 from primetime.storage.hbase.paging import Paging
 from primetime.storage.hbase.region_servers import RegionServers
@@ -69,9 +70,11 @@ class ReadingHbase(Hbase):
         """See Hbase.pages."""
         return self._pages(table, start, stop, b"", False, paging)
 
-    def versions(self, table: str, start: bytes, stop: bytes, since_ms: int = 0) -> Iterator[KeyValues]:
+    def versions(
+        self, table: str, start: bytes, stop: bytes, since_ms: int = 0, until_ms: int = LATEST_MS
+    ) -> Iterator[KeyValues]:
         """See Hbase.versions."""
-        return self._pages(table, start, stop, b"", False, None, since_ms)
+        return self._pages(table, start, stop, b"", False, None, (since_ms, until_ms))
 
     def close(self) -> None:
         self._close_count += 1
@@ -86,13 +89,13 @@ class ReadingHbase(Hbase):
         prefix: bytes,
         keys_only: bool,
         paging: Paging | None,
-        since_ms: int | None = None,
+        period: Period | None = None,
     ) -> Iterator[KeyValues]:
         last: ScannedCell | None = None
         close_count = self._close_count
         if self._is_direct and not (stop and start >= stop):
             try:
-                for cells in self._direct_pages(table, start, stop, prefix, keys_only, since_ms):
+                for cells in self._direct_pages(table, start, stop, prefix, keys_only, period):
                     [last] = cells.cells(slice(-1, None))
                     yield cells
                 return
@@ -102,16 +105,16 @@ class ReadingHbase(Hbase):
                 self._servers.reset()
                 self._is_direct = not isinstance(error, OSError)  # also a timeout
         resume_at = last[0] if last else start
-        remaining = self._scan(table, resume_at, stop, prefix, keys_only, paging, since_ms)
-        yield from in_pages(dropwhile(lambda cell: last and not is_after(cell, last, since_ms is not None), remaining))
+        remaining = self._scan(table, resume_at, stop, prefix, keys_only, paging, period)
+        yield from in_pages(dropwhile(lambda cell: last and not is_after(cell, last, period is not None), remaining))
 
     def _direct_pages(
-        self, table: str, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, since_ms: int | None
+        self, table: str, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, period: Period | None
     ) -> Iterator[KeyValues]:
         for first, region in self._servers.regions(table).between(start, stop):
             if region.server is None:
                 raise not_open(table, region)
-            request = scan_request.open_request(region.name, first, stop, prefix, keys_only, since_ms)
+            request = scan_request.open_request(region.name, first, stop, prefix, keys_only, period)
             page, cells = self._page(region.server, request)
             try:
                 while True:

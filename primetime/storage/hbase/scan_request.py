@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from primetime.storage.hbase.encoding import ALL_VERSIONS, FAMILY, LATEST_MS
+from primetime.storage.hbase.encoding import ALL_VERSIONS, FAMILY, Period
 from primetime.storage.protobuf import field, fields
 
 PAGE_BYTES = 4 * 1024 * 1024  # of cells in a response, in HBase's memory
@@ -36,15 +36,15 @@ class Page(NamedTuple):
 
 
 def open_request(
-    region: bytes, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, since_ms: int | None
+    region: bytes, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, period: Period | None
 ) -> bytes:
     """Return the request for the first page of a region's rows from `start` to before `stop`.
 
-    With `since_ms`, it asks for all versions from that time on.
+    With a `period`, it asks for all versions of that time.
     """
     scan = field(1, field(1, FAMILY)) + field(3, start) + (field(4, stop) if stop else b"") + _filter(prefix, keys_only)
-    if since_ms is not None:
-        scan += field(6, field(1, since_ms) + field(2, LATEST_MS)) + field(7, ALL_VERSIONS)
+    if period is not None:
+        scan += field(6, field(1, period[0]) + field(2, period[1])) + field(7, ALL_VERSIONS)
     scan += field(10, PAGE_BYTES) + field(17, MAX_ROWS) + field(18, 1) + field(23, _PREAD)
     return field(1, _REGION_BY_NAME + field(2, region)) + field(2, scan) + _PAGES
 

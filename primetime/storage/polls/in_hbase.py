@@ -12,6 +12,7 @@ from primetime.storage.hbase.key_values import ScannedCell
 from primetime.storage.polls.records import NEVER_MS, Records
 
 TABLE = "polls"
+ERASED = "erased:"  # the rows of erased_votes.py
 _RECORD, _BALLOTS, _VERSION = "poll:", "ballots:", b"version"
 
 
@@ -50,10 +51,15 @@ def read_ballots(hbase: Hbase, show: str, digest: str) -> Iterator[bytes]:
     return (piece for _, _, piece, _ in _scan(hbase, f"{_BALLOTS}{show}:{digest}:"))
 
 
+def count_erased(hbase: Hbase, show: str) -> int:
+    """The number of receipts of a show's erased votes."""
+    return sum(1 for _ in _scan(hbase, f"{ERASED}{show}:", keys_only=True))
+
+
 def cells_of_show(hbase: Hbase, show: str, *, keys_only: bool = False) -> Iterator[ScannedCell]:
-    """A show's ballots and records, in HBase's order."""
+    """A show's ballots, erased votes and records, in HBase's order."""
     if hbase.has_table(TABLE):
-        for kind in (_BALLOTS, _RECORD):
+        for kind in (_BALLOTS, ERASED, _RECORD):
             yield from _scan(hbase, f"{kind}{show}:", keys_only)
 
 

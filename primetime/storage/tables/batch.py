@@ -12,10 +12,11 @@ from dataclasses import dataclass, field, replace
 from operator import getitem
 from zlib import crc32
 
-from primetime.core.event import DIGEST_LENGTH, row_prefix, salt
+from primetime.core.event import DIGEST_LENGTH, digest, row_prefix, salt, unverified
 from primetime.core.loops import cut, salts
 from primetime.storage.classify import Rejected, RowFields, ValidEvents, decode_row_fields, select
 from primetime.storage.hbase.cell_blocks import CellBlocks
+from primetime.storage.hbase.key_values import ScannedCell
 from primetime.storage.spool.client_report import START, separate
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.record import Record
@@ -47,7 +48,7 @@ class Progress:
     def add_digests(self, show: str, digests: builtins.bytes, received_ms: int) -> None:
         if show not in self.digests:
             self.digests[show] = DigestList(received_ms)
-        self.digests[show].digests += digests
+        self.digests[show].extend(digests, received_ms, received_ms)
 
     def row(self, before: Row, gated: int) -> Row:
         """Return `before` with this progress applied. `gated` of the invalid events exceeded the dead letter limit."""
@@ -97,6 +98,7 @@ class Batch:
     events: int = 0  # including client reports
     reports: list[tuple[int, bytes]] = field(default_factory=list)  # (received_ms, line); they are not stored
     dead: list[DeadLetter] = field(default_factory=list)
+    erased: list[ScannedCell] = field(default_factory=list)  # events of forgotten viewers, without row and id
     progress: dict[SegmentId, Progress] = field(default_factory=dict)
     rows: CellBlocks = field(default_factory=CellBlocks)
     _seconds: dict[tuple[str, int], _SecondRows] = field(default_factory=dict)  # by show and second
@@ -125,6 +127,9 @@ class Batch:
                 indexes = (index for index in indexes if not record.events[index].startswith(START))
             if excluded := self.forgotten.places(events):
                 progress.forgotten += len(excluded)
+                for event in map(events.__getitem__, excluded):
+                    identity = digest(event) if record.has_verified(first) else unverified(digest(event))
+                    self.erased.append((b"", identity, event, record.received_ms))
                 remaining = [index for place, index in enumerate(indexes) if place not in excluded]
                 self._add_one_by_one(segment, progress, record, remaining)
             elif valid := decode_row_fields(events):

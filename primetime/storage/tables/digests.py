@@ -17,19 +17,26 @@ from typing import Literal
 from primetime.core.event import DIGEST_LENGTH
 from primetime.storage.hbase import Cell, Hbase
 from primetime.storage.hbase.thrift_gateway import NoSuchTable
+from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import evidence
 
 ROW_BYTES = 4096 * DIGEST_LENGTH  # keeps the pages of a scan small
 PUT_EVENTS = 50_000
 _DIGESTS, _GONE, _SHOW, _SWEPT = b"digests:", b"gone:", b"show:", b"swept:"
+POLLS = b"polls:"  # the rows of segment_polls.py
 
 
 @dataclass
 class DigestList:
-    """Concatenated digests of one show's events, and when the first of them was received."""
+    """Concatenated digests of one show's events, and when the first and the last of them were received."""
 
     first_ms: int
     digests: bytearray = field(default_factory=bytearray)
+    last_ms: int = 0
+
+    def extend(self, digests: bytes | bytearray, first_ms: int, last_ms: int) -> None:
+        self.digests += digests
+        self.first_ms, self.last_ms = min(self.first_ms, first_ms), max(self.last_ms, last_ms)
 
 
 @dataclass
@@ -40,6 +47,7 @@ class ShowNotes:
     uncounted: int = 0  # the amount by which `ledger reconcile` has lowered Redis' total; negative if it was raised
     given_up: int = 0  # missing events without a digest that `ledger accept` has given up
     accepted: int = 0  # all events that it has given up
+    accepted_ms: int = 0  # when it last did so
 
 
 Note = Literal["compared", "listed", "uncounted", "given_up", "accepted"]
@@ -52,7 +60,7 @@ def add(hbase: Hbase, origin: str, table: str, shows: Mapping[str, DigestList], 
     """
     rows: dict[bytes, list[Cell]] = {}
     for show in {*shows, *stored}:
-        listed, key = shows.get(show, DigestList(0)), _key(_DIGESTS, show) + origin.encode()
+        listed, key = shows.get(show, DigestList(0)), key_of(_DIGESTS, show) + origin.encode()
         rows[_SHOW + show.encode()] = [(b"table:" + table.encode(), b"yes", time.time_ns() // 1_000_000)]
         rows[key] = [(b"stored", b"%d" % stored.get(show, 0), listed.first_ms)]
         for index, part in enumerate(_split(listed.digests)):
@@ -74,15 +82,27 @@ def add_cells(hbase: Hbase, origin: str, show: str, cells: Iterable[tuple[bytes,
 
 def read(hbase: Hbase, show: str, after_ms: int) -> Iterator[tuple[bytes, int]]:
     """Yield (digests, share of the ledger's count) of the lists whose events were all received after this time."""
-    for _, name, value, first_ms in evidence.scan(hbase, _key(_DIGESTS, show)):
+    for _, name, value, first_ms in evidence.scan(hbase, key_of(_DIGESTS, show)):
         if first_ms > after_ms:
             yield (value, 0) if name == b"digests" else (b"", int(value))
 
 
+def read_list(hbase: Hbase, show: str, origin: str) -> bytes:
+    return b"".join(value for _, _, value, _ in evidence.scan(hbase, key_of(_DIGESTS, show) + origin.encode() + b"/"))
+
+
+def origin_of(segment: SegmentId, crc: int) -> str:
+    return f"{segment}/{crc:08x}"
+
+
 def delete(hbase: Hbase, show: str, until_ms: int) -> None:
-    """Delete the lists of a show that was deleted at this time."""
-    prefix = _key(_DIGESTS, show)
-    rows = [prefix + row for row, *_, first_ms in evidence.scan(hbase, prefix, keys_only=True) if first_ms <= until_ms]
+    """Delete the lists and summaries of a show that was deleted at this time."""
+    rows = [
+        prefix + row
+        for prefix in (key_of(POLLS, show), key_of(_DIGESTS, show))
+        for row, *_, first_ms in evidence.scan(hbase, prefix, keys_only=True)
+        if first_ms <= until_ms
+    ]
     for start in range(0, len(rows), 2000):
         hbase.delete_rows(evidence.TABLE, rows[start : start + 2000])
 
@@ -90,14 +110,16 @@ def delete(hbase: Hbase, show: str, until_ms: int) -> None:
 def write_off(hbase: Hbase, show: str, qualifiers: Iterable[bytes]) -> None:
     """Record that these events may be absent. Call it before they are deleted."""
     now_ms, parts = time.time_ns() // 1_000_000, _split(b"".join(name[-DIGEST_LENGTH:] for name in qualifiers))
-    rows = {_key(_GONE, show) + blake2b(part, digest_size=16).digest(): [(b"digests", part, now_ms)] for part in parts}
+    rows = {
+        key_of(_GONE, show) + blake2b(part, digest_size=16).digest(): [(b"digests", part, now_ms)] for part in parts
+    }
     if rows:
         with evidence.if_table_exists(hbase):
             hbase.put(evidence.TABLE, rows)
 
 
 def written_off(hbase: Hbase, show: str) -> bytes:
-    return b"".join(value for _, _, value, _ in evidence.scan(hbase, _key(_GONE, show)))
+    return b"".join(value for _, _, value, _ in evidence.scan(hbase, key_of(_GONE, show)))
 
 
 def write_offs(hbase: Hbase) -> Iterator[tuple[str, bytes]]:
@@ -120,12 +142,14 @@ def swept(hbase: Hbase) -> set[bytes]:
 
 def read_notes(hbase: Hbase) -> defaultdict[str, ShowNotes]:
     notes = defaultdict[str, ShowNotes](ShowNotes)
-    for row, qualifier, value, _ in evidence.scan(hbase, _SHOW):
+    for row, qualifier, value, written_ms in evidence.scan(hbase, _SHOW):
         of_show, name = notes[row.decode()], qualifier.decode()
         if name.startswith("table:"):
             of_show.tables.add(name.removeprefix("table:"))
         elif hasattr(of_show, name):
             setattr(of_show, name, int(value))
+        if name == "accepted":
+            of_show.accepted_ms = written_ms
     return notes
 
 
@@ -133,7 +157,7 @@ def write_notes(hbase: Hbase, show: str, notes: Mapping[Note, int]) -> None:
     evidence.update(hbase, _SHOW + show.encode(), {name.encode(): b"%d" % value for name, value in notes.items()})
 
 
-def _key(prefix: bytes, show: str) -> bytes:
+def key_of(prefix: bytes, show: str) -> bytes:
     return prefix + show.encode() + b"\0"
 
 
