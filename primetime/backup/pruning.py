@@ -10,7 +10,6 @@ from primetime.backup import manifest
 from primetime.backup.lock import Lock
 from primetime.backup.manifest import Backup
 from primetime.backup.vault import PIECES, Vault
-from primetime.drivers.aws.errors import PermissionMissing
 
 KEEP, KEEP_DAYS = 14, 14
 DAY_MS = 86_400_000
@@ -46,6 +45,8 @@ def prune(vault: Vault, lock: Lock, newest: Backup, retention: Retention) -> tup
     own = set(filter(_OWN.fullmatch, vault.pieces(topology))) - used
     if not all(kept):  # a manifest that cannot be read now may be repaired, and needs its pieces then
         own &= {piece for backup in expired.values() if backup for piece in backup.pieces()}
+    from primetime.drivers.aws.errors import PermissionMissing  # imported late: libcloud is slow to import
+
     lock.confirm()
     # Shared pieces before their manifests: afterwards nothing would show whose they are.
     for name in (*sorted(shared), *(manifest.folder(topology) + name for name in sorted(expired)), *sorted(own)):

@@ -333,3 +333,21 @@ def test_a_sweep_does_not_remove_the_network_of_a_running_command(other: Any) ->
     with other.ex_lock("primetime up"), pytest.raises(PrimetimeError, match="`primetime up`"):
         leftovers.sweep(other.key)
     assert other.ex_network()
+
+
+@pytest.mark.parametrize("has_own_key", [True, False])
+def test_deploy_node_works_in_a_cron_job_with_a_strict_umask(other, tmp_path, monkeypatch, has_own_key):
+    if has_own_key:
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", tmp_path / "key"], check=True)
+    monkeypatch.setenv("PATH", "/usr/bin:/bin")
+    code = """
+import os
+from libcloud.compute.base import NodeAuthSSHKey
+from libcloud.compute.deployment import ScriptDeployment
+driver, key, script = get_driver("nspawn")(sys.argv[1]), sys.argv[2], ScriptDeployment("stat -c %a / /etc")
+login = {"auth": NodeAuthSSHKey(open(key + ".pub").read()), "ssh_key": key} if os.path.exists(key) else {}
+node = driver.deploy_node(script, name="a", size=driver.ex_size(128), image=driver.ex_ensure_image("bookworm"), **login)
+print(script.stdout, node.reboot(), node.destroy())
+"""
+    with python(code, other.key, str(tmp_path / "key"), umask=0o027) as program:
+        assert program.communicate()[0].split() == ["755", "755", "True", "True"]

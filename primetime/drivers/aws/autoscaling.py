@@ -25,6 +25,7 @@ from primetime.drivers.aws.autoscaling_types import (
     read_member,
 )
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws.query_protocol import texts_of
 
 __all__ = [
     "AutoScaleGroup",
@@ -35,6 +36,9 @@ __all__ = [
     "ScheduledAction",
     "launch_definition",
 ]
+
+Group = str | AutoScaleGroup
+Member = str | AutoScaleMember
 
 PAGE = 100  # maximum of DescribeAutoScalingGroups
 PROTECTED_AT_ONCE = 50  # maximum of SetInstanceProtection
@@ -54,12 +58,12 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     service = "autoscaling"
 
     def list_auto_scale_groups(
-        self, names: Sequence[str] = (), ex_tags: Mapping[str, str] | None = None
+        self, names: Sequence[Group] = (), ex_tags: Mapping[str, str] | None = None
     ) -> list[AutoScaleGroup]:
         """All groups, the named ones, or those with every tag of `ex_tags`."""
         found = self._invoke(
             "DescribeAutoScalingGroups",
-            AutoScalingGroupNames=names or None,
+            AutoScalingGroupNames=texts_of(names or ()),
             Filters=[{"Name": f"tag:{key}", "Values": [value]} for key, value in (ex_tags or {}).items()],
             MaxRecords=PAGE,
         )
@@ -92,8 +96,8 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             MinSize=min_size,
             MaxSize=max_size,
             DesiredCapacity=desired,
-            VPCZoneIdentifier=",".join(subnets),
-            TargetGroupARNs=target_groups,
+            VPCZoneIdentifier=",".join(texts_of(subnets)),
+            TargetGroupARNs=texts_of(target_groups or ()),
             HealthCheckType="EC2",  # a collector under back-pressure must never be replaced
             DefaultCooldown=ex_cooldown_s,
             NewInstancesProtectedFromScaleIn=ex_protect_from_scale_in,
@@ -102,24 +106,26 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             **launch_definition(launch_template, ex_sizes, ex_spot_share, min_size),
         )
 
-    def update_auto_scale_group(self, group: str, **values: Any) -> None:
+    def update_auto_scale_group(self, group: Group, **values: Any) -> None:
         """Change the given values, named as in AWS's API: `MinSize=2`, or `launch_definition(...)`."""
         self._invoke("UpdateAutoScalingGroup", AutoScalingGroupName=group, **values)
 
-    def ex_attach_target_groups(self, group: str, target_groups: Sequence[str]) -> None:
+    def ex_attach_target_groups(self, group: Group, target_groups: Sequence[str]) -> None:
         """Also register the group's members with these target groups, from now on."""
-        self._invoke("AttachLoadBalancerTargetGroups", AutoScalingGroupName=group, TargetGroupARNs=target_groups)
+        self._invoke(
+            "AttachLoadBalancerTargetGroups", AutoScalingGroupName=group, TargetGroupARNs=texts_of(target_groups or ())
+        )
 
-    def ex_tag_auto_scale_group(self, group: str, tags: Mapping[str, str], propagate: bool = True) -> None:
+    def ex_tag_auto_scale_group(self, group: Group, tags: Mapping[str, str], propagate: bool = True) -> None:
         """Set tags of a group; with `propagate` also of the instances that it launches from now on."""
         whose = {"ResourceId": group, "ResourceType": "auto-scaling-group", "PropagateAtLaunch": propagate}
         self._invoke("CreateOrUpdateTags", Tags=[{**tag, **whose} for tag in query_protocol.tags(tags)])
 
-    def delete_auto_scale_group(self, group: str, force: bool = False) -> None:
+    def delete_auto_scale_group(self, group: Group, force: bool = False) -> None:
         """Delete a group. InUse if it has instances; `force` deletes them too, without running their hooks."""
         self._invoke("DeleteAutoScalingGroup", AutoScalingGroupName=group, ForceDelete=force)
 
-    def list_auto_scale_group_members(self, group: str) -> list[AutoScaleMember]:
+    def list_auto_scale_group_members(self, group: Group) -> list[AutoScaleMember]:
         """The instances of a group with their states."""
         found = self.list_auto_scale_groups([group])
         return list(found[0].members) if found else []
@@ -131,38 +137,38 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             return each["AutoScalingGroupName"], read_member(each)
         return None, None
 
-    def ex_set_desired(self, group: str, desired: int) -> None:
+    def ex_set_desired(self, group: Group, desired: int) -> None:
         """Set the desired capacity immediately, without waiting for the cooldown."""
         self._invoke("SetDesiredCapacity", AutoScalingGroupName=group, DesiredCapacity=desired, HonorCooldown=False)
 
-    def ex_terminate_member(self, member: str, shrink: bool) -> None:
+    def ex_terminate_member(self, member: Member, shrink: bool) -> None:
         """Terminate a member through its hook. With `shrink`, the group does not replace it."""
         self._invoke("TerminateInstanceInAutoScalingGroup", InstanceId=member, ShouldDecrementDesiredCapacity=shrink)
 
-    def ex_protect_members(self, group: str, members: Sequence[str], protected: bool) -> None:
+    def ex_protect_members(self, group: Group, members: Sequence[Member], protected: bool) -> None:
         """Set whether the members are protected from scale-in."""
         for first in range(0, len(members), PROTECTED_AT_ONCE):
             self._invoke(
                 "SetInstanceProtection",
                 AutoScalingGroupName=group,
-                InstanceIds=members[first : first + PROTECTED_AT_ONCE],
+                InstanceIds=texts_of(members)[first : first + PROTECTED_AT_ONCE],
                 ProtectedFromScaleIn=protected,
             )
 
-    def ex_list_activities(self, group: str, most: int = 10) -> list[dict[str, Any]]:
+    def ex_list_activities(self, group: Group, most: int = 10) -> list[dict[str, Any]]:
         """The group's recent activities, the latest first: StatusCode, Description, Cause, StatusMessage."""
         document = self.connection.first_page("DescribeScalingActivities", AutoScalingGroupName=group, MaxRecords=most)
         return list(document.get("Activities") or [])
 
-    def ex_suspend(self, group: str, processes: Sequence[str]) -> None:
+    def ex_suspend(self, group: Group, processes: Sequence[str]) -> None:
         """Stop some of a group's processes: ReplaceUnhealthy, AZRebalance, ScheduledActions..."""
-        self._invoke("SuspendProcesses", AutoScalingGroupName=group, ScalingProcesses=processes)
+        self._invoke("SuspendProcesses", AutoScalingGroupName=group, ScalingProcesses=texts_of(processes))
 
-    def ex_resume(self, group: str, processes: Sequence[str]) -> None:
+    def ex_resume(self, group: Group, processes: Sequence[str]) -> None:
         """Resume suspended processes."""
-        self._invoke("ResumeProcesses", AutoScalingGroupName=group, ScalingProcesses=processes)
+        self._invoke("ResumeProcesses", AutoScalingGroupName=group, ScalingProcesses=texts_of(processes))
 
-    def create_auto_scale_policy(self, group: str, name: str, metric: str, target: float) -> None:
+    def create_auto_scale_policy(self, group: Group, name: str, metric: str, target: float) -> None:
         """Create or change target tracking on a predefined metric (`ASGAverageCPUUtilization`)."""
         self._invoke(
             "PutScalingPolicy",
@@ -175,25 +181,27 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             },
         )
 
-    def ex_put_policy(self, group: str, name: str, values: Mapping[str, Any]) -> None:
+    def ex_put_policy(self, group: Group, name: str, values: Mapping[str, Any]) -> None:
         """Create or change a policy, with values named as in AWS's API."""
         self._invoke("PutScalingPolicy", AutoScalingGroupName=group, PolicyName=name, **values)
 
-    def ex_tell_metrics(self, group: str, metrics: Sequence[str]) -> None:
+    def ex_tell_metrics(self, group: Group, metrics: Sequence[str]) -> None:
         """Have the group send these metrics to CloudWatch every minute."""
-        self._invoke("EnableMetricsCollection", AutoScalingGroupName=group, Granularity="1Minute", Metrics=metrics)
+        self._invoke(
+            "EnableMetricsCollection", AutoScalingGroupName=group, Granularity="1Minute", Metrics=texts_of(metrics)
+        )
 
-    def list_auto_scale_policies(self, group: str) -> list[AutoScalePolicy]:
+    def list_auto_scale_policies(self, group: Group) -> list[AutoScalePolicy]:
         """The policies of a group."""
         found = self._invoke("DescribePolicies", AutoScalingGroupName=group)
         return [
             AutoScalePolicy(each["PolicyName"], each["PolicyType"], each) for each in found.get("ScalingPolicies") or []
         ]
 
-    def delete_auto_scale_policy(self, group: str, name: str) -> None:
+    def delete_auto_scale_policy(self, group: Group, name: str | AutoScalePolicy) -> None:
         self._invoke("DeletePolicy", AutoScalingGroupName=group, PolicyName=name)
 
-    def ex_put_scheduled_action(self, group: str, action: ScheduledAction) -> None:
+    def ex_put_scheduled_action(self, group: Group, action: ScheduledAction) -> None:
         """Create a scheduled action, or change the one of this name."""
         self._invoke(
             "PutScheduledUpdateGroupAction",
@@ -208,7 +216,7 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             TimeZone=action.time_zone,
         )
 
-    def ex_list_scheduled_actions(self, group: str | None = None) -> dict[tuple[str, str], ScheduledAction]:
+    def ex_list_scheduled_actions(self, group: Group | None = None) -> dict[tuple[str, str], ScheduledAction]:
         """(group, name) → action, of one group or of all."""
         found = self._invoke("DescribeScheduledActions", AutoScalingGroupName=group)
         return {
@@ -216,22 +224,22 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             for each in found.get("ScheduledUpdateGroupActions") or []
         }
 
-    def ex_delete_scheduled_action(self, group: str, name: str) -> None:
+    def ex_delete_scheduled_action(self, group: Group, name: str) -> None:
         self._invoke("DeleteScheduledAction", AutoScalingGroupName=group, ScheduledActionName=name)
 
-    def ex_put_hook(self, group: str, hook: LifecycleHook) -> None:
+    def ex_put_hook(self, group: Group, hook: LifecycleHook) -> None:
         """Create a hook, or change the one of this name."""
         self._invoke("PutLifecycleHook", AutoScalingGroupName=group, **hook.wire)
 
-    def ex_list_hooks(self, group: str) -> list[LifecycleHook]:
+    def ex_list_hooks(self, group: Group) -> list[LifecycleHook]:
         """The hooks of a group."""
         found = self._invoke("DescribeLifecycleHooks", AutoScalingGroupName=group)
         return [read_hook(each) for each in found.get("LifecycleHooks") or []]
 
-    def ex_delete_hook(self, group: str, name: str) -> None:
+    def ex_delete_hook(self, group: Group, name: str) -> None:
         self._invoke("DeleteLifecycleHook", AutoScalingGroupName=group, LifecycleHookName=name)
 
-    def ex_complete_hook(self, group: str, hook: str, member: str, proceed: bool) -> None:
+    def ex_complete_hook(self, group: Group, hook: str | LifecycleHook, member: Member, proceed: bool) -> None:
         """Complete an instance's hook: the instance continues, or is abandoned."""
         self._invoke(
             "CompleteLifecycleAction",
@@ -241,25 +249,25 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             LifecycleActionResult="CONTINUE" if proceed else "ABANDON",
         )
 
-    def ex_heartbeat(self, group: str, hook: str, member: str) -> None:
+    def ex_heartbeat(self, group: Group, hook: str | LifecycleHook, member: Member) -> None:
         """Restart the timeout of an instance's hook."""
         self._invoke(
             "RecordLifecycleActionHeartbeat", AutoScalingGroupName=group, LifecycleHookName=hook, InstanceId=member
         )
 
-    def ex_put_warm_pool(self, group: str, min_size: int, state: str = "Stopped") -> None:
+    def ex_put_warm_pool(self, group: Group, min_size: int, state: str = "Stopped") -> None:
         """Keep pre-initialised instances beside the group: Stopped, Hibernated or Running."""
         self._invoke("PutWarmPool", AutoScalingGroupName=group, MinSize=min_size, PoolState=state)
 
-    def ex_warm_pool(self, group: str) -> tuple[dict[str, Any] | None, list[AutoScaleMember]]:
+    def ex_warm_pool(self, group: Group) -> tuple[dict[str, Any] | None, list[AutoScaleMember]]:
         """(the pool's configuration or None, its instances)."""
         found = self._invoke("DescribeWarmPool", AutoScalingGroupName=group)
         return found.get("WarmPoolConfiguration"), [read_member(each) for each in found.get("Instances") or []]
 
-    def ex_delete_warm_pool(self, group: str, force: bool = False) -> None:
+    def ex_delete_warm_pool(self, group: Group, force: bool = False) -> None:
         self._invoke("DeleteWarmPool", AutoScalingGroupName=group, ForceDelete=force)
 
-    def ex_start_refresh(self, group: str, healthy_percent: int = 100, warmup_s: int | None = None) -> str:
+    def ex_start_refresh(self, group: Group, healthy_percent: int = 100, warmup_s: int | None = None) -> str:
         """Replace every instance, keep this share healthy, and return the refresh's id. InUse if one is running."""
         made = self._invoke(
             "StartInstanceRefresh",
@@ -268,12 +276,12 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         )
         return str(made["InstanceRefreshId"])
 
-    def ex_list_refreshes(self, group: str) -> list[dict[str, Any]]:
+    def ex_list_refreshes(self, group: Group) -> list[dict[str, Any]]:
         """Instance refreshes, the latest first: InstanceRefreshId, Status, PercentageComplete, StatusReason."""
         found = self._invoke("DescribeInstanceRefreshes", AutoScalingGroupName=group)
         return list(found.get("InstanceRefreshes") or [])
 
-    def ex_cancel_refresh(self, group: str) -> None:
+    def ex_cancel_refresh(self, group: Group) -> None:
         self._invoke("CancelInstanceRefresh", AutoScalingGroupName=group)
 
     def _invoke(self, action: str, **values: Any) -> Any:

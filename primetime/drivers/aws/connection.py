@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from email.utils import parsedate_to_datetime
+from functools import partial
 from typing import Any, cast
 from urllib.parse import urlencode
 from xml.etree import ElementTree
@@ -21,12 +22,13 @@ from libcloud.common.aws import AWSBaseResponse, SignedAWSConnection
 from libcloud.common.base import BaseDriver
 from libcloud.common.types import MalformedResponseError
 
-from primetime.core.errors import Problem, UsageError
+from primetime.core.errors import Problem
 from primetime.core.waiting import stretch
 from primetime.drivers.aws import call_log, query_protocol, regions
 from primetime.drivers.aws.credentials import Credentials, CredentialSource, fixed, shared
 from primetime.drivers.aws.errors import AwsError, Faulty, NotAws, Refusal, Throttled, Unanswered, refused
 from primetime.drivers.aws.signing import Signer
+from primetime.drivers.errors import DriverUsageError
 
 TIMEOUT_S = 20.0  # for connecting, and for each pause in an answer
 FIRST_WAIT_S, LONGEST_WAIT_S = 0.2, 10.0
@@ -54,7 +56,12 @@ class AwsResponse(_LibcloudResponse):  # type: ignore[misc]
 
     def parse_error(self) -> str:
         code, message = self._code_and_message()
-        raise refused(Refusal(code, message, self._action, int(self.status)), self._skew_s())
+        error = self.error_for(Refusal(code, message, self._action, int(self.status)))
+        error.driver, error.headers = self.connection.driver, self.headers
+        raise error
+
+    def error_for(self, refusal: Refusal) -> AwsError:
+        return refused(refusal, self._skew_s())
 
     @property
     def _action(self) -> str:
@@ -195,7 +202,7 @@ def _credentials(key: str | None, secret: str | None, token: str | None) -> Cred
     if key and secret:
         return fixed(Credentials(key, secret, token))
     if key or secret:
-        raise UsageError(f"the AWS driver's {'secret' if key else 'key'} is empty", hint="pass both, or neither")
+        raise DriverUsageError(f"the AWS driver's {'secret' if key else 'key'} is empty", hint="pass both, or neither")
     if token or "" in (key, secret):
         logging.getLogger("primetime").warning(
             "the AWS driver's key and secret are empty, so it uses the environment, a profile or a role"
@@ -231,6 +238,11 @@ class AwsDriver:
         place = vars(where or regions.endpoint(self.service, self.region_name))
         # not the constructor of EC2NodeDriver, which accepts only the regions in its table
         BaseDriver.__init__(cast(Any, self), key or "", secret or "", **place, **kwargs)
+        self._arguments = {"key": key, "secret": secret, "token": token, "region": self.region_name, **place, **kwargs}
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy has its own connections. Nodes refer to their driver, so `deepcopy` and `pickle` need this."""
+        return partial(type(self), **self._arguments), ()
 
     @property
     def connection(self) -> AwsConnection:

@@ -1,29 +1,57 @@
 """libcloud's EC2 driver with fixes: every region, signature version 4 in POST requests, paging, retries, typed errors.
 
-Usable by any program: all methods of EC2NodeDriver work. It adds launch templates; `connection.ask` calls any other
+Usable by any program: all methods of EC2NodeDriver work. It adds launch templates; `connection.invoke` calls any other
 action with plain values.
 """
 
 from __future__ import annotations
 
 import base64
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Any
+from typing import Any, cast
 
-from libcloud.compute.drivers.ec2 import API_VERSION, NAMESPACE, EC2NodeDriver
+from libcloud.compute.base import NodeSize
+from libcloud.compute.constants.ec2_region_details_partial import REGION_DETAILS
+from libcloud.compute.drivers.ec2 import API_VERSION, NAMESPACE, EC2NodeDriver, IdempotentParamError
+from libcloud.compute.types import KeyPairDoesNotExistError
 
-from primetime.core.errors import UsageError
 from primetime.drivers.aws import query_protocol
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws.connection import AwsConnection, AwsDriver, AwsResponse
+from primetime.drivers.aws.errors import AwsError, NotFound, Refusal, TokenSpent
+from primetime.drivers.errors import DriverUsageError
 
 USER_DATA_BYTES = 16_384  # EC2's limit, before base64
+
+
+class KeyPairNotFound(NotFound, KeyPairDoesNotExistError):
+    """The region has no key pair of this `name`."""
+
+    def __init__(self, refusal: Refusal) -> None:
+        super().__init__(refusal)
+        quoted = re.search(r"'(.+)'", refusal.message)
+        self.name = quoted[1] if quoted else None
+
+
+class TokenMismatch(TokenSpent, IdempotentParamError):
+    """This client token was used with other parameters."""
+
+
+class Ec2Response(AwsResponse):
+    """Also raises the types that only libcloud's EC2 driver has."""
+
+    def error_for(self, refusal: Refusal) -> AwsError:
+        if refusal.code == "InvalidKeyPair.NotFound":
+            return KeyPairNotFound(refusal)
+        return TokenMismatch(refusal) if refusal.code == "IdempotentParameterMismatch" else super().error_for(refusal)
 
 
 class Ec2Connection(AwsConnection):
     """EC2 writes lists without `member`, and libcloud expects its answers in an XML namespace."""
 
+    responseCls = Ec2Response
     service_name = "ec2"
     version = API_VERSION
     member = ""
@@ -45,11 +73,29 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
 
     connectionCls: Any = Ec2Connection
     service = "ec2"
-    token, api_name, country = None, "ec2", ""
     template_tags: Mapping[str, str] = MappingProxyType({})  # for every launch template that it creates
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        details = REGION_DETAILS.get(self.region_name, {})
+        self.api_name, self.country = details.get("api_name", "ec2"), details.get("country", "")
+        self.token, self.signature_version = self._arguments["token"], "4"
 
     def _ex_connection_class_kwargs(self) -> dict[str, Any]:
         return {}
+
+    def list_sizes(self, location: object = None) -> list[NodeSize]:
+        """The instance types of libcloud's table. For a region that it lacks, those that EC2 lists, without prices."""
+        if self.region_name in REGION_DETAILS and (sizes := cast(Any, super()).list_sizes(location)):
+            return list(sizes)
+        listed = self.connection.invoke("DescribeInstanceTypes").get("instanceTypeSet") or []
+        return [self._size(instance_type) for instance_type in listed]
+
+    def _size(self, plain: Mapping[str, Any]) -> NodeSize:
+        name, ram_mb = plain["instanceType"], int(plain["memoryInfo"]["sizeInMiB"])
+        disk_gb = int((plain.get("instanceStorageInfo") or {}).get("totalSizeInGB") or 0)
+        extra = {"vcpu": plain["vCpuInfo"]["defaultVCpus"]}
+        return NodeSize(name, name, ram_mb, disk_gb, bandwidth=None, price=cast(Any, None), driver=self, extra=extra)
 
     def ex_create_launch_template(
         self, name: str, data: Mapping[str, Any], tags: Mapping[str, str] | None = None, client_token: str | None = None
@@ -117,7 +163,7 @@ def template_data(data: Mapping[str, Any]) -> dict[str, Any]:
     """Launch template data with encoded user-data. UsageError if the user-data is too long."""
     text = str(data.get("UserData") or "").encode()
     if len(text) > USER_DATA_BYTES:
-        raise UsageError(f"user-data has {len(text)} bytes, but EC2 allows {USER_DATA_BYTES}", hint="shorten it")
+        raise DriverUsageError(f"user-data has {len(text)} bytes, but EC2 allows {USER_DATA_BYTES}", hint="shorten it")
     return {**data, "UserData": base64.b64encode(text).decode() if text else None}
 
 

@@ -7,9 +7,14 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from typing import Any
+
+from libcloud.common.exceptions import BaseHTTPError, RateLimitReachedError
+from libcloud.common.types import InvalidCredsError, MalformedResponseError, ProviderError
 
 from primetime.core import program
-from primetime.core.errors import PrimetimeError, Problem
+from primetime.core.errors import Problem
+from primetime.drivers.errors import DriverError
 
 
 @dataclass(frozen=True)
@@ -23,35 +28,32 @@ class Refusal:
     request_id: str = ""
 
 
-class AwsError(PrimetimeError):
-    """AWS refused a call. `refusal` has the code."""
+class AwsError(DriverError, ProviderError, BaseHTTPError):
+    """AWS refused a call. `code` is AWS's error code, and `http_code` the status."""
 
+    code: Any
     next_step = "fix this, then run the command again: it continues from here"
 
     def __init__(self, refusal: Refusal, note: str | Problem = "") -> None:
-        self.refusal = refusal
+        self.refusal, self.code, self.http_code, self.headers = refusal, refusal.code, refusal.status, {}
         super().__init__(
             note or Problem(f"{refusal.action}: {refusal.code}: {_one_line(refusal.message)}", self.next_step)
         )
 
-    @property
-    def code(self) -> str:
-        return self.refusal.code
 
-
-class CredentialsRefused(AwsError):
+class CredentialsRefused(AwsError, InvalidCredsError):
     """Unknown access key, or a wrong secret."""
 
     next_step = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile that AWS_PROFILE names"
 
 
-class CredentialsExpired(AwsError):
+class CredentialsExpired(AwsError, InvalidCredsError):
     """The temporary credentials have expired."""
 
     next_step = "log in again or renew AWS_SESSION_TOKEN, then run the command again"
 
 
-class ClockWrong(AwsError):
+class ClockWrong(AwsError, InvalidCredsError):
     """This machine's clock differs from AWS's by more than signatures allow."""
 
     next_step = "set this machine's clock (timedatectl set-ntp true), then run the command again"
@@ -71,9 +73,10 @@ class PermissionMissing(AwsError):
         )
 
 
-class Throttled(AwsError):
+class Throttled(AwsError, RateLimitReachedError):
     """Too many calls, even after retries."""
 
+    retry_after = 0
     next_step = "AWS limits the rate of this account's calls: run the command again in a minute"
 
 
@@ -95,9 +98,10 @@ class NoCapacity(AwsError):
     next_step = "add instance types or zones to the group, or run the command again later"
 
 
-class NotAws(AwsError):
+class NotAws(AwsError, MalformedResponseError):
     """Something between this machine and AWS answers instead: a proxy, or a login page of a network."""
 
+    body = None
     next_step = "check HTTPS_PROXY, AWS_ENDPOINT_URL and the network's login page, then run the command again"
 
 
@@ -139,7 +143,7 @@ class StartPassed(AwsError):
     """The start time of a scheduled action is in the past."""
 
 
-class NotSubscribed(AwsError):
+class NotSubscribed(AwsError, InvalidCredsError):
     """The account has not enabled the region, the service or the image."""
 
     next_step = (

@@ -14,6 +14,7 @@ from libcloud.common.base import BaseDriver
 from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver
 from primetime.drivers.aws.errors import NotFound
+from primetime.drivers.aws.query_protocol import texts_of
 
 PRESERVE_CLIENT_IP = "preserve_client_ip.enabled"
 
@@ -82,21 +83,22 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             Name=name,
             Type="network",
             Scheme="internal" if internal else "internet-facing",
-            Subnets=subnets,
+            Subnets=texts_of(subnets),
             Tags=query_protocol.tags(tags or {}),
         )
         return _balancer(made["LoadBalancers"][0])
 
-    def destroy_balancer(self, balancer: str) -> None:
+    def destroy_balancer(self, balancer: str | NetworkBalancer) -> bool:
         """Delete a load balancer and its listeners. AWS accepts a missing one."""
         self._invoke("DeleteLoadBalancer", LoadBalancerArn=balancer)
+        return True
 
-    def ex_spread_over_zones(self, balancer: str, spread: bool) -> None:
+    def ex_spread_over_zones(self, balancer: str | NetworkBalancer, spread: bool) -> None:
         """Set whether each zone's address distributes connections to the targets of all zones."""
         attribute = {"Key": "load_balancing.cross_zone.enabled", "Value": "true" if spread else "false"}
         self._invoke("ModifyLoadBalancerAttributes", LoadBalancerArn=balancer, Attributes=[attribute])
 
-    def ex_is_spread_over_zones(self, balancer: str) -> bool:
+    def ex_is_spread_over_zones(self, balancer: str | NetworkBalancer) -> bool:
         """Whether each zone's address distributes connections to the targets of all zones."""
         found = self._invoke("DescribeLoadBalancerAttributes", LoadBalancerArn=balancer)
         attributes = {each["Key"]: each["Value"] for each in found.get("Attributes") or []}
@@ -133,35 +135,35 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         )
         return _target_group(made["TargetGroups"][0])
 
-    def ex_delete_target_group(self, target_group: str) -> None:
+    def ex_delete_target_group(self, target_group: str | TargetGroup) -> None:
         """Delete a target group. InUse while a listener uses it. AWS accepts a missing one."""
         self._invoke("DeleteTargetGroup", TargetGroupArn=target_group)
 
-    def ex_set_drain_seconds(self, target_group: str, seconds: int) -> None:
+    def ex_set_drain_seconds(self, target_group: str | TargetGroup, seconds: int) -> None:
         """Set how long open connections to a deregistered target may last."""
         attribute = {"Key": "deregistration_delay.timeout_seconds", "Value": str(seconds)}
         self._invoke("ModifyTargetGroupAttributes", TargetGroupArn=target_group, Attributes=[attribute])
 
-    def ex_preserve_client_ip(self, target_group: str, preserve: bool) -> None:
+    def ex_preserve_client_ip(self, target_group: str | TargetGroup, preserve: bool) -> None:
         """Set whether targets see the client's address or the load balancer's. Open connections are not affected."""
         attribute = {"Key": PRESERVE_CLIENT_IP, "Value": "true" if preserve else "false"}
         self._invoke("ModifyTargetGroupAttributes", TargetGroupArn=target_group, Attributes=[attribute])
 
-    def ex_preserves_client_ip(self, target_group: str) -> bool:
+    def ex_preserves_client_ip(self, target_group: str | TargetGroup) -> bool:
         """Whether targets see the client's address, which is the default for instances."""
         found = self._invoke("DescribeTargetGroupAttributes", TargetGroupArn=target_group)
         attributes = {each["Key"]: each["Value"] for each in found.get("Attributes") or []}
         return attributes.get(PRESERVE_CLIENT_IP) != "false"
 
-    def ex_list_listeners(self, balancer: str) -> list[Listener]:
+    def ex_list_listeners(self, balancer: str | NetworkBalancer) -> list[Listener]:
         found = self._invoke("DescribeListeners", LoadBalancerArn=balancer)
         return [_listener(each) for each in found.get("Listeners") or []]
 
     def ex_create_listener(
         self,
-        balancer: str,
+        balancer: str | NetworkBalancer,
         port: int,
-        target_group: str,
+        target_group: str | TargetGroup,
         tags: Mapping[str, str] | None = None,
         certificate: str = "",
         policy: str = "",
@@ -177,23 +179,25 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         )
         return _listener(made["Listeners"][0])
 
-    def ex_change_tls(self, listener: str, certificate: str, policy: str) -> None:
+    def ex_change_tls(self, listener: str | Listener, certificate: str, policy: str) -> None:
         """Give a listener another certificate or policy. Open connections stay."""
         self._invoke("ModifyListener", ListenerArn=listener, **listener_protocol(certificate, policy))
 
-    def ex_delete_listener(self, listener: str) -> None:
+    def ex_delete_listener(self, listener: str | Listener) -> None:
         self._invoke("DeleteListener", ListenerArn=listener)
 
-    def ex_target_health(self, target_group: str) -> dict[str, str]:
+    def ex_target_health(self, target_group: str | TargetGroup) -> dict[str, str]:
         """Instance → healthy, unhealthy, initial, draining, unused."""
         found = self._invoke("DescribeTargetHealth", TargetGroupArn=target_group)
         return {
             each["Target"]["Id"]: each["TargetHealth"]["State"] for each in found.get("TargetHealthDescriptions") or []
         }
 
-    def ex_deregister(self, target_group: str, targets: Sequence[str]) -> None:
+    def ex_deregister(self, target_group: str | TargetGroup, targets: Sequence[str]) -> None:
         """Deregister instances: they get no new connections; open ones may last for the drain time."""
-        self._invoke("DeregisterTargets", TargetGroupArn=target_group, Targets=[{"Id": target} for target in targets])
+        self._invoke(
+            "DeregisterTargets", TargetGroupArn=target_group, Targets=[{"Id": target} for target in texts_of(targets)]
+        )
 
     def ex_add_tags(self, resource: str, tags: Mapping[str, str]) -> None:
         """Set tags of a load balancer or a target group. Its other tags stay."""
@@ -203,7 +207,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         """ARN → tags of the existing resources. AWS accepts 20 at a time, and refuses all if one is missing."""
         found: dict[str, dict[str, str]] = {}
         for first in range(0, len(resources), 20):
-            found |= self._tags(resources[first : first + 20])
+            found |= self._tags(texts_of(resources)[first : first + 20])
         return found
 
     def _tags(self, resources: Sequence[str]) -> dict[str, dict[str, str]]:

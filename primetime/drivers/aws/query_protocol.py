@@ -5,7 +5,7 @@ EC2 writes lists as `A.1`, other services as `A.member.1`. In answers, the eleme
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 from xml.etree import ElementTree
 
@@ -29,7 +29,23 @@ def _flat(value: Any, name: str, member: str) -> Iterator[tuple[str, str]]:
     elif isinstance(value, bool):
         yield name, "true" if value else "false"
     elif value is not None:
-        yield name, str(value)
+        yield name, text_of(value)
+
+
+def text_of(value: object) -> str:
+    """A plain value as text. For an object that a driver has listed, its id or else its name. Raises TypeError."""
+    if isinstance(value, int | float) or type(value).__str__ is not object.__str__:
+        return str(value)
+    if isinstance(identifier := getattr(value, "id", None) or getattr(value, "name", None), str):
+        return identifier
+    raise TypeError(f"a {type(value).__name__} cannot be sent to AWS: pass a text, a number, a list or a mapping")
+
+
+def texts_of(values: Iterable[object]) -> list[str]:
+    """`text_of` each value. TypeError for a single text, which AWS would not read as a list."""
+    if isinstance(values, str):
+        raise TypeError(f"expected a list: pass [{values!r}]")
+    return [text_of(value) for value in values]
 
 
 def tags(values: Mapping[str, str]) -> list[dict[str, str]]:
@@ -38,8 +54,8 @@ def tags(values: Mapping[str, str]) -> list[dict[str, str]]:
 
 
 def tagged(resource: str, values: Mapping[str, str]) -> dict[str, Any]:
-    """EC2's parameter for tags in a create call."""
-    return {"TagSpecification": [{"ResourceType": resource, "Tag": tags(values)}]}
+    """EC2's parameter for tags in a create call. EC2 refuses a specification without tags."""
+    return {"TagSpecification": [{"ResourceType": resource, "Tag": tags(values)}] if values else []}
 
 
 def untagged(plain: Plain, key: str = "Key", value: str = "Value") -> dict[str, str]:

@@ -12,18 +12,38 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Any, ClassVar, cast
 
+from libcloud.common.types import InvalidCredsError
 from libcloud.http import LibcloudConnection
 from libcloud.storage.base import Container
 from libcloud.storage.drivers.s3 import BaseS3Connection, BaseS3StorageDriver, S3RawResponse, S3Response
-from libcloud.storage.types import ContainerAlreadyExistsError, ContainerIsNotEmptyError, InvalidContainerNameError
+from libcloud.storage.types import (
+    ContainerAlreadyExistsError,
+    ContainerDoesNotExistError,
+    ContainerIsNotEmptyError,
+    InvalidContainerNameError,
+)
 
 from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection, AwsDriver, AwsResponse
-from primetime.drivers.aws.errors import AlreadyExists, InUse, NotAws, NotFound, Refusal, WrongRegion, refused
+from primetime.drivers.aws.errors import (
+    AlreadyExists,
+    AwsError,
+    InUse,
+    NotAws,
+    NotFound,
+    PermissionMissing,
+    Refusal,
+    WrongRegion,
+    refused,
+)
 
 _S3Response: Any = S3Response  # not typed
 _S3RawResponse: Any = S3RawResponse
 _S3Driver: Any = BaseS3StorageDriver
+
+
+class StorageForbidden(PermissionMissing, InvalidCredsError):
+    """libcloud's S3 driver raises InvalidCredsError for every 403."""
 
 
 class StorageResponse(_S3Response):  # type: ignore[misc]
@@ -33,13 +53,14 @@ class StorageResponse(_S3Response):  # type: ignore[misc]
     _code_and_message = AwsResponse._code_and_message
     _skew_s = AwsResponse._skew_s
     _action = AwsResponse._action
+    parse_error = AwsResponse.parse_error
 
-    def parse_error(self) -> str:
-        refusal = self.refusal()
+    def error_for(self, refusal: Refusal) -> AwsError:
         region = self.headers.get("x-amz-bucket-region")
         if region and region != self.connection.driver.region_name:
-            raise WrongRegion(refusal, region)
-        raise refused(refusal, self._skew_s())
+            return WrongRegion(refusal, region)
+        error = refused(refusal, self._skew_s())
+        return StorageForbidden(refusal) if isinstance(error, PermissionMissing) else error
 
     def refusal(self) -> Refusal:
         code, message = self._code_and_message()
@@ -138,6 +159,12 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
             digest = hashlib.file_digest(file, lambda: hashlib.md5(usedforsecurity=False)).digest()
         named["headers"] = {**(named.get("headers") or {}), "Content-MD5": base64.b64encode(digest).decode()}
         return super().upload_object(file_path, container, object_name, *more, **named)
+
+    def get_container(self, container_name: str) -> Container:
+        """An existing bucket. Raises if access is denied, where libcloud would assume that the bucket exists."""
+        if self.connection.request(f"/{container_name}", method="HEAD").status == 404:
+            raise ContainerDoesNotExistError(cast(Any, None), cast(Any, self), container_name)
+        return Container(container_name, {}, self)
 
     def create_container(self, container_name: str) -> Container:
         """Create a bucket. Raises libcloud's error if the name is taken, and AWS's own error otherwise."""

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from primetime.core import waiting
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.nspawn import host_files
 from primetime.drivers.nspawn.state import DEFAULT_WEIGHT
 
 # name=systemd and cgroup2 as well: systemd in a host creates its groups below its own group. Two hosts in the same
@@ -64,7 +65,7 @@ def make(group: str, memory_mb: int = 0, cpus: float | None = None, cpu_weight: 
     for hierarchy in hierarchies():
         folder = hierarchy.root / group
         for child in ("first", "host"):
-            (folder / child).mkdir(parents=True, exist_ok=True)
+            host_files.make_folder(folder / child)
         folders.append(folder)
         if not hierarchy.controllers:
             _enable_controllers(hierarchy.root, folder)

@@ -12,6 +12,8 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 
+UMASK = 0o022  # for the files of hosts, whatever the caller's is: their services must read them
+SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 PACKAGE_OF = {
     "systemd-nspawn": "systemd-container",
     "mmdebstrap": "mmdebstrap",
@@ -41,16 +43,22 @@ def require() -> None:
     require_linux("This command")
     if os.geteuid() != 0:
         raise PrimetimeError("Hosts of systemd-nspawn need root", hint="run the same command with sudo")
-    packages = sorted({package for tool, package in PACKAGE_OF.items() if shutil.which(tool) is None})
+    packages = sorted({package for tool, package in PACKAGE_OF.items() if not has(tool)})
     if packages:
         raise PrimetimeError(
             "Packages are missing on this machine", hint=f"run 'apt-get install -y {' '.join(packages)}'"
         )
 
 
+def environment() -> dict[str, str]:
+    """The caller's environment, with untranslated messages and with the sbin folders, which cron's PATH lacks."""
+    sbin = SBIN if platform.system() == "Linux" else ()
+    return {**os.environ, "PATH": os.pathsep.join([*os.get_exec_path(), *sbin]), "LC_ALL": "C.UTF-8", "LANGUAGE": ""}
+
+
 def has(tool: str) -> bool:
     """Whether a tool is installed."""
-    return shutil.which(tool) is not None
+    return shutil.which(tool, path=environment()["PATH"]) is not None
 
 
 def run(*argv: str | Path, stdin: str = "") -> str:
@@ -63,7 +71,9 @@ def run(*argv: str | Path, stdin: str = "") -> str:
 
 def attempt(*argv: str | Path, stdin: str = "") -> subprocess.CompletedProcess[str]:
     """Run a command; returns the result whatever its exit code."""
-    return subprocess.run(list(map(str, argv)), input=stdin, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        list(map(str, argv)), input=stdin, capture_output=True, encoding="utf-8", env=environment(), umask=UMASK
+    )
 
 
 def last_output(text: str, lines: int = 5) -> str:

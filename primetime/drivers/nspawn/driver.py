@@ -13,7 +13,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from libcloud.compute.base import Node, NodeAuthPassword, NodeAuthSSHKey, NodeDriver, NodeImage, NodeLocation, NodeSize
+from libcloud.compute.base import Node, NodeAuthPassword, NodeAuthSSHKey, NodeImage, NodeLocation, NodeSize
 from libcloud.compute.types import NodeState
 
 from primetime.core import notices
@@ -39,17 +39,19 @@ from primetime.drivers.nspawn.driver_lock import LockMixin
 from primetime.drivers.nspawn.driver_snapshots import SnapshotMixin
 from primetime.drivers.nspawn.snapshots import NodeSnapshot
 from primetime.drivers.nspawn.state import DEFAULT_WEIGHT, NODE_NAME, Network, NodeRecord
+from primetime.drivers.topology_driver import TopologyDriver, require_same_host
 
 _SIZES_MB = (256, 512, 1024, 2048, 4096)
 
 
-class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
+class NspawnNodeDriver(SnapshotMixin, LockMixin, TopologyDriver):
     """Hosts of systemd-nspawn on this machine. The key is the name of the network, which is the topology's name."""
 
     name = "systemd-nspawn"
     api_name = "nspawn"
     type = "nspawn"
     website = "https://www.freedesktop.org/software/systemd/man/systemd-nspawn.html"
+    features = {"create_node": ["ssh_key"]}  # noqa: RUF012 (libcloud declares it)
     ex_breaks = True  # it can simulate faults
     ex_takes_many = False  # one call per host, several in parallel
 
@@ -61,6 +63,13 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
         self._made = False
         self._making = threading.Lock()
         self._ensured: dict[str, images.Image] = {}  # images that this command has checked
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """For `deepcopy` and `pickle` of a node, which refers to its driver."""
+        return self.__class__, (self.key, self._cidr)
+
+    def _ssh_key(self) -> str:
+        return str(self._network.key)
 
     def list_images(self, location: object = None) -> list[NodeImage]:
         """The Debian releases for hosts. An image is built when it is first needed."""
@@ -138,6 +147,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
             size=self.ex_size(record.memory_mb, record.cpus, record.cpu_weight),
             image=self._image(record.image),
             extra=extra,
+            created_at=self._network.created_at(record.name),
         )
 
     def create_node(
@@ -154,6 +164,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
     ) -> Node:
         """Create and start a host. Returns before it accepts SSH connections: use ex_wait_for_ssh. Thread-safe.
 
+        `auth`: a public key for root, besides the network's.
         `ex_snapshot`: start from this snapshot's disk, with a new name, address, machine id and host key.
         `ex_prepared`: layers above the image (see prepared.py), lowest first.
         """
@@ -162,6 +173,8 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
                 f"Invalid node name {name!r}",
                 hint="use at most 40 lower-case letters, digits and dashes, no dash at either end",
             )
+        login_key = self._public_key(auth)
+        self._warn_of_unused("all hosts run on this machine", location=location)
         commands.require()
         if ex_snapshot is not None and ex_snapshot.image != image.id:
             raise UsageError(
@@ -188,7 +201,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
                 layers=self._layers(ex_snapshot),
                 prepared=ex_snapshot.prepared if ex_snapshot else ex_prepared,
             )
-            self._network.add(record, self._files(record, private, public))
+            self._network.add(record, self._files(record, private, public, login_key))
             ssh.write_config(self._network)
         self._start(record)
         return self._node(record)
@@ -197,8 +210,9 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
         """Layers of a snapshot, read again because they are deleted with their last snapshot."""
         return () if snapshot is None else snapshots.get(self._network, snapshot.node, snapshot.name).layers
 
-    def _files(self, record: NodeRecord, private: str, public: str) -> dict[str, tuple[str, int]]:
+    def _files(self, record: NodeRecord, private: str, public: str, login_key: str) -> dict[str, tuple[str, int]]:
         """Files that a host needs before it boots: path → (text, mode)."""
+        authorized = self._network.key.with_suffix(".pub").read_text() + (login_key and f"{login_key}\n")
         return {
             "etc/hostname": (f"{record.name}\n", 0o644),
             "etc/hosts": (f"127.0.0.1 localhost\n{record.address} {record.name}\n", 0o644),
@@ -207,7 +221,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
             network.HOST_NETWORK_FILE: (network.host_network(self._network, record.address), 0o644),
             ssh.HOST_KEY: (private, 0o600),
             f"{ssh.HOST_KEY}.pub": (public, 0o644),
-            "root/.ssh/authorized_keys": (self._network.key.with_suffix(".pub").read_text(), 0o600),
+            "root/.ssh/authorized_keys": (authorized, 0o600),
         }
 
     def ex_wait_for_ssh(self, nodes: Sequence[Node], timeout_s: float = 180) -> None:
@@ -218,8 +232,8 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
 
     def start_node(self, node: Node) -> bool:
         """Start a stopped node with its address and data. A running node is not changed."""
-        self.ex_create_network()
         record = self._network.record(node.name)
+        self.ex_create_network()
         with self._network.changing(f"starting {node.name}"):
             ssh.write_config(self._network)  # a killed create_node may not have written it
         self._start(record)
@@ -234,7 +248,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
 
     def ex_resize(self, node: Node, memory_mb: int, cpus: float | None, cpu_weight: int) -> None:
         """Change a node's limits, as in ex_size. A running node gets them at once, without a restart."""
-        folder = self._network.node(node.name)
+        folder = self._network.node(self._network.record(node.name).name)
         with machine.alone(folder), self._network.changing(f"resizing {node.name}"):
             if machine.leader(folder) is not None:
                 cgroup.make(self._network.cgroup(node.name), memory_mb, cpus, cpu_weight)
@@ -265,6 +279,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, NodeDriver):
 
     def destroy_node(self, node: Node) -> bool:
         """Kill a node and delete it with its data. Its spool is kept: see ex_left_spools."""
+        require_same_host(node, self._network.created_at(node.name))
         return self._end(self._network.record(node.name), self._remove)
 
     def ex_left_spools(self) -> dict[str, Path]:

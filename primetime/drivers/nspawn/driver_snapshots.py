@@ -12,6 +12,7 @@ from primetime.drivers.nspawn import machine, snapshots
 from primetime.drivers.nspawn.driver_faults import FaultMixin
 from primetime.drivers.nspawn.snapshots import NodeSnapshot
 from primetime.drivers.nspawn.state import NodeRecord
+from primetime.drivers.topology_driver import require_same_host
 
 _AT_ONCE = 8  # hosts that are stopped or started in parallel
 
@@ -31,6 +32,7 @@ class SnapshotMixin(FaultMixin):
 
     def ex_reset(self, node: Node, name: str) -> bool:
         """Restore one of a node's own snapshots and remove its network faults. A running node is started again."""
+        require_same_host(node, self._network.created_at(node.name))
         record = self._network.record(node.name)
         snapshots.get(self._network, record.name, name)
         runs = self._halt([record], machine.kill)
@@ -45,6 +47,7 @@ class SnapshotMixin(FaultMixin):
 
     def ex_delete_snapshot(self, node: Node, name: str) -> bool:
         """Delete a snapshot. Nodes that were created from it or reset to it are not affected."""
+        require_same_host(node, self._network.created_at(node.name))
         snapshots.delete(self._network, node.name, name)
         return True
 

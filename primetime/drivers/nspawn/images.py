@@ -6,7 +6,6 @@ built in a temporary folder and then renamed, so it is always complete.
 
 from __future__ import annotations
 
-import os
 import shlex
 import shutil
 import subprocess
@@ -19,7 +18,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import cache
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
-from primetime.drivers.nspawn import apt_sources, commands, state
+from primetime.drivers.nspawn import apt_sources, commands, host_files, state
 from primetime.drivers.nspawn.image_recipe import Recipe
 from primetime.drivers.nspawn.state import Network
 
@@ -110,7 +109,7 @@ def _build(release: str, recipe: Recipe, report: Progress, lock_fd: int) -> Imag
     report(f"building the {release} image from {origin} (only once)")
     name = f"{release}-{recipe.digest}-{time.strftime('%Y%m%d')}"
     temporary = _images_folder() / f".{name}"
-    temporary.mkdir()
+    host_files.make_folder(temporary)
     try:
         _debootstrap(release, recipe, temporary, report, lock_fd)
         (temporary / "sources.list").unlink()
@@ -130,10 +129,10 @@ def _build(release: str, recipe: Recipe, report: Progress, lock_fd: int) -> Imag
 
 def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, lock_fd: int) -> None:
     """Run mmdebstrap into folder/root and report its stages."""
-    (folder / "sources.list").write_text("".join(f"{line}\n" for line in recipe.sources))
-    (folder / "authorities").mkdir()
+    host_files.write(folder / "sources.list", "".join(f"{line}\n" for line in recipe.sources))
+    host_files.make_folder(folder / "authorities")
     for name, text in recipe.authorities.items():
-        (folder / "authorities" / name).write_text(text)
+        host_files.write(folder / "authorities" / name, text)
     command = [*_ALONE, "mmdebstrap", "--mode=root", "--format=directory"]
     command += ["--variant=minbase", f"--include={','.join(recipe.packages)}"]
     command += [f"--extract-hook={hook}" for hook in (_configure_dpkg(recipe), _NO_HOST_KEYS, _ADD_AUTHORITIES)]
@@ -147,7 +146,8 @@ def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, l
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
-        env={**os.environ, "TMPDIR": str(folder), "PYTHONPYCACHEPREFIX": ""},  # ours would appear in the image
+        env={**commands.environment(), "TMPDIR": str(folder), "PYTHONPYCACHEPREFIX": ""},  # ours would be in the image
+        umask=commands.UMASK,
         pass_fds=[lock_fd],
     ) as process:
         for line in process.stdout or ():
@@ -173,11 +173,10 @@ def _adapt(root: Path, recipe: Recipe) -> None:
     for path in (*root.glob("etc/ssh/ssh_host_*"), *(root / name for name in ("etc/hostname", "etc/resolv.conf"))):
         path.unlink(missing_ok=True)
     for name, text in recipe.files.items():
-        (root / name).parent.mkdir(parents=True, exist_ok=True)
-        (root / name).write_text(text)
+        host_files.write(root / name, text)
     masked = [root / "etc/systemd/system" / unit for unit in recipe.masked]
     for path in masked + [root / "etc/systemd/system-generators" / generator for generator in recipe.generators]:
-        path.parent.mkdir(exist_ok=True)
+        host_files.make_folder(path.parent)
         path.unlink(missing_ok=True)
         path.symlink_to("/dev/null")
     commands.run("systemctl", f"--root={root}", "enable", *recipe.enabled)

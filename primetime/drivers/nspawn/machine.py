@@ -119,7 +119,14 @@ def start(network: Network, record: NodeRecord) -> None:
     command += [str(len(record.prepared)), *record.prepared, *_NSPAWN, *arguments]
     with _console(folder).open("ab") as console:
         subprocess.run(
-            command, stdin=subprocess.DEVNULL, stdout=console, stderr=console, env=_ENVIRONMENT, cwd="/", check=True
+            command,
+            stdin=subprocess.DEVNULL,
+            stdout=console,
+            stderr=console,
+            env=_ENVIRONMENT,
+            cwd="/",
+            umask=commands.UMASK,
+            check=True,
         )
     _wait_for_leader(folder)
 

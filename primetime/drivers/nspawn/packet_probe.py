@@ -98,7 +98,9 @@ def _peer(
 ) -> Iterator[Callable[[IPv4Address], bool]]:
     """A listening namespace at the other end of a new link. Yields a function that connects from there."""
     command, pipe = ["unshare", "--net", sys.executable, "-I", "-S", "-c", _PEER], subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1) as process:
+    with subprocess.Popen(
+        command, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1, env=commands.environment()
+    ) as process:
 
         def request(line: str | None) -> str:
             assert process.stdin and process.stdout and process.stderr

@@ -26,7 +26,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, program_beside
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
-from primetime.drivers.nspawn import commands, state
+from primetime.drivers.nspawn import commands, host_files, state
 from primetime.drivers.nspawn.state import Network
 
 RETENTION_S = 7 * 86_400  # layers that are unused for this time are deleted
@@ -63,8 +63,7 @@ def _packages(image: Path, packages: Sequence[str], progress: Progress) -> Path:
             inside(scratch, f'cat >"$0"\n{debs.INSTALL}', [image / "root"], words, tar.fileno())
         _disable_services(scratch / "upper")
         for folder in ("etc", "var"):  # newer than /usr, so that systemd updates nothing at the first boot
-            (scratch / "upper" / folder).mkdir(exist_ok=True)  # packages may not have created it
-            (scratch / "upper" / folder / ".updated").touch()
+            host_files.write(scratch / "upper" / folder / ".updated", "")
 
     return layer(["packages, 2", image.name, debs.INSTALL, *wanted.packages], build)
 
@@ -79,7 +78,7 @@ def _disable_services(upper: Path) -> None:
 def _unpacked(tar: Path, into: str) -> Path:
     def build(scratch: Path) -> None:
         folder = scratch / "upper" / into.lstrip("/")
-        folder.mkdir(parents=True)
+        host_files.make_folder(folder)
         commands.run("tar", "-xf", tar, "-C", folder, "--no-same-owner")
 
     return layer(["tar", str(tar), into], build)
@@ -105,7 +104,9 @@ def inside(scratch: Path, program: str, below: Sequence[Path], words: Sequence[s
     `words` begin with the program's $0. PrimetimeError if it fails.
     """
     command = [*_ALONE, "sh", "-ec", _INSIDE, "primetime-layer", str(scratch), program, *map(str, below), "--", *words]
-    done = subprocess.run(dies_with_parent(command), stdin=stdin, capture_output=True, text=True, env=_ENVIRONMENT)
+    done = subprocess.run(
+        dies_with_parent(command), stdin=stdin, capture_output=True, text=True, env=_ENVIRONMENT, umask=commands.UMASK
+    )
     if done.returncode:
         raise PrimetimeError(f"Preparing hosts failed: {commands.last_output(done.stdout + done.stderr, 8)}")
 

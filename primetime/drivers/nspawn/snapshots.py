@@ -19,6 +19,7 @@ from dataclasses import asdict, dataclass, replace
 
 from primetime.core import files
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.nspawn import host_files
 from primetime.drivers.nspawn.state import NODE_NAME, Network, NodeRecord
 
 MAX_LAYERS = 200  # overlayfs allows 500, but limits its options to one page
@@ -130,7 +131,7 @@ def finish_interrupted(network: Network, record: NodeRecord) -> None:
         work.mkdir()
         made = upper.with_name(".upper-new")
         shutil.rmtree(made, ignore_errors=True)
-        made.mkdir()
+        host_files.make_folder(made)
         for layer in newest:  # the host's / itself
             owner = layer.stat()
             shutil.chown(made, owner.st_uid, owner.st_gid)

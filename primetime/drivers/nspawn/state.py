@@ -20,6 +20,7 @@ import re
 import shutil
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
+from datetime import UTC, datetime
 from hashlib import sha256
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -28,6 +29,7 @@ from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import read_json, write_json
 from primetime.core.paths import RUN, STATE
+from primetime.drivers.nspawn import host_files
 
 # Limited by the path of a control socket (108 bytes) and by the length of a host name's label.
 NETWORK_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,30}")
@@ -173,12 +175,18 @@ class Network:
         return found
 
     def record(self, name: str) -> NodeRecord:
-        """One node. PrimetimeError if there is none of this name."""
+        """One node. NodeNotFound if there is none of this name."""
         record = read_json(self.node(name) / "node.json")
         if not record:
+            from primetime.drivers.errors import NodeNotFound  # imported late: libcloud is slow to import
+
             known = ", ".join(record.name for record in self.records()) or "none"
-            raise PrimetimeError(f"{self.name} has no node {name}: its nodes are {known}")
+            raise NodeNotFound(f"{self.name} has no node {name}: its nodes are {known}")
         return NodeRecord(**record)
+
+    def created_at(self, name: str) -> datetime | None:
+        """The time of a node's creation: that of its mount point, which never changes. None if it does not exist."""
+        return modified_at(self.node(name) / "root")
 
     def free_address(self, name: str, wanted: str | None) -> str:
         """`wanted` if it is free; otherwise the first free address from a position computed from the name.
@@ -214,14 +222,10 @@ class Network:
         shutil.rmtree(new, ignore_errors=True)  # leftover of an interrupted process
         try:
             for folder in ("upper", "work", "root"):
-                (new / folder).mkdir(parents=True)
+                host_files.make_folder(new / folder)
             (new / "upper" / "root").mkdir(mode=0o700)  # as on any Debian; this layer's mode hides the image's
             for path, (text, mode) in files.items():
-                target = new / "upper" / path
-                target.parent.mkdir(parents=True, exist_ok=True)
-                target.touch(mode=0o600)
-                target.write_text(text)
-                target.chmod(mode)
+                host_files.write(new / "upper" / path, text, mode)
             write_json(new / "node.json", asdict(record))
         except OSError:  # for example a full disk
             shutil.rmtree(new, ignore_errors=True)
@@ -239,6 +243,13 @@ class Network:
         with contextlib.suppress(FileNotFoundError):
             self.node(name).rename(gone)
         shutil.rmtree(gone, ignore_errors=True)
+
+
+def modified_at(path: Path) -> datetime | None:
+    try:
+        return datetime.fromtimestamp(path.stat().st_mtime, UTC)
+    except FileNotFoundError:
+        return None
 
 
 def recorded() -> list[str]:

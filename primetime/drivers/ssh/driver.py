@@ -6,16 +6,18 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
-from libcloud.compute.base import Node, NodeDriver
+from libcloud.compute.base import Node
 from libcloud.compute.types import NodeState
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.errors import NodeNotFound
 from primetime.drivers.ssh import lock, on_server
 from primetime.drivers.ssh.login import Login, Server
 from primetime.drivers.ssh.site import FOREIGN, OURS, UNREACHABLE, Found, Site, recorded_servers
+from primetime.drivers.topology_driver import TopologyDriver
 
 
-class SshNodeDriver(NodeDriver):
+class SshNodeDriver(TopologyDriver):
     """`key` is the topology's name. `create_node` claims a declared server, and `destroy_node` releases it."""
 
     type = "ssh"
@@ -31,8 +33,12 @@ class SshNodeDriver(NodeDriver):
         """The claimed servers, and with the state `unknown` those that cannot be reached."""
         return [self._node(each) for each in self._site.survey_all() if each.state in (OURS, UNREACHABLE)]
 
-    def create_node(self, name: str, *_: Any, **__: Any) -> Node:
+    def create_node(
+        self, name: str, size: Any = None, image: Any = None, location: Any = None, auth: Any = None, **extra: Any
+    ) -> Node:
         """Claim the declared server of this name. PrimetimeError if another topology has it."""
+        self._public_key(auth)
+        self._warn_of_unused("the server exists already", size=size, image=image, location=location, **extra)
         servers = [server for server in self._site.servers if server.name == name]
         if not servers:
             raise UsageError(
@@ -54,8 +60,14 @@ class SshNodeDriver(NodeDriver):
         return list(found.call(on_server, "release", topology=self.key, node=found.server.name, purge=purge))
 
     def start_node(self, node: Node) -> bool:
+        """True for a server that runs. PrimetimeError for one that does not answer."""
+        [found] = self._site.survey([node.extra["found"].server])
+        if found.state == OURS:
+            return True
+        if found.state != UNREACHABLE:
+            raise NodeNotFound(f"{self.key} has no node {node.name}", hint="claim the server with create_node")
         raise PrimetimeError(
-            f"{node.extra['found'].server} {node.extra['found'].problem}, and provider ssh cannot start a server",
+            f"{found.server} {found.problem}, and provider ssh cannot start a server",
             hint="start it, and check its ssh login",
         )
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import shutil
-import subprocess
 import tarfile
 from hashlib import sha256
 from pathlib import Path
@@ -19,7 +18,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache, program_beside
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
-from primetime.drivers.nspawn import commands, images, network
+from primetime.drivers.nspawn import commands, host_files, images, network
 from primetime.drivers.nspawn.images import Image
 
 PACKAGES = ("sudo", "rsync")  # vagrant runs commands with sudo and copies folders with rsync
@@ -99,10 +98,9 @@ def _make(image: Image, scratch: Path, name: str, progress: Progress) -> Path:
     shutil.copyfile(debs.ensure(wanted, progress, check=True), scratch / "debs.tar")
     own = {**_machine_files(), "etc/systemd/system/ssh-host-key.service": _HOST_KEY_UNIT}
     for file, text in own.items():
-        (scratch / "files" / file).parent.mkdir(parents=True, exist_ok=True)
-        (scratch / "files" / file).write_text(text)
+        host_files.write(scratch / "files" / file, text)
     words = ["sh", "-c", _BUILD, "sh", str(image.root), str(scratch), str(first_key()), ""]
-    done = subprocess.run(dies_with_parent([*ALONE, *words]), capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    done = commands.attempt(*dies_with_parent([*ALONE, *words]))
     if done.returncode != 0:
         raise PrimetimeError(
             f"Cannot create {name}: {commands.last_output(done.stderr, 8)}", hint="fix this, then run the command again"

@@ -10,6 +10,7 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.drivers.nspawn.commands import UMASK
 from primetime.drivers.vagrant import machine_readable
 from primetime.drivers.vagrant.errors import error_of
 from primetime.drivers.vagrant.machine_readable import Row
@@ -43,6 +44,7 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
             text=True,
             errors="replace",
             env=project.environment(),
+            umask=UMASK,
         ) as process,
     ):
         for line in process.stdout or ():

@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Collection, Sequence
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from libcloud.compute.base import Node, NodeAuthPassword, NodeAuthSSHKey, NodeDriver, NodeImage, NodeLocation, NodeSize
+from libcloud.compute.base import Node, NodeAuthPassword, NodeAuthSSHKey, NodeImage, NodeLocation, NodeSize
 from libcloud.compute.types import NodeState
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.drivers.base import MachineDriver
+from primetime.drivers.errors import NodeNotFound
 from primetime.drivers.nspawn import images, network, ssh
 from primetime.drivers.nspawn.driver_lock import LockMixin
 from primetime.drivers.nspawn.state import Network
+from primetime.drivers.topology_driver import TopologyDriver, require_same_host
 from primetime.drivers.vagrant import NETWORK, PROVIDERS, boxes, containers, project, sizes, ssh_config
 from primetime.drivers.vagrant.commands import vagrant
 from primetime.drivers.vagrant.driver_faults import FaultMixin
@@ -36,17 +39,21 @@ STATES = {
     "pmsuspended": NodeState.SUSPENDED,
     "paused": NodeState.PAUSED,
     "frozen": NodeState.PAUSED,
+    **dict.fromkeys(("starting", "restoring"), NodeState.STARTING),
+    **dict.fromkeys(("stopping", "saving", "aborting", "shutting_down"), NodeState.STOPPING),
+    **dict.fromkeys(("gurumeditation", "inaccessible", "crashed"), NodeState.ERROR),
 }
 _GONE = ("not_created", "")
 
 
-class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
+class VagrantNodeDriver(FaultMixin, LockMixin, TopologyDriver):
     """Machines in vagrant. The key is the topology's name; the topology file declares the machines and their sizes."""
 
     name = "vagrant"
     api_name = "vagrant"
     type = "vagrant"
     website = "https://www.vagrantup.com"
+    features = {"create_node": ["ssh_key"]}  # noqa: RUF012 (libcloud declares it)
     ex_takes_many = True  # ex_create_nodes and ex_destroy_nodes: vagrant handles many machines in one call
 
     def __init__(
@@ -80,6 +87,9 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
     def _contained(self) -> bool:
         return self._provider == "lxc"
 
+    def _ssh_key(self) -> str:
+        return str(self._network.key)
+
     def list_images(self, location: object = None) -> list[NodeImage]:
         """The Debian releases for machines."""
         return [self._image(release) for release in images.RELEASES]
@@ -99,8 +109,9 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
         return NodeImage(id=release, name=f"Debian {release}", driver=self, extra=extra)
 
     def list_sizes(self, location: object = None) -> list[NodeSize]:
-        """Empty: the topology declares the size of each machine."""
-        return []
+        """The sizes that the topology declares."""
+        declared = sizes.in_file(Path(self._file or self._project.topology))
+        return [self.ex_size(*size) for size in dict.fromkeys(declared.values())]
 
     def ex_size(self, memory_mb: int, cpus: float | None = None, cpu_weight: int = 100) -> NodeSize:
         """A size as in topologies."""
@@ -121,9 +132,11 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
         nodes = {
             name: self._node(made, name, state, addresses[name], ids.get(name, "")) for name, state in found.items()
         }
+        image = self._image(made.release())
         for name, size in sizes.current(made).items():
             if name in nodes:
                 nodes[name].extra.update(size._asdict())
+                nodes[name].size, nodes[name].image = self.ex_size(*size), image
         return list(nodes.values())
 
     def _node(self, made: Project, name: str, word: str, address: str, container: str) -> Node:
@@ -147,6 +160,7 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
             private_ips=[address],
             driver=self,
             extra=extra,
+            created_at=made.created_at(name),
         )
 
     def create_node(
@@ -158,14 +172,35 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
         auth: NodeAuthSSHKey | NodeAuthPassword | None = None,
     ) -> Node:
         """Create and start a machine of the topology, which determines its size, image and address."""
+        login_key = self._public_key(auth)
+        declared = sizes.in_file(Path(self._file or self._project.topology)) | sizes.declared(self._project)
+        if name not in declared:
+            raise UsageError(f"{self.key} declares no machine {name}", hint="pass a file that does as ex_topology")
+        self.ex_create_network()
+        if not os.environ.get("PRIMETIME_BOX"):
+            self.ex_ensure_image(self._project.release())
         self.ex_create_nodes([name])
-        return self._one(name)
+        if login_key:
+            ssh_config.authorize(self._project, name, login_key)
+        node = self._one(name)
+        self._warn_of_unused(
+            "the topology declares the machine",
+            size=size and node.size and (size.ram, size.extra) != (node.size.ram, node.size.extra),
+            image=image and node.image and image.id != node.image.id,
+            location=location,
+        )
+        return node
 
     def _one(self, name: str) -> Node:
-        return next(node for node in self.list_nodes() if node.name == name)
+        nodes = {node.name: node for node in self.list_nodes()}
+        if name not in nodes:
+            raise NodeNotFound(f"{self.key} has no node {name}: its nodes are {', '.join(nodes) or 'none'}")
+        return nodes[name]
 
     def ex_create_nodes(self, names: Sequence[str], progress: Progress | None = None) -> None:
         """Create or start machines in one call, and give our key access to them. Raises VagrantError."""
+        if not names:  # vagrant would take all machines
+            return
         self.ex_create_network()
         made = self._project
         self._thaw(made, names)
@@ -201,7 +236,7 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
 
     def start_node(self, node: Node) -> bool:
         """Start a stopped machine, or resume a suspended one."""
-        self.ex_create_nodes([node.name])
+        self.ex_create_nodes([self._one(node.name).name])  # `vagrant up` would create a missing one
         return True
 
     def ex_resize(self, node: Node, memory_mb: int, cpus: float | None, cpu_weight: int) -> None:
@@ -225,18 +260,21 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
 
     def stop_node(self, node: Node) -> bool:
         """Shut a machine down. Its data is kept."""
-        self.ex_stop_nodes([node])
+        self.ex_stop_nodes([self._one(node.name)])
         return True
 
     def ex_stop_nodes(self, nodes: Sequence[Node], progress: Progress | None = None) -> None:
         """Shut machines down in one call."""
         for node in nodes:
             self._close(node)
-        vagrant(self._project, "halt", *(node.name for node in nodes), progress=progress)
+        if nodes:  # without a name, vagrant takes all machines
+            vagrant(self._project, "halt", *(node.name for node in nodes), progress=progress)
 
     def ex_container(self, node: Node) -> str:
         """LXC's name of a machine."""
-        return self._project.ids()[node.name]
+        if not (container := self._project.ids().get(node.name)):
+            raise NodeNotFound(f"{self.key} has no node {node.name}")
+        return container
 
     def _close(self, node: Node) -> None:
         ssh.close_master(self._network, str(node.extra["address"]))
@@ -254,6 +292,7 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
         """Delete machines in one call."""
         made = self._project
         for node in nodes:
+            require_same_host(node, made.created_at(node.name))
             self._close(node)
         if self._contained:
             ids = made.ids()
@@ -273,6 +312,7 @@ class VagrantNodeDriver(FaultMixin, LockMixin, NodeDriver):
 
     def ex_restore(self, node: Node, name: str) -> bool:
         """Restore a machine's disk from a snapshot."""
+        require_same_host(node, self._project.created_at(node.name))
         if not self._contained:
             vagrant(self._project, "snapshot", "restore", node.name, name, "--no-provision")
             return True

@@ -13,7 +13,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from primetime.core import program
-from primetime.core.errors import PrimetimeError, Problem
+from primetime.core.errors import Problem
+from primetime.drivers.errors import DriverError
 from primetime.drivers.vagrant.machine_readable import Row
 
 PLUGINS = {
@@ -33,7 +34,7 @@ class Reason:
     machine: str = ""
 
 
-class VagrantError(PrimetimeError):
+class VagrantError(DriverError):
     """Vagrant failed. `reasons` are its messages."""
 
     next_step = "fix this, then run the command again"

@@ -12,12 +12,16 @@ from __future__ import annotations
 
 import os
 from dataclasses import asdict, dataclass
+from datetime import datetime
 from pathlib import Path
+
+import yaml
 
 from primetime.core.files import read_json, write_json, write_text
 from primetime.core.paths import REPO, cache
 from primetime.core.text_files import read_text
-from primetime.drivers.nspawn.state import Network
+from primetime.drivers.nspawn import commands
+from primetime.drivers.nspawn.state import Network, modified_at
 
 # Set when primetime runs vagrant: the Vagrantfile then skips steps that primetime does itself.
 DRIVEN = "PRIMETIME_DRIVES_VAGRANT"
@@ -58,7 +62,11 @@ class Project:
             "PRIMETIME_CACHE": str(cache()),
             DRIVEN: "1",
         }
-        theirs = {key: value for key, value in os.environ.items() if key not in ("VAGRANT_VAGRANTFILE", "VAGRANT_LOG")}
+        theirs = {
+            key: value
+            for key, value in commands.environment().items()
+            if key not in ("VAGRANT_VAGRANTFILE", "VAGRANT_LOG")
+        }
         return {**theirs, **ours, **({"VAGRANT_HOME": self.home} if self.home else {})}
 
     def remember(self, topology_file: str) -> None:
@@ -72,6 +80,14 @@ class Project:
         for path in sorted(Path(self.dotfile).glob(f"machines/*/{self.provider}/id")):
             found[path.parent.parent.name] = path.read_text().strip()
         return found
+
+    def created_at(self, machine: str) -> datetime | None:
+        """The time at which vagrant has recorded a machine's id."""
+        return modified_at(Path(self.dotfile) / "machines" / machine / self.provider / "id")
+
+    def release(self) -> str:
+        """The Debian release that the topology declares."""
+        return str(yaml.safe_load(self.topology.read_bytes()).get("image", "")) if self.topology.exists() else ""
 
     def addresses(self) -> dict[str, str]:
         """Machine → address, from the last time vagrant read the Vagrantfile."""

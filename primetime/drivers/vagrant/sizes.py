@@ -12,6 +12,7 @@ from typing import NamedTuple
 import yaml
 
 from primetime.core.files import read_json, write_json
+from primetime.core.text_files import read_text
 from primetime.drivers.nspawn.state import DEFAULT_WEIGHT
 from primetime.drivers.vagrant.project import Project
 
@@ -26,7 +27,12 @@ class Size(NamedTuple):
 
 def declared(project: Project) -> dict[str, Size]:
     """Machine → the size that it gets when it boots."""
-    groups = yaml.safe_load(project.topology.read_text())["groups"] if project.topology.exists() else {}
+    return in_file(project.topology)
+
+
+def in_file(topology: Path) -> dict[str, Size]:
+    """Machine → the size that a topology file declares. Empty if the file is missing."""
+    groups = yaml.safe_load(read_text(topology, "a topology file"))["groups"] if topology.exists() else {}
     return {
         f"{name}-{number}": Size(group["memory_mb"], group.get("cpus"), group.get("cpu_weight", DEFAULT_WEIGHT))
         for name, group in groups.items()

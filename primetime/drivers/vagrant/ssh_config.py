@@ -63,6 +63,11 @@ def admit(project: Project, machines: list[str], addresses: Mapping[str, str]) -
         ssh.write_files(network, hosts)
 
 
+def authorize(project: Project, machine: str, public: str) -> None:
+    """Give another key access to root on a machine that accepts ours. Raises PrimetimeError."""
+    _admit(project.network.ssh_config, machine, public)
+
+
 def configured_machines(project: Project) -> set[str]:
     """The machines that accept our key."""
     return set(_host_keys(project.network.known_hosts))

@@ -26,7 +26,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_bytes
 from primetime.core.history import Entry
 from primetime.core.paths import cache
-from primetime.drivers.aws.errors import NotFound
+from primetime.drivers.aws.errors import AwsError, NotFound
 from primetime.inventory.cluster_state import ClusterState
 from primetime.inventory.ec2.resources import Aws, aws
 from primetime.inventory.ec2.ssh import private_key
@@ -55,8 +55,8 @@ class BucketState(ClusterState):
             for entry in entries:
                 self._put(f"{ec2_names.HISTORY}/{entry.id}", history.encode([entry]))
                 on_stored(entry)  # the time may not suffice for all
-        except LibcloudError:
-            if self._has_bucket():
+        except LibcloudError as error:
+            if isinstance(error, AwsError) or self._has_bucket():
                 raise
 
     def read_history(self, last: int, known: Collection[str]) -> list[Entry]:

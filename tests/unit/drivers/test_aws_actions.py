@@ -241,7 +241,7 @@ VERBS = [
         {"Type": "network", "Scheme": "internal", "Subnets.member.1": "subnet-1", "Tags.member.1.Key": "a"},
         lambda made: made.state == "provisioning",
     ),
-    balancing("destroy_balancer", ("arn:lb-1",), "DeleteLoadBalancer", {"LoadBalancerArn": "arn:lb-1"}),
+    balancing("destroy_balancer", ("arn:lb-1",), "DeleteLoadBalancer", {"LoadBalancerArn": "arn:lb-1"}, is_(True)),
     balancing(
         "ex_spread_over_zones",
         ("arn:lb-1", True),
@@ -413,6 +413,7 @@ def test_the_template_of_a_group_can_be_changed() -> None:
 
 def test_every_method_of_the_drivers_is_tested() -> None:
     known = {(verb.driver.service, verb.name) for verb in VERBS} | {("autoscaling", "update_auto_scale_group")}
+    known.add(("ec2", "list_sizes"))  # in test_libcloud_contracts.py
     ours = [(AutoScalingDriver, AutoScalingDriver), (BalancingDriver, BalancingDriver), (Ec2Driver, Ec2Driver)]
     ours += [(VolumesDriver, type(VolumesDriver("k", "s", region="eu-central-1").volumes)), (StsDriver, StsDriver)]
     verbs = {

@@ -142,6 +142,7 @@ def test_a_plain_cgroup_v2_machine_has_one_hierarchy() -> None:
 def test_a_machine_without_the_tools_is_told_what_to_install(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
+    monkeypatch.setattr(commands, "SBIN", ())
     with pytest.raises(PrimetimeError, match=r"apt-get install -y iproute2 mmdebstrap nftables .*systemd-container"):
         commands.require.__wrapped__()
 

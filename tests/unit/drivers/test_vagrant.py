@@ -13,12 +13,14 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from libcloud.compute.base import NodeAuthSSHKey
 from libcloud.compute.providers import get_driver
 from libcloud.compute.types import NodeState
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.drivers.base import Resizes
+from primetime.drivers.errors import NodeNotFound
 from primetime.drivers.nspawn import state
 from primetime.drivers.vagrant import containers, errors, project, ssh_config
 from primetime.drivers.vagrant.driver import VagrantNodeDriver
@@ -306,3 +308,26 @@ def test_no_machine_is_restarted_for_a_size_that_vagrant_would_not_read(
     with pytest.raises(PrimetimeError, match="redis-1 cannot be resized while machines exist that are not declared"):
         driver.ex_resize(driver.list_nodes()[0], 512, None, 100)
     assert calls(tmp_path) == []
+
+
+@pytest.mark.parametrize("method", ["start_node", "stop_node", "reboot_node"])
+def test_a_destroyed_node_is_not_created_again(vagrant, tmp_path, method):
+    node = vagrant("status-running").list_nodes()[0]
+    with pytest.raises(NodeNotFound):
+        getattr(vagrant("status-none"), method)(node)
+    assert all(call.endswith(" status") for call in calls(tmp_path))
+
+
+def test_an_empty_list_does_not_mean_all_machines(enlarged, tmp_path):
+    enlarged.ex_stop_nodes([])
+    enlarged.ex_create_nodes([])
+    assert calls(tmp_path) == []
+
+
+def test_create_node_installs_a_key_and_warns_of_another_size(enlarged, tmp_path, caplog):
+    stand_in(tmp_path, "ssh", f'echo "$*" >{tmp_path}/remote; echo ssh-ed25519 HOST')
+    node = enlarged.create_node("redis-1", enlarged.ex_size(64), auth=NodeAuthSSHKey("ssh-ed25519 MINE"))
+    assert "ssh-ed25519 MINE" in (tmp_path / "remote").read_text()
+    assert "does not apply size:" in caplog.text
+    assert (node.size.ram, node.image.id, [size.ram for size in enlarged.list_sizes()]) == (256, "bookworm", [512])
+    assert enlarged.wait_until_running([node], timeout=5)[0][1] == node.private_ips

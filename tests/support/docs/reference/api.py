@@ -17,7 +17,7 @@ MODULES = (
     *("primetime.rolespec", "primetime.rolespec.alerts", "primetime.rolespec.settings"),
     *(f"primetime.converge.{name}" for name in FOR_ROLES),
     *("primetime.topology", "primetime.inventory", "primetime.converge", "primetime.verify", "primetime.core.errors"),
-    *("primetime.core.connections", "primetime.core.http_client"),
+    *("primetime.core.connections", "primetime.core.http_client", "primetime.drivers.errors"),
 )
 
 
