@@ -2,15 +2,15 @@
 
 import { followPoll } from "../../clients/javascript/primetime-polls.js"
 
-const STATES = { unopened: "Voting opens soon", open: "Vote now", closing: "Voting is closed", closed: "Voting is closed", final: "Final result" }
+const STATES = { unopened: "Voting opens soon", open: "Vote now", closing: "Voting closes now", closed: "Voting is closed", final: "Final result" }
 const query = new URLSearchParams(location.search)
 
 export const collectors = query.has("collector") ? query.getAll("collector") : [location.origin]
 export const show = query.get("show") ?? "quiz-20261121"
 export const name = query.get("poll") ?? "room"
 
-export function follow({ onChoice, ...options }) {
-  followPoll(collectors, show, name, (poll) => draw(poll, onChoice), options)
+export function follow({ onChoice, onPoll, ...options }) {
+  followPoll(collectors, show, name, (poll) => (draw(poll, onChoice), onPoll?.(poll)), { allRounds: true, ...options })
 }
 
 function draw(poll, onChoice) {
@@ -22,11 +22,12 @@ function draw(poll, onChoice) {
   document.querySelector("#state").textContent = STATES[poll.state] + (total && !poll.final ? " · provisional" : "")
   if (list.dataset.choices !== JSON.stringify(poll.choices)) {
     list.dataset.choices = JSON.stringify(poll.choices)
+    document.body.classList.toggle("many", poll.choices.length > 10)
     list.replaceChildren(...poll.choices.map((choice) => row(choice, onChoice)))
   }
   poll.choices.forEach(({ choice }, index) => {
     const button = list.children[index], share = total ? (100 * poll.votes[choice]) / total : 0
-    button.disabled = poll.state !== "open"
+    button.disabled = !["open", "closing"].includes(poll.state) // the grace is for viewers whose picture is late
     button.style.backgroundSize = `${share}% 100%`
     button.lastChild.textContent = total ? `${share.toFixed(1)} %` : ""
     button.classList.toggle("winner", poll.final && total > 0 && poll.votes[choice] === Math.max(...counts))

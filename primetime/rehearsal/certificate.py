@@ -6,7 +6,7 @@ An acknowledged event that is neither stored nor a dead letter is missing. Field
 from __future__ import annotations
 
 import json
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -23,6 +23,7 @@ from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED
 from primetime.storage.hbase import Hbase
 
 NAMED = 20  # missing ids in a certificate
+COLLECTOR_FAULTS = {"kill": "a collector killed", "fill": "a disk filled"}  # these delay acknowledgements
 _LIMITS = {
     "generator": "the generator was the limit (its CPU, or too few --connections)",
     "cluster": "the cluster was the limit (the generator waited for its answers)",
@@ -64,12 +65,13 @@ class Certificate:
     planned_seconds: float | None = None  # this and the next: None in certificates of 0.3 and earlier
     in_time: bool | None = None
     limit: str | None = None  # `generator` or `cluster`, if the burst took too long
+    faults: dict[str, float] = field(default_factory=dict)  # a fault of the live page → its seconds during the run
 
     @classmethod
     def load(cls, path: Path) -> Certificate:
         """Read a certificate of any version. Its verdict is derived again."""
         saved = json.loads(path.read_text())
-        return cls(**{field.name: saved[field.name] for field in fields(cls) if field.name in saved})
+        return cls(**{key.name: saved[key.name] for key in fields(cls) if key.name in saved})
 
     @property
     def failures(self) -> list[str]:
@@ -94,7 +96,16 @@ class Certificate:
         if not (self.planned_seconds and self.accept_seconds and self.accept_seconds > self.planned_seconds):
             return ""
         took = f"the burst took {self.accept_seconds:g} s, longer than the planned {self.planned_seconds:g} s"
+        if self.collector_faults:
+            return f"{took}, including {' and '.join(self.collector_faults)} on purpose"
         return f"{took}, and {_LIMITS[self.limit]}"
+
+    @property
+    def collector_faults(self) -> list[str]:
+        """The deliberate faults that have delayed acknowledgements, in words."""
+        return [
+            f"{self.faults[kind]:g} s with {text}" for kind, text in COLLECTOR_FAULTS.items() if kind in self.faults
+        ]
 
     @property
     def verdict(self) -> Verdict:
@@ -186,4 +197,5 @@ def check(folder: Path, hbase: Hbase) -> Certificate:
     record = Record.load(folder)
     found = StoredEvents(record.burst)
     found.read(hbase)
-    return certify(record, found)
+    saved = folder / "certificate.json"
+    return replace(certify(record, found), faults=Certificate.load(saved).faults if saved.exists() else {})

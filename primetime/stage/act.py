@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Any, Protocol
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.texts import ENGLISH, Texts
 from primetime.core.waiting import deadline
+from primetime.rehearsal.certificate import COLLECTOR_FAULTS
 from primetime.workflows.control.session_state import Broken, StateFile
 from primetime.workflows.control.snapshot import Snapshot
 
@@ -34,6 +37,7 @@ class Cluster(Protocol):
     def nodes(self, group: str) -> list[str]: ...
     def at_work(self) -> str: ...
     def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, poll: str = "") -> dict[str, Any]: ...
+    def record_faults(self, run: str, faults: dict[str, float]) -> None: ...
     def votes(self, poll: str) -> dict[str, int]: ...
     def verify(self, say: ReportProgress) -> dict[str, Any]: ...
     def ledger(self, say: ReportProgress) -> dict[str, Any]: ...
@@ -69,7 +73,17 @@ class Action:
     run: Callable[[ActionContext], str]
     breaks: bool = False  # causes a fault; only on local hosts
     changes: bool = False  # adds or removes hosts; only on local hosts, and never in parallel with others
+    obstacle: Callable[[Cluster], str] = lambda cluster: ""  # why it never works on this cluster
     not_now: Callable[[Cluster], str] = lambda cluster: ""  # why it is not available; empty if it is
+
+
+@dataclass
+class Outage:
+    """A fault that an action has caused, until its recovery. Times are epoch seconds."""
+
+    action: str
+    from_s: float
+    to_s: float = math.inf
 
 
 class Scheduler(Protocol):
@@ -82,6 +96,7 @@ class Scheduler(Protocol):
     snapshot: Callable[[], Snapshot]
     note_burst: Callable[[int, float], None]
     texts: Texts
+    outages: list[Outage]
 
     def report_progress(self, moment: Action, line: str) -> None: ...
     def repair(self, broken: Broken) -> None: ...
@@ -132,7 +147,8 @@ class ActionContext:
         """Register a fault, and yield the function that repairs it. It runs once, at the latest at the end."""
         broken = (mend, node)
         self._director.kept.add(broken)
-        done = threading.Event()
+        done, outage = threading.Event(), Outage(self._moment.id, time.time())
+        self._director.outages.append(outage)
 
         def again() -> None:
             if not done.is_set():
@@ -142,7 +158,22 @@ class ActionContext:
         try:
             yield again
         finally:
+            outage.to_s = time.time()
             again()
+
+    def rehearse(self, updates: int, over_s: float, batch: int, poll: str = "") -> dict[str, Any]:
+        """Send a burst, and return its certificate, which names this page's faults during the burst."""
+        self.wait_for_collector()
+        certificate = self.cluster.burst(updates, over_s, batch, self.print_step, poll)
+        began_s, faults = datetime.fromisoformat(certificate["started"]).timestamp(), dict[str, float]()
+        for outage in self._director.outages:
+            took_s = certificate["accept_seconds" if outage.action in COLLECTOR_FAULTS else "stored_seconds"] or 0
+            overlap_s = round(min(outage.to_s, began_s + took_s) - max(outage.from_s, began_s), 1)
+            if overlap_s > 0:
+                faults[outage.action] = faults.get(outage.action, 0) + overlap_s
+        if faults:
+            self.cluster.record_faults(certificate["run"], faults)
+        return certificate | {"faults": faults}
 
     @contextmanager
     def lasting_change(self, mend: str, node: str) -> Iterator[None]:

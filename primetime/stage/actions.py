@@ -17,8 +17,7 @@ COUNTED_S = 30.0
 
 
 def burst(act: ActionContext) -> str:
-    act.wait_for_collector()
-    certificate = act.cluster.burst(act.goal, BURST_S, 10, act.print_step)
+    certificate = act.rehearse(act.goal, BURST_S, 10)
     if certificate["acked"]:
         act.note_burst(certificate["acked"], certificate["accept_seconds"])
     sent = act.text("burst_sent", updates=act.text("updates", count=act.goal), seconds=BURST_S)
@@ -27,9 +26,8 @@ def burst(act: ActionContext) -> str:
 
 def vote(act: ActionContext) -> str:
     """Each run uses a new poll, since repeated votes of the same phones would not change an old one."""
-    act.wait_for_collector()
     poll = f"vote-{time.strftime('%H%M%S')}"
-    certificate = act.cluster.burst(VOTES, VOTE_S, 1, act.print_step, poll)
+    certificate = act.rehearse(VOTES, VOTE_S, 1, poll)
     sent = act.text("votes_sent", count=VOTES, seconds=VOTE_S)
     line = require_passed(certificate, f"{sent} {summary(certificate, act.texts)}")
     if not act.cluster.nodes("redis"):
@@ -121,9 +119,8 @@ ACTIONS = (
         line="create, converge and verify another collector",
         run=add_collector,
         changes=True,
-        not_now=lambda cluster: (
-            f"{cluster.extra} was already added; press R to remove it" if cluster.extra else cluster.no_hosts
-        ),
+        obstacle=lambda cluster: cluster.no_hosts,
+        not_now=lambda cluster: f"{cluster.extra} was already added; press R to remove it" if cluster.extra else "",
     ),
     Action(
         id="remove",
@@ -132,9 +129,8 @@ ACTIONS = (
         line="drain and remove the added collector",
         run=remove_collector,
         changes=True,
-        not_now=lambda cluster: (
-            "" if cluster.extra else cluster.no_hosts or "no collector was added; press A to add one"
-        ),
+        obstacle=lambda cluster: cluster.no_hosts,
+        not_now=lambda cluster: "" if cluster.extra else "no collector was added; press A to add one",
     ),
     Action(
         "kill",
@@ -154,7 +150,7 @@ ACTIONS = (
         line="fill the disk with a collector's spool",
         run=fill_disk,
         breaks=True,
-        not_now=lambda cluster: cluster.no_hosts or cluster.no_small_disk,
+        obstacle=lambda cluster: cluster.no_hosts or cluster.no_small_disk,
     ),
     Action("count", "c", ENGLISH("action.count"), "compare all ids of recent rehearsals with the store", count),
     Action(
@@ -163,7 +159,7 @@ ACTIONS = (
         ENGLISH("action.verify"),
         "run every role's checks on every host",
         verify,
-        not_now=lambda cluster: cluster.no_hosts,
+        obstacle=lambda cluster: cluster.no_hosts,
     ),
     Action(
         "reset", "", ENGLISH("action.reset"), "restore the seeded state, and delete all other data", reset, changes=True

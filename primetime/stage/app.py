@@ -183,7 +183,7 @@ class Stage:
                 break
         who = request.client.host if request.client else ""
         answer = await run_in_threadpool(self.audience.vote, body, who)
-        return Response(answer.sentence, answer.status, media_type="text/plain")
+        return Response(answer.sentence, answer.status, {"Saved-Ms": str(answer.at_ms)}, media_type="text/plain")
 
     async def code(self, request: Request) -> Response:
         """The QR code of the voting page."""

@@ -7,6 +7,7 @@ from typing import Any
 from primetime.core.errors import NotAsDeclared
 from primetime.core.texts import ENGLISH, Texts
 from primetime.core.verdict import Outcome
+from primetime.rehearsal.certificate import COLLECTOR_FAULTS
 
 _FAULTS = ("unanswered", "refused", "dead_lettered", "unopened")  # keys of a certificate, and of their texts
 
@@ -36,11 +37,15 @@ def summary(certificate: dict[str, Any], texts: Texts = ENGLISH) -> str:
     acked, within_s, stored_s = certificate["acked"], certificate["accept_seconds"], certificate["stored_seconds"]
     accepted = texts("action.accepted", count=acked, seconds=within_s) if acked else texts("action.none_accepted")
     readable = texts("action.all_stored", seconds=stored_s) if stored_s is not None else ""
-    return f"{accepted}{readable}. {texts('action.missing', count=certificate['missing'])}{_faults(certificate, texts)}"
+    during = [
+        texts(f"action.during_{kind}", seconds=seconds) for kind, seconds in certificate.get("faults", {}).items()
+    ]
+    missing = texts("action.missing", count=certificate["missing"])
+    return " ".join([f"{accepted}{readable}.", *during, missing, *_shortcomings(certificate, texts)])
 
 
-def _faults(certificate: dict[str, Any], texts: Texts) -> str:
+def _shortcomings(certificate: dict[str, Any], texts: Texts) -> list[str]:
     sentences = [texts(f"action.fault_{key}", count=certificate[key]) for key in _FAULTS if certificate.get(key)]
-    if limit := certificate.get("limit"):
+    if (limit := certificate.get("limit")) and COLLECTOR_FAULTS.keys().isdisjoint(certificate.get("faults", ())):
         sentences.append(texts(f"action.slow_{limit}"))
-    return "".join(f" {sentence}" for sentence in sentences)
+    return sentences

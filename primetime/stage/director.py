@@ -15,7 +15,7 @@ from typing import Any
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.texts import ENGLISH
-from primetime.stage.act import Action, ActionContext, Cluster, StageEnds
+from primetime.stage.act import Action, ActionContext, Cluster, Outage, StageEnds
 from primetime.stage.actions import ACTIONS
 from primetime.stage.cue_script import now_ms
 from primetime.workflows.control.session_state import Broken, StateFile
@@ -41,6 +41,7 @@ class Director:
         self.reset_counts: Callable[[], None] = lambda: None
         self.note_burst: Callable[[int, float], None] = lambda accepted, seconds: None
         self.texts = ENGLISH
+        self.outages: list[Outage] = []
         self._moments = {moment.id: moment for moment in moments}
         self._states = {moment.id: _ready(moment) for moment in moments}
         self._threads: dict[str, threading.Thread] = {}
@@ -51,7 +52,12 @@ class Director:
         with self._lock:
             states = list(self._states.values())
         return [
-            replace(state, name=self.texts.get(f"action.{state.id}", state.name), refused=self.refused(state.id))
+            replace(
+                state,
+                name=self.texts.get(f"action.{state.id}", state.name),
+                refused=self.refused(state.id),
+                hidden=bool(self._obstacle(self._moments[state.id])),
+            )
             for state in states
         ]
 
@@ -66,9 +72,7 @@ class Director:
         running = {id_ for id_, each in self._states.items() if each.state == "running"}
         if state.state == "running":
             return "already running"
-        if (moment.breaks or moment.changes) and not self.cluster.local:
-            return "only on local hosts"
-        if why := (moment.breaks and self.cluster.cannot_break) or moment.not_now(self.cluster):
+        if why := self._obstacle(moment) or moment.not_now(self.cluster):
             return why
         if running and (moment.changes or any(self._moments[id_].changes for id_ in running)):
             return "wait for the running action"
@@ -79,6 +83,12 @@ class Director:
         if moment.breaks and running & {"verify"}:
             return "wait for the running checks"
         return ""
+
+    def _obstacle(self, moment: Action) -> str:
+        """Why an action never works on this cluster; empty if it can."""
+        if (moment.breaks or moment.changes) and not self.cluster.local:
+            return "only on local hosts"
+        return (moment.breaks and self.cluster.cannot_break) or moment.obstacle(self.cluster)
 
     def begin(self, moment_id: str) -> None:
         """Start an action. Raises PrimetimeError with the reason if it cannot start."""

@@ -9,8 +9,10 @@ from __future__ import annotations
 import http.client
 import itertools
 import re
+import threading
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -27,7 +29,7 @@ POLL, CHOICES = "room", ("a", "b", "c", "d")  # rehearsals never use this poll, 
 START_MS = 3_600_000  # position of the room's votes, after those of any rehearsal
 LETTERS = {POLL: PollSpec({choice: choice.upper() for choice in CHOICES})}
 MAX_BYTES = 512
-ONE_PER_S, ALL_PER_S = 5.0, 200.0
+PHONE_PER_S, ADDRESS_PER_S, ALL_PER_S = 5.0, 100.0, 200.0  # a whole room may be behind one address
 RESPONSE_TIMEOUT_S = 4.0
 _USER = re.compile(r"phone-[0-9a-z]{8,32}")
 _FORGET = 10_000
@@ -39,6 +41,11 @@ class VoteResponse:
 
     status: int
     sentence: str = ""
+    at_ms: int = 0  # of the collector's answer
+
+
+TOO_MANY = VoteResponse(429, "Too many votes: try again in a second")
+NOT_OPEN = VoteResponse(409, "Voting is not open")
 
 
 class Allowance:
@@ -72,7 +79,8 @@ class Audience:
         self._room = room or Room(show, LETTERS)
         self._show, self.collectors, self._clock, self._headers = show, list(collectors), clock, headers
         self._turn = itertools.count()
-        self._each, self._all = Allowance(ONE_PER_S), Allowance(ALL_PER_S)
+        self._phones, self._addresses, self._all = map(Allowance, (PHONE_PER_S, ADDRESS_PER_S, ALL_PER_S))
+        self._changed, self._in_flight, self._is_paused = threading.Condition(), 0, False
 
     def poll(self) -> dict[str, Any]:
         """The poll, and the present position in the show, `pos_ms`.
@@ -86,20 +94,46 @@ class Audience:
 
     def vote(self, body: bytes, who: str) -> VoteResponse:
         """Process a vote from the address `who`."""
-        if not self._each.take(who) or not self._all.take(""):
-            return VoteResponse(429, "Too many votes: try again in a second")
         event = event_of(body, self._show, self._room.specs)
         if event is None:
             return VoteResponse(400, "Invalid vote")
-        return self._send(event)
+        vote = orjson.loads(event)
+        if not (self._phones.take(vote["user"]) and self._addresses.take(who) and self._all.take("")):
+            return TOO_MANY
+        return self.submit(vote["data"]["poll"], [event])
 
-    def _send(self, event: bytes) -> VoteResponse:
+    def submit(self, poll: str, events: Sequence[bytes]) -> VoteResponse:
+        """Send votes to a collector, unless they would be saved without counting."""
+        with self._changed:
+            if self._is_paused or not self._room.takes_votes(poll):
+                return NOT_OPEN
+            self._in_flight += 1
+        try:
+            return self._send(b",".join(events))
+        finally:
+            with self._changed:
+                self._in_flight -= 1
+                self._changed.notify_all()
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Refuse votes during the block, which begins when those on their way have an answer."""
+        with self._changed:
+            self._is_paused = True
+            self._changed.wait_for(lambda: not self._in_flight)
+        try:
+            yield
+        finally:
+            self._is_paused = False
+
+    def _send(self, events: bytes) -> VoteResponse:
         first, collectors = next(self._turn), self.collectors
         for attempt in range(len(collectors)):
             host, port = collectors[(first + attempt) % len(collectors)]
             connection = http_client.Connection(host, port, timeout=stretch(RESPONSE_TIMEOUT_S))
             try:
-                return VoteResponse(*connection.post_events(b"[%b]" % event, self._headers()))
+                status, sentence = connection.post_events(b"[%b]" % events, self._headers())
+                return VoteResponse(status, sentence, int(self._clock() * 1000))
             except (OSError, http.client.HTTPException):
                 continue
             finally:
@@ -122,5 +156,9 @@ def event_of(body: bytes, show: str, specs: Mapping[str, PollSpec] = LETTERS) ->
     offered = dict.fromkeys((POLL, *clip.POLLS), CHOICES) | {name: (*spec.choices,) for name, spec in specs.items()}
     if not (fits and placed and isinstance(poll, str) and choice in offered.get(poll, ())):
         return None
+    return vote_event(str(id_), show, said["pos_ms"], str(user), poll, str(choice))
+
+
+def vote_event(id_: str, show: str, pos_ms: int, user: str, poll: str, choice: str) -> bytes:
     vote = {"id": id_, "show": show, "pos_ms": pos_ms, "user": user, "type": "vote"}
     return orjson.dumps({**vote, "data": {"poll": poll, "choice": choice}})

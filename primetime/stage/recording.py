@@ -100,7 +100,8 @@ def html(recording: Recording, brand: Brand | None = None) -> bytes:
     changes = orjson.dumps(recording.changes()).decode().replace("<", "\\u003c")
     names = ("texts.js", "map.js", "felt.js", "fit.js", "polls.js", "stage.js")
     texts, path_map, *scripts = (_LINKS.sub("", read(name)) for name in names)
-    scoped = f"const {{ PathMap, element }} = (() => {{\n{path_map}\nreturn {{ PathMap, element }}\n}})()"
+    exports = "{ PathMap, element, isHidden }"
+    scoped = f"const {exports} = (() => {{\n{path_map}\nreturn {exports}\n}})()"
     whole = "\n".join([texts, scoped, *scripts])
     recorded = f'<script type="application/json" id="recorded">{changes}</script>'
     for outside, inside in (

@@ -28,12 +28,23 @@ REDIS_S, HBASE_S, TIMEOUT_S = 0.25, 2.0, 2.0
 
 
 class Room:
-    """Its methods return the last reading at once, and start the next one."""
+    """Its methods return the last reading at once, and start the next one.
+
+    An opening voids earlier votes, so a room whose page can open polls `needs_opening` before it takes any.
+    """
 
     def __init__(
-        self, show: str, specs: Mapping[str, PollSpec], client: redis.Redis | None = None, hbase: Hbase | None = None
+        self,
+        show: str,
+        specs: Mapping[str, PollSpec],
+        client: redis.Redis | None = None,
+        hbase: Hbase | None = None,
+        *,
+        needs_opening: bool = False,
+        is_demo: bool = False,
     ) -> None:
-        self.show, self.specs = show, specs
+        self.show, self.specs, self._is_demo = show, specs, is_demo
+        self._voting_states = ("open", "closing") if needs_opening else ("unopened", "open", "closing")
         self._from_redis: Records = {}
         self._from_hbase: Records = {}
         self._votes: dict[str, dict[str, int]] = {}
@@ -47,11 +58,21 @@ class Room:
         """The current poll, or after its closing the first one that is not closed."""
         return next((poll for poll in (self.current(), *self._polls()) if not poll.closed), None)
 
+    def takes_votes(self, name: str) -> bool:
+        """Whether a vote would count now. Other polls than the room's, such as the clip's, have no window."""
+        return all(poll.state(now_ms()) in self._voting_states for poll in self._polls() if poll.name == name)
+
+    def takes_invented_votes(self) -> bool:
+        return self._is_demo and self.current().state(now_ms()) == "open"
+
     def answer(self, *, has_token: bool) -> dict[str, Any]:
         """The current poll, as collectors serve it. It stays readable while they are down."""
         poll = self.current()
-        poll = replace(poll, spec=replace(poll.spec, preview=True))  # the room may vote before the opening
-        return poll.answer(now_ms(), self._votes.get(poll.name), has_token=has_token)
+        poll = replace(poll, spec=replace(poll.spec, preview=True))  # the room reads the question before the opening
+        answer = poll.answer(now_ms(), self._votes.get(poll.name), has_token=has_token)
+        takes_votes = answer["state"] in self._voting_states
+        hidden = {"votes": None} if answer["state"] == "unopened" and not takes_votes else {}  # the opening voids them
+        return {**answer, **hidden, "takes_votes": takes_votes, "takes_invented_votes": self.takes_invented_votes()}
 
     def on_screen(self) -> dict[str, Any]:
         """The current poll with its `total`. Voters see the screen, so counts that are not live wait for the closing.
@@ -78,12 +99,16 @@ class Room:
         self._from_hbase = in_hbase.read(hbase, self.show)
 
 
-def room_of(inventory: Inventory, show: str) -> Room:
+def room_of(inventory: Inventory, show: str, *, is_demo: bool) -> Room:
     """The room votes without a login, so it gets the declared polls only on local hosts."""
     topology = inventory.topology
     declared = topology.poll_specs if topology.can(Ability.RUN_HERE) else {}
     hbase = hbase_of(inventory, TIMEOUT_S, keep_silent=True) if topology.in_group("hbase_thrift") else None
-    return Room(show, declared or {ROOM: room_spec(topology.brand.texts)}, client_of(inventory, TIMEOUT_S), hbase)
+    specs, can_open = (
+        declared or {ROOM: room_spec(topology.brand.texts)},
+        bool(hbase) and topology.can(Ability.RUN_HERE),
+    )
+    return Room(show, specs, client_of(inventory, TIMEOUT_S), hbase, needs_opening=can_open, is_demo=is_demo)
 
 
 class _Reader:

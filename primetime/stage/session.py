@@ -22,7 +22,6 @@ from primetime.inventory.warehouse_client import warehouse_of
 from primetime.machines.providers import provider_for
 from primetime.shows.report.prometheus import Prometheus
 from primetime.stage import background
-from primetime.stage.actions import ACTIONS
 from primetime.stage.audience_curve import AudienceCurve
 from primetime.stage.background import PORT
 from primetime.stage.client_timeline import ClientTimeline
@@ -30,7 +29,7 @@ from primetime.stage.cost import bill, capacity, price_of
 from primetime.stage.cue_script import Script, now_ms
 from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
-from primetime.stage.poll_actions import poll_actions
+from primetime.stage.poll_actions import with_poll_actions
 from primetime.stage.poller import Billing, Readers, Watch
 from primetime.stage.room import room_of
 from primetime.stage.server import EVERY_ADDRESS, LOOPBACK, Public, Server, listening, own_address
@@ -124,19 +123,18 @@ def _serve(
     read = readers(inventory)
     signed = partial(phones.headers, inventory.topology, billing.show)
     collectors = inventory.every_endpoint("collector", "http")
-    room = room_of(inventory, billing.show)
+    room = room_of(inventory, billing.show, is_demo=False)
 
     def follow(present: Inventory) -> None:
         for reader in (read.counts, read.spools, read.hosts):
             reader.follow(present)
-        if audience:
-            audience.collectors = present.every_endpoint("collector", "http")
+        audience.collectors = present.every_endpoint("collector", "http")
 
     cluster = ClusterControl(inventory, follow, read.books.note)
-    has_voters = billing.vote_at or cluster.local
-    audience = Audience(billing.show, collectors, headers=signed, room=room) if has_voters else None
+    audience = Audience(billing.show, collectors, headers=signed, room=room)
+    voters = audience if billing.vote_at or cluster.local else None
     control = partial(PollControl, lambda: live(cluster.inventory.topology), billing.show)
-    director = Director(cluster, kept, billing.goal, (*ACTIONS, *poll_actions(room, control)))
+    director = Director(cluster, kept, billing.goal, with_poll_actions(room, audience, control))
     for mend, node in director.repair_all():
         reporter.print(f"repaired a fault left by an earlier live page: {mend} {node}")
     watch = Watch(
@@ -159,7 +157,7 @@ def _serve(
         on_ready({"topology": billing.topology, "url": address, "vote": billing.vote_at})
 
     try:
-        Server(watch, director, listens, kept.token, audience, public).run(ready)
+        Server(watch, director, listens, kept.token, voters, public).run(ready)
     finally:
         _end(director, watch, kept, reporter)
 

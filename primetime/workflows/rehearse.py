@@ -111,6 +111,13 @@ def burst(
     return certificate
 
 
+def record_faults(folder: Path, faults: dict[str, float]) -> None:
+    """Add the live page's deliberate faults to the certificate of a finished run."""
+    certificate = replace(Certificate.load(folder / "certificate.json"), faults=faults)
+    certificate.save(folder / "certificate.json")
+    _write_page(folder, certificate)
+
+
 def _write_page(folder: Path, certificate: Certificate) -> None:
     """Write the certificate as an HTML page, beside the JSON one."""
     record = Record.load(folder)

@@ -1,6 +1,6 @@
 // The map: hosts in columns from left to right, connected by lines whose width shows the rate of updates.
 
-import { number, t } from "/texts.js"
+import { cause, number, t } from "/texts.js"
 
 const ORDER = ["balancer", "collector", "shipper", "stores"]
 const STORES = ["hbase", "redis", "warehouse"] // sinks that have hosts
@@ -85,7 +85,7 @@ export class PathMap {
     load.classList.toggle("why", Boolean(failing || away || refuses || (node.kind === "collector" && accepted === null)))
     load.textContent = away ?? (refuses ? t("map.refuses") : doing(node, mine, failing, accepted))
     load.title = failing ? failing.failing : ""
-    host.querySelector(".checks").textContent = checks(node)
+    host.querySelector(".checks").textContent = isHidden(snapshot, "verify") ? "" : checks(node)
     const waiting = node.kind === "shipper" ? Math.max(0, ...mine.map((queue) => queue.waiting)) : 0
     host.querySelector(".queue").style.width = `${Math.min(100, (100 * waiting) / snapshot.goal)}%`
   }
@@ -155,7 +155,7 @@ function waits(queues, failing) {
   const most = queues.reduce((a, b) => (b.waiting > (a?.waiting ?? -1) ? b : a), null)
   if (!most) return ""
   if (most.waiting) return t("map.waiting", { count: most.waiting, sink: nameOf(most.sink) })
-  return failing?.silent ? t("map.no_response") : failing ? failing.failing : t("map.nothing_waiting")
+  return failing?.silent ? t("map.no_response") : failing ? cause(failing.failing, "map.unreachable") : t("map.nothing_waiting")
 }
 
 // Failed checks of a box; undefined if unknown, or if the host is not running. Checks of the role shipper belong to the
@@ -215,6 +215,9 @@ function reuse(svg, parts) {
 const key = (name, kind) => `${kind}/${name}`
 const sum = (items, key) => items.reduce((total, item) => total + item[key], 0)
 const per = (rate) => `${number.format(Math.round(rate))}/s`
+
+// Whether an action never works on this cluster.
+export const isHidden = ({ moments }, action) => moments.some(({ id, hidden }) => id === action && hidden)
 
 export function element(tag, name, ...children) {
   const made = document.createElement(tag)

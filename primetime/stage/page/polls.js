@@ -4,6 +4,7 @@ import { element } from "/map.js"
 import { number, t } from "/texts.js"
 
 const PANEL_LINES = 5
+const COLUMN_LIMITS = [10, 24] // the most choices in one column of the whole screen, and in two
 const HELD_MS = 10000 // another poll keeps the panel so long after its last vote
 const byId = (id) => document.getElementById(id)
 let lastCounts, countedMs = -Infinity, lastState
@@ -26,8 +27,8 @@ export function showPolls(now) {
 }
 
 // A view has a title, a state, and rows of [label, votes]. Secret votes are null, and only their total is known.
-function roomView({ poll, question, choices, votes, total, state }, now) {
-  return { title: question || pollName({ name: poll }, now), state, total, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
+function roomView({ poll, question, choices, votes, total, state, takes_votes }, now) {
+  return { title: question || pollName({ name: poll }, now), state: state === "unopened" && takes_votes === false ? "soon" : state, total, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
 }
 
 function liveView(poll, now, isOpen = false) {
@@ -57,11 +58,14 @@ function drawPanel(view) {
 function drawScreen({ title, state, rows, total = totalOf(rows) }, address) {
   const most = Math.max(...rows.map(([, votes]) => votes)), isFinal = state === "final"
   const isTie = most > 0 && rows.filter(([, votes]) => votes === most).length > 1
-  const notes = [t(`poll.${state}`), t("live.votes", { count: total }), isFinal ? isTie && t("poll.tie") : most > 0 && t("poll.provisional")]
+  const notes = [t(`poll.${state}`), state !== "soon" && t("live.votes", { count: total }), isFinal ? isTie && t("poll.tie") : most > 0 && t("poll.provisional")]
   byId("code").dataset.state = state
   byId("board-state").textContent = notes.filter(Boolean).join(" · ")
   byId("board-question").textContent = title
-  byId("invitation").hidden = !address || !["unopened", "open"].includes(state)
+  byId("invitation").hidden = !address || !["soon", "unopened", "open"].includes(state)
+  const columns = COLUMN_LIMITS.filter((most) => rows.length > most).length + 1
+  byId("code").dataset.columns = columns
+  byId("code").style.setProperty("--rows", Math.ceil(rows.length / columns))
   drawRows(byId("board-choices"), isFinal ? [...rows].sort(([, one], [, other]) => other - one) : rows, rows)
 }
 

@@ -3,14 +3,14 @@
 import { showFelt } from "/felt.js"
 import { fitTexts } from "/fit.js"
 import { showPolls } from "/polls.js"
-import { PathMap, element } from "/map.js"
-import { number, t } from "/texts.js"
+import { PathMap, element, isHidden } from "/map.js"
+import { cause, number, t } from "/texts.js"
 
 const WHEN = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "medium", timeStyle: "medium" })
 const $ = (id) => document.getElementById(id)
 const still = matchMedia("(prefers-reduced-motion: reduce)")
 const POLL_ACTIONS = ["open", "close"] // their buttons are on the poll's screen
-const ON_POLL_SCREEN = ["open", "kill", "close"]
+const ON_POLL_SCREEN = ["open", "vote", "kill", "count", "close"]
 const STALE_MS = 3000
 
 const token = (() => {
@@ -78,7 +78,7 @@ function show(now) {
   text("scale", now.scale === 1 ? t("live.full_scale") : t("live.scale", { scale: String(now.scale) }))
   const behind = now.counter.behind_s ? ` · ${ago(1000 * now.counter.behind_s)}` : ""
   const { total, counted } = now.counter
-  const source = counted === "counted in Redis" ? t("live.counted_in_redis") : counted
+  const source = counted === "counted in Redis" ? t("live.counted_in_redis") : cause(counted, "live.no_counts")
   // The collectors' own total is not shown, since a killed one takes its last counts with it.
   text("since", (counted === "accepted" ? t("live.rate", { count: now.counter.rate }) : t("live.counted_since", { count: total, source })) + behind)
   const percent = (updates) => Math.min(100, (100 * updates) / now.goal)
@@ -168,7 +168,7 @@ function crowd(audience) {
   $("crowd-parts").setAttribute("d", parts.map(([from]) => `M${x(from / 60_000)} 0V30`).join(""))
   text("crowd-name", t("live.viewers", { show }))
   const peak = t("live.peak", { count: most, minute: viewers.indexOf(most) })
-  text("crowd-says", trouble ? trouble : best ? t("live.best_part", { peak, part: best[2] }) : peak)
+  text("crowd-says", trouble ? cause(trouble, "live.no_counts") : best ? t("live.best_part", { peak, part: best[2] }) : peak)
   $("crowd-says").title = $("crowd-says").textContent
 }
 
@@ -215,8 +215,9 @@ function money({ price, cost, capacity, nodes }) {
 function moments(all) {
   const reset = all.find((moment) => moment.id === "reset")
   resettable(reset)
-  pollButtons(ON_POLL_SCREEN.flatMap((id) => all.filter((moment) => moment.id === id)))
-  const now = all.filter((moment) => moment.key && !POLL_ACTIONS.includes(moment.id))
+  pollButtons(ON_POLL_SCREEN.flatMap((id) => all.filter((moment) => moment.id === id && !moment.hidden && isOnPollScreen(id))))
+  for (const part of document.querySelectorAll("[data-needs]")) part.hidden = isHidden(snapshot, part.dataset.needs)
+  const now = all.filter((moment) => moment.key && !moment.hidden && !POLL_ACTIONS.includes(moment.id))
   const place = $("buttons")
   const ids = now.map((moment) => moment.id).join()
   if (place.dataset.ids !== ids) {
@@ -240,6 +241,9 @@ function moments(all) {
   tell(all, signs)
 }
 
+// V belongs there only while its phones would vote in the poll on that screen.
+const isOnPollScreen = (id) => ON_POLL_SCREEN.includes(id) && (id !== "vote" || snapshot.room?.takes_invented_votes)
+
 function pollButtons(actions) {
   const list = $("board-buttons")
   if (list.children.length !== actions.length) list.replaceChildren(...actions.map(({ key, name }) => element("button", "", element("kbd", "", key.toUpperCase()), ` ${name}`)))
@@ -257,7 +261,7 @@ function tell(all, signs) {
   const latest = begun.reduce((a, b) => (ends(b) > ends(a) || (ends(b) === ends(a) && b.began_ms > a.began_ms) ? b : a), begun[0])
   const beside = begun.filter((moment) => moment !== latest && ends(moment) >= latest.began_ms).sort((a, b) => b.began_ms - a.began_ms)[0]
   const lines = refused ? [["", refusal.line]] : !latest ? [["", t("live.ready")]] : [beside, latest].filter(Boolean).sort((a, b) => a.began_ms - b.began_ms).map((moment) => [moment.key.toUpperCase() || moment.name, `${moment.line} ${signs[moment.state]}`])
-  text("board-line", refused ? refusal.line : ON_POLL_SCREEN.includes(latest?.id) ? `${latest.line} ${signs[latest.state]}` : "")
+  text("board-line", refused ? refusal.line : isOnPollScreen(latest?.id) ? `${latest.line} ${signs[latest.state]}` : "")
   const words = JSON.stringify(lines)
   if ($("told").dataset.words === words) return
   $("told").dataset.words = words
@@ -292,7 +296,7 @@ function clock() {
   if (proof.at_ms) words.push(t("live.ledger_read", { ago: ago(nowMs - proof.at_ms) }))
   words.push(proof.checked_ms ? t("live.ids_compared", { ago: ago(nowMs - proof.checked_ms) }) : t("live.ids_not_compared"))
   if (snapshot.verified_ms && !recording) words.push(t("live.checks_run", { ago: ago(nowMs - snapshot.verified_ms) }))
-  if (proof.trouble) words.push(t("live.error", { error: proof.trouble }))  // last: a long one is cut off
+  if (proof.trouble) words.push(t("live.error", { error: cause(proof.trouble, "map.no_response") }))  // last: a long one is cut off
   text("age", words.join(" · "))
   const comes = next && next.at_ms >= nowMs
   $("next").classList.toggle("soft", !comes)
@@ -471,7 +475,7 @@ async function openNode(name) {
   if (found.trouble) body.push(element("p", "", found.trouble))
   if (found.groups) body.push(element("p", "soft", found.groups.join(" · ")))
   const verified = found.verified
-  section(t("live.checks"), ...(verified == null ? [element("p", "", t("live.checks_not_run"))] : verified.length ? verified.map((check) => element("p", "", `✕ ${check}`)) : [element("p", "", t("live.checks_passed", { ago: ago(Date.now() + skewMs - found.verified_ms) }))]))
+  if (!isHidden(snapshot, "verify")) section(t("live.checks"), ...(verified == null ? [element("p", "", t("live.checks_not_run"))] : verified.length ? verified.map((check) => element("p", "", `✕ ${check}`)) : [element("p", "", t("live.checks_passed", { ago: ago(Date.now() + skewMs - found.verified_ms) }))]))
   if (found.services) section(t("live.services"), list(found.services.map(([unit, state]) => [unit, state === "running" ? t("live.running") : state])))
   if (found.shipper?.sinks) section("Shipper", list(Object.entries(found.shipper.sinks).flatMap(([sink, said]) => [[t("live.sink_waiting", { sink }), number.format(said.lag_events ?? 0)], [t("live.sink_shipped", { sink }), number.format(said.events ?? 0)], ...(said.last_error ? [[t("live.sink_error", { sink }), said.last_error]] : [])])))
   if (found.figures) section("Host", list(found.figures))
@@ -513,7 +517,7 @@ document.addEventListener("keydown", (event) => {
   }
   if (document.querySelector("dialog[open]:not(#code)")) return
   const moment = snapshot?.moments.find((each) => each.key === key)
-  if (moment && (!$("code").open || ON_POLL_SCREEN.includes(moment.id))) begin(moment.id)
+  if (moment && (!$("code").open || isOnPollScreen(moment.id))) begin(moment.id)
 })
 $("open-drawer").addEventListener("click", KEYS.d)
 $("scan").addEventListener("click", KEYS.q)

@@ -10,3 +10,6 @@ export function t(key, values = {}) {
   const text = Array.isArray(found) ? found[Number(values.count !== 1)] : found
   return text.replace(/\{(\w+)\}/g, (_, name) => (typeof values[name] === "number" ? number.format(values[name]) : values[name]))
 }
+
+// A cause from the server, which is always English. A page in another language shows the text `key` instead.
+export const cause = (english, key) => (document.documentElement.lang === "en" ? english : t(key))

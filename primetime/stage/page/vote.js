@@ -4,11 +4,13 @@ import { clipQuestion, questionFields } from "/follow.js"
 import { t } from "/texts.js"
 
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+const MANY = 10 // with more choices, the buttons are smaller
+const SETTLED = [204, 400, 403, 421] // no retry after these
 const said = document.getElementById("said")
 const choices = document.getElementById("choices")
 const user = (localStorage.user ??= `phone-${random(16).toLowerCase()}`)
 let here = null // a position in the show, with its time
-let vote = null
+const votes = JSON.parse(sessionStorage.votes ?? "{}") // poll → its last vote: { body, label, openedMs, status, savedMs, words }
 let room = null // the last answer of /poll
 
 function random(length) {
@@ -28,66 +30,81 @@ function ulid() {
 async function follow() {
   try {
     room = await (await fetch("/poll", { signal: AbortSignal.timeout?.(5000) })).json()
+    if (!here) Object.values(votes).forEach(send) // left by a reload
     here ??= { pos_ms: room.pos_ms, at: performance.now() }
     draw()
   } catch {
-    if (!room) said.textContent = t("vote.retry", { why: t("vote.no_response") })
+    if (!room) said.textContent = t("vote.no_response")
   }
   setTimeout(follow, 800 + 400 * Math.random())
 }
 
 function draw() {
   const heard = clipQuestion()
-  const poll = heard ? { poll: heard.poll, question: heard.text, choices: [..."abcd"], labels: heard.answers, state: "open" } : room
-  const isOpen = ["unopened", "open"].includes(poll.state)
-  const round = JSON.stringify([poll.poll, poll.opened_ms]) // an opening voids earlier votes
+  const poll = heard ? { poll: heard.poll, question: heard.text, choices: [..."abcd"], labels: heard.answers, state: "open", takes_votes: true } : room
+  const round = JSON.stringify([poll.poll, poll.opened_ms, poll.labels])
   if (choices.dataset.round !== round) {
     choices.dataset.round = round
+    choices.classList.toggle("many", poll.choices.length > MANY)
     document.getElementById("question").textContent = poll.question
-    choices.replaceChildren(...poll.choices.map((choice, index) => button(poll.poll, choice, poll.labels[index])))
-    vote = null
+    choices.replaceChildren(...poll.choices.map((choice, index) => button(poll, choice, poll.labels[index])))
   }
-  if (!vote) said.textContent = isOpen ? t("vote.choose") : ""
-  const total = vote || !isOpen ? Object.values(poll.votes ?? {}).reduce((sum, votes) => sum + votes, 0) : 0
-  document.getElementById("state").textContent = t(`poll.${poll.state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : "")
+  const last = votes[poll.poll], vote = last?.openedMs === poll.opened_ms && last // an opening voids earlier votes
+  const state = poll.state === "unopened" && !poll.takes_votes ? "soon" : poll.state === "closing" ? "open" : poll.state
+  const status = vote ? statusOf(vote, poll) : poll.takes_votes ? t(last ? "vote.again" : "vote.choose") : t(state === "soon" ? "poll.soon" : "poll.closed")
+  if (said.textContent !== status) said.textContent = status // a screen reader announces each change
+  const total = vote || !poll.takes_votes ? Object.values(poll.votes ?? {}).reduce((sum, count) => sum + count, 0) : 0
+  document.getElementById("state").textContent = t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : "")
   poll.choices.forEach((choice, index) => {
     const row = choices.children[index], share = total ? (100 * poll.votes[choice]) / total : 0
-    row.disabled = !isOpen
+    const isChosen = Boolean(vote) && vote.body.choice === choice, isSaved = isChosen && isInTime(vote, poll)
+    row.disabled = !poll.takes_votes
+    row.setAttribute("aria-pressed", String(isChosen))
+    row.classList.toggle("saved", isSaved)
     row.style.backgroundSize = `${share}% 100%`
-    row.lastChild.textContent = total ? `${Math.round(share)} %` : ""
+    row.lastChild.textContent = (isSaved ? "✓ " : "") + (total ? `${Math.round(share)} %` : "")
   })
 }
 
-function button(poll, choice, label) {
+const isInTime = (vote, poll) => vote.status === 204 && vote.savedMs <= (poll.closed_ms ?? Infinity)
+
+function statusOf(vote, poll) {
+  const { status, label: choice } = vote
+  if (status === 204) return t(isInTime(vote, poll) ? "vote.saved" : "vote.late", { choice })
+  if (SETTLED.includes(status)) return `✕ ${vote.words}`
+  if (!poll.takes_votes) return t("vote.refused", { choice })
+  if (status === undefined || status === 409) return t("vote.sending")
+  return t("vote.retry", { why: t({ 429: "vote.too_many", 503: "vote.no_collector" }[status] ?? "vote.no_response") })
+}
+
+function button({ poll, opened_ms: openedMs }, choice, label) {
   const made = document.createElement("button")
   made.type = "button"
   made.append(label, document.createElement("span"))
-  made.setAttribute("aria-pressed", "false")
   made.addEventListener("click", () => {
-    for (const other of choices.children) other.setAttribute("aria-pressed", String(other === made))
-    vote = { id: ulid(), user, poll, choice, pos_ms: Math.round(here.pos_ms + performance.now() - here.at), ...questionFields() }
-    send(vote, label)
+    const body = { id: ulid(), user, poll, choice, pos_ms: Math.round(here.pos_ms + performance.now() - here.at), ...questionFields() }
+    send((votes[poll] = { body, label, openedMs }))
+    remember()
   })
   return made
 }
 
-async function send(mine, label) {
-  said.textContent = t("vote.sending")
-  let status = 0
-  let words = ""
+async function send(vote) {
+  const isOver = vote.body.poll === room.poll ? room.final || room.opened_ms !== vote.openedMs : vote.status === 409
+  if (isOver || votes[vote.body.poll] !== vote || SETTLED.includes(vote.status)) return
   try {
-    const answer = await fetch("/votes", { method: "POST", body: JSON.stringify(mine) })
-    status = answer.status
-    words = await answer.text()
-  } catch {} // it is sent again below
-  if (mine !== vote) return // replaced by a newer choice
-  const isLate = mine.poll === room.poll && ["closed", "final"].includes(room.state)
-  if (status === 204) said.textContent = t(isLate ? "vote.late" : "vote.saved", { choice: label })
-  else if (status === 400 || status === 403 || status === 421) said.textContent = words
-  else {
-    said.textContent = t("vote.retry", { why: t({ 429: "vote.too_many", 503: "vote.no_collector" }[status] ?? "vote.no_response") })
-    setTimeout(() => mine === vote && send(mine, label), 1000)
+    const answer = await fetch("/votes", { method: "POST", body: JSON.stringify(vote.body), signal: AbortSignal.timeout?.(10000) })
+    Object.assign(vote, { status: answer.status, savedMs: Number(answer.headers.get("Saved-Ms")), words: await answer.text() })
+  } catch {
+    vote.status = 0
   }
+  setTimeout(send, 1000, vote)
+  remember()
+}
+
+function remember() {
+  draw()
+  sessionStorage.votes = JSON.stringify(votes)
 }
 
 document.addEventListener("question", draw)

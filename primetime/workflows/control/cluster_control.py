@@ -21,9 +21,11 @@ from primetime.machines.local import expiry, extra_collector
 from primetime.machines.local.spool_disk import SpoolDisk, image_of
 from primetime.machines.maintenance import drain
 from primetime.machines.providers import provider_for
+from primetime.rehearsal.record import runs
 from primetime.rolespec.settings import value
 from primetime.topology import load, read_file
 from primetime.topology.series import rehearsal_show
+from primetime.workflows import rehearse
 from primetime.workflows.changing import changing
 from primetime.workflows.control import node_details
 from primetime.workflows.control.collector_metrics import read_state
@@ -71,6 +73,10 @@ class ClusterControl:
         certificate = self._command(words, say)
         self._show = certificate.get("show", self._show)
         return certificate
+
+    def record_faults(self, run: str, faults: dict[str, float]) -> None:
+        """Add deliberate faults to the certificate of a rehearsal."""
+        rehearse.record_faults(runs(self.inventory.topology) / run, faults)
 
     def votes(self, poll: str) -> dict[str, int]:
         """The count of a poll in Redis: choice → users. Empty if Redis does not respond."""

@@ -156,6 +156,7 @@ class ActionState:
     since_ms: int = 0
     began_ms: int = 0
     refused: str = ""
+    hidden: bool = False  # it never works on this cluster
 
 
 @dataclass(frozen=True)

@@ -49,12 +49,12 @@ class ReadHbase(MemoryHbase):
         """Start and stop of each scan of events."""
         return [(start, stop) for table, start, stop in self.scans if table == "events"]
 
-    def store(self, event: bytes) -> None:
+    def store(self, event: bytes, received_ms: int = RECEIVED_MS) -> None:
         """Store an event as a shipper does."""
         fields = json.loads(event)
         event_id = fields["id"].encode()
         row = row_key(event_id, fields["show"].encode(), fields["pos_ms"])
-        self.put("events", {row: [(qualifier(event_id, event), event, RECEIVED_MS)]})
+        self.put("events", {row: [(qualifier(event_id, event), event, received_ms)]})
 
     def store_numbers(self, burst: Burst, numbers: Iterable[int]) -> None:
         for number in numbers:

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Any
 
 from primetime.core.brand import Brand
@@ -104,6 +105,7 @@ class FakeCluster:
         self.extra = ""
         self.problems: list[dict[str, str]] = []
         self.taken = 0
+        self.faults = {}
         self.beside: dict[str, int] = {}
         self.expires = True
         self.poll = ""
@@ -125,10 +127,14 @@ class FakeCluster:
     def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, poll: str = "") -> dict[str, Any]:
         self.did.append(f"burst {updates}")
         self.poll = poll
+        started = datetime.now(UTC).isoformat()
         say("sending")
         while self.hold.is_set() and not self.ended.wait(0.01):
             pass
-        return dict(self.certificate)
+        return {"run": "01J", "started": started, **self.certificate}
+
+    def record_faults(self, run, faults):
+        self.faults[run] = faults
 
     def votes(self, poll: str) -> dict[str, int]:
         return self.counted if poll == self.poll else {}

@@ -153,7 +153,7 @@ def test_a_record_and_a_certificate_of_0_3_are_read(folder, hbase):
     saved = json.loads((folder / "run.json").read_text())
     del saved["unopened"], saved["busy_s"], saved["burst"]["plan"]["mix_poll"]
     (folder / "run.json").write_text(json.dumps(saved))
-    added = ("unopened", "planned_seconds", "in_time", "limit", "verdict")
+    added = ("unopened", "planned_seconds", "in_time", "limit", "faults", "verdict")
     old = {key: value for key, value in check(folder, hbase).to_json().items() if key not in added}
     (folder / "certificate.json").write_text(json.dumps(old))
     assert Certificate.load(folder / "certificate.json").passed
@@ -177,7 +177,7 @@ def test_the_json_has_the_fields_of_the_contract(folder: Path, hbase: ReadHbase)
     contract = (
         "run batch connections sent acked refused unanswered stored unacked_stored duplicates conflicts dead_lettered "
         "missing accept_seconds stored_seconds p50_ms p99_ms per_second missing_ids show started https "
-        "unopened planned_seconds in_time limit verdict"
+        "unopened planned_seconds in_time limit faults verdict"
     )
     assert set(check(folder, hbase).to_json()) == set(contract.split())
 

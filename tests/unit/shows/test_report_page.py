@@ -208,3 +208,11 @@ def test_votes_without_a_valid_token_have_a_column_of_their_own_where_there_are_
     evening.polls = [Result("final", {"<3": 1204}, {"no": 31})]
     cells = re.findall(r"<td>([^<]*)</td>", page(evening, NOW, "abc"))
     assert cells[:9] == ["&lt;3", "1,204", "0", "no", "0", "31", "total", "1,204", "31"]
+
+
+@pytest.mark.parametrize(("faults", "is_blamed"), [({}, True), ({"unplug": 3.0}, True), ({"kill": 3.0}, False)])
+def test_a_slow_burst_names_its_deliberate_fault_and_is_not_shown_as_a_loss(faults, is_blamed):
+    slow = replace(PASSED, accept_seconds=7.8, planned_seconds=5.0, limit="cluster", faults=faults)
+    html = page(ReportData("quiz", "demo", WINDOW, [rehearsal(slow)]), NOW, "abc")
+    assert '<td class="good">0</td>' in html and ("That includes 3.0 s" in html) == bool(faults)
+    assert ("too slow" in html) == ("the cluster was the limit" in slow.delay) == is_blamed

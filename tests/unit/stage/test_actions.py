@@ -427,3 +427,25 @@ def test_votes_that_were_counted_twice_are_a_failure(director: Director) -> None
     director.cluster.counted = {"a": 2_001}
     director.begin("vote")
     assert ended(director, "vote").line.endswith("more votes than were sent: 2,001.")
+
+
+def test_a_kill_is_the_reason_of_a_slow_burst_only_if_they_overlap(director):
+    cluster = director.cluster
+    cluster.certificate |= {"accept_seconds": 600.0, "limit": "cluster"}
+    cluster.hold.set()
+    director.begin("burst")
+    wait_for(lambda: did(director))
+    director.sends = lambda: False
+    director.begin("kill")
+    ended(director, "kill")
+    cluster.hold.clear()
+    line = ended(director, "burst").line
+    assert line.endswith(f"{cluster.faults['01J']['kill']} s with a collector killed on purpose. 0 missing.")
+    director.begin("burst")
+    assert ended(director, "burst").line.endswith("6.2 s. 0 missing. Slower than planned: the cluster was the limit.")
+
+
+def test_only_actions_that_can_never_work_are_hidden(director):
+    assert not any(action.hidden for action in director.states())
+    director.cluster.no_hosts = "needs hosts"
+    assert [action.id for action in director.states() if action.hidden] == ["add", "remove", "fill", "verify"]

@@ -98,3 +98,14 @@ def test_a_phone_s_later_vote_is_later_in_the_show_though_the_stage_was_started_
     before = Audience("quiz", [], clock=lambda: 1_796_000_000.0).poll()
     after = Audience("quiz", [], clock=lambda: 1_796_000_060.5).poll()
     assert after["pos_ms"] - before["pos_ms"] == 60_500
+
+
+def test_a_room_behind_one_address_votes_at_once_but_no_phone_or_address_floods_it():
+    audience = Audience("quiz", [])
+
+    def is_limited(phone, address="router"):
+        return audience.vote(body(user=f"phone-{phone:08d}"), address).status == 429
+
+    assert any(is_limited(0) for _ in range(50))
+    assert not any(map(is_limited, range(1, 400)))
+    assert any(map(is_limited, range(400, 1000))) and not is_limited(1000, "another")

@@ -5,12 +5,17 @@ Screenshots go to the folder STAGE_SCREENSHOTS.
 
 from __future__ import annotations
 
+import json
 import os
 import re
+import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from string import ascii_letters
 from typing import Any
 
 import pytest
@@ -31,6 +36,7 @@ from primetime.stage.cost import price_of
 from primetime.stage.phone_votes import Audience
 from primetime.stage.room import Room
 from primetime.storage.polls import in_hbase
+from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
 from primetime.workflows.control.snapshot import Curve, Node
@@ -38,6 +44,7 @@ from tests.support.browser import chromium
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot
 from tests.support.rehearsal.certificates import PASSED
+from tests.support.servers.collector_server import collector
 from tests.support.servers.stage import FakeReadings, stage
 from tests.support.shipping import RECEIVED_MS, SHOW
 from tests.support.stage_page import SIZES, open_, press, sized, text
@@ -60,6 +67,7 @@ const boxes = [], walker = document.createTreeWalker(page, NodeFilter.SHOW_TEXT)
 while (walker.nextNode()) {
   const node = walker.currentNode, parent = node.parentElement
   if (!node.data.trim() || !parent.checkVisibility()) continue
+  if (getComputedStyle(parent).position === "sticky") continue // the page scrolls behind it
   range.selectNodeContents(node)
   for (const { left, right, top, bottom, height } of range.getClientRects()) {
     const box = { node, left, right, top: top + height / 4, bottom: bottom - height / 4 }
@@ -105,7 +113,18 @@ POLLS = {
     "limits": PollSpec(
         {choice: f"{choice} long answer " * 4 + "12345678" for choice in "abcdefghij"}, "Which one " * 20
     ),
+    "twenty": PollSpec(
+        {chr(97 + n): f"{n + 1}. Zoé Lefèvre: L'été à Besançon" for n in range(20)}, "Wer gewinnt?", "live"
+    ),
+    "forty": PollSpec(
+        {choice: f"{choice} long answer " * 4 + "12345678" for choice in ascii_letters[:40]}, "Which one " * 20, "live"
+    ),
 }
+FONT_PX = "return parseFloat(getComputedStyle(document.querySelector(arguments[0])).fontSize)"
+IN_VIEW = """
+const { top, bottom } = document.querySelector(arguments[0]).getBoundingClientRect()
+return top >= 0 && bottom <= innerHeight + 1
+"""
 FLOWS = "return [...document.querySelectorAll('#flows path[data-place]')].map((each) => each.dataset.place)"
 
 
@@ -215,7 +234,7 @@ def test_cut_text_is_found(browser, tmp_path):
 @pytest.mark.parametrize("name", POLLS)
 def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, name, tmp_path):
     spec, brand, hbase = POLLS[name], brand_of("de", tmp_path), ReadHbase()
-    operator, room = Operator(None, hbase, spec), Room(SHOW, {"final": spec}, hbase=hbase)
+    operator, room = Operator(None, hbase, spec), Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True)
     for number, choice in enumerate("abbbbcc" * 6):
         hbase.store(ballot(f"u-{number}", choice))
     leave(browser)
@@ -227,6 +246,10 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, n
         operator.open(RECEIVED_MS)
         wait_for(lambda: "läuft" in browser.find_element(By.ID, "board-state").text, "the whole screen")
         problems += faults(browser, f"poll-{name}-open")
+        sized(browser, 1920, 1080)
+        wait_for(
+            lambda: browser.execute_script(FONT_PX, "#board .choice") >= 18 and not browser.execute_script(CLIPPED)
+        )
         assert spec.counts != "secret" or "%" not in text(browser, "board-choices")
         operator.close()
         result = operator.result()
@@ -242,6 +265,70 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, n
     pieces = in_hbase.read_ballots(hbase, SHOW, result.poll.result.ballots_sha256)
     browser.get(notary.write(result, pieces, brand, tmp_path / "notary").as_uri())
     assert problems + faults(browser, f"poll-{name}-notary") == []
+
+
+def test_a_phone_always_shows_whether_its_vote_is_saved(browser):
+    spec, hbase = POLLS["twenty"], ReadHbase()
+    operator = Operator(None, hbase, spec)
+    audience = Audience(SHOW, [], room=Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True))
+
+    def shows(words, saved):
+        wait_for(lambda: words in text(browser, "said"), words)
+        assert browser.execute_script(IN_VIEW, "#said") and text(browser, "choices").count("✓") == saved
+        if folder := os.environ.get("STAGE_SCREENSHOTS"):
+            browser.save_screenshot(f"{folder}/phone-{words.split()[-1]}.png")
+
+    with collector() as server, stage(audience=audience) as running:
+        sized(browser, 390, 844)
+        browser.get(f"http://127.0.0.1:{running.port}/vote")
+        shows("opens soon", 0)
+        assert not browser.find_elements(By.CSS_SELECTOR, "main button:enabled")
+        operator.open()
+        wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "main button:enabled"))[2].click()
+        shows("Not saved yet", 0)
+        browser.refresh()
+        audience.collectors = [("127.0.0.1", server.settings.port)]
+        shows("is saved", 1)
+        assert len(set(server.stored())) == 1
+        operator.close()  # at a time before the vote
+        shows("may not count", 0)
+        leave(browser)
+
+
+def test_processes_have_no_dead_buttons_and_a_german_page_no_english_cause(browser, told, tmp_path):
+    told.counted = "no metrics from any collector"
+    with stage(told, brand=brand_of("de", tmp_path)) as running:
+        running.cluster.no_hosts = "needs hosts"
+        open_(browser, running)
+        wait_for(lambda: "HBase" in text(browser, "places"))
+        assert [key.text for key in browser.find_elements(By.CSS_SELECTOR, "#buttons kbd")] == [*"BVKUC"]
+        assert "geprüft" not in text(browser, "places") and "keine aktuellen Zahlen" in text(browser, "since")
+        press(browser, "q", "c")
+        wait_for(lambda: "0 fehlen" in text(browser, "board-line"), "C on the poll's screen")
+        leave(browser)
+
+
+@pytest.mark.parametrize(
+    ("name", "part", "size"), [("overlay", "main", (1920, 1080)), ("index", "#status", (390, 844))]
+)
+def test_the_example_shows_forty_choices_and_takes_votes_during_the_grace(browser, tmp_path, name, part, size):
+    spec = POLLS["forty"]
+    answer = Poll(SHOW, "room", spec).answer(0, dict.fromkeys(spec.choices, 1), has_token=True)
+    (tmp_path / "polls" / SHOW).mkdir(parents=True)
+    (tmp_path / "polls" / SHOW / "room").write_text(json.dumps(answer | {"state": "closing"}))
+    for folder in ("examples", "clients"):
+        (tmp_path / folder).symlink_to(REPO / folder)
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as files:
+        threading.Thread(target=files.serve_forever, daemon=True).start()
+        try:
+            sized(browser, *size)
+            browser.get(f"http://127.0.0.1:{files.server_port}/examples/quiz/{name}.html")
+            wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "button:enabled"))[0].click()
+            browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/quiz-{name}.png")
+            assert browser.execute_script(IN_VIEW, part) and browser.execute_script(FONT_PX, "button") >= 18
+        finally:
+            leave(browser)
+            files.shutdown()
 
 
 @pytest.mark.parametrize("language", BRANDS)

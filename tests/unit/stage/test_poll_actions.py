@@ -1,0 +1,100 @@
+"""The room's poll from O to E: every vote that a phone saw as saved is in the final result."""
+
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import SimpleNamespace
+
+import pytest
+
+from primetime.core.event import ulid
+from primetime.stage import actions
+from primetime.stage.cue_script import now_ms
+from primetime.stage.director import Director
+from primetime.stage.phone_votes import START_MS, Audience
+from primetime.stage.poll_actions import with_poll_actions
+from primetime.stage.room import Room
+from primetime.workflows.control.session_state import StateFile
+from tests.support.hbase.memory_hbase import ReadHbase
+from tests.support.polls import SPEC, Operator, ballot
+from tests.support.servers.stage import FakeCluster
+from tests.support.shipping import SHOW
+from tests.support.waiting import wait_for
+
+
+class Collector(BaseHTTPRequestHandler):
+    def do_POST(self):
+        page, events = self.server.page, json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        page.requests += 1
+        page.may_answer.wait()
+        status = page.statuses.pop() if page.statuses else 204
+        for event in events if status == 204 else ():
+            page.hbase.store(json.dumps(event).encode(), received_ms=now_ms())
+        self.send_response(status)
+        self.end_headers()
+
+
+class Page:
+    def __init__(self, address, is_demo):
+        self.hbase, self.requests, self.statuses, self.may_answer = ReadHbase(), 0, [], threading.Event()
+        self.may_answer.set()
+        operator = Operator(None, self.hbase)
+        control = SimpleNamespace(
+            open=lambda: operator.open(now_ms()),
+            close=lambda: operator.close(now_ms() + 1),
+            result=lambda _: operator.result(),
+        )
+        room = Room(SHOW, {"final": SPEC}, hbase=self.hbase, needs_opening=True, is_demo=is_demo)
+        self.audience, cluster = Audience(SHOW, [address], room=room), FakeCluster()
+        cluster.counted = {"a": cluster.certificate["acked"]}
+        self.director = Director(
+            cluster, StateFile("a-test"), 1, with_poll_actions(room, self.audience, lambda _: control)
+        )
+
+    def press(self, action):
+        self.director.begin(action)
+        return wait_for(lambda: [s.line for s in self.director.states() if s.id == action and s.state != "running"])[0]
+
+    def vote(self, phone):
+        vote = {"id": ulid(now_ms(), phone), "user": f"phone-{phone:08d}", "poll": "final", "choice": "a"}
+        return self.audience.vote(json.dumps({**vote, "pos_ms": START_MS}).encode(), "room").status
+
+
+@pytest.fixture
+def page(request, monkeypatch):
+    monkeypatch.setattr("primetime.stage.room.HBASE_S", 0.01)
+    monkeypatch.setattr(actions, "VOTES", 60)
+    monkeypatch.setattr(actions, "VOTE_S", 0)
+    with ThreadingHTTPServer(("127.0.0.1", 0), Collector) as server:
+        server.page = Page(server.server_address, getattr(request, "param", False))
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server.page
+        server.page.may_answer.set()
+        server.page.director.end()
+        server.shutdown()
+
+
+def test_no_vote_is_saved_outside_the_window_and_the_closing_waits_for_those_on_their_way(page):
+    assert (page.vote(1), page.press("close")) == (409, "Press O to open the vote first.")
+    page.hbase.store(ballot("another app", "b"), received_ms=1)
+    page.press("open")
+    assert page.vote(2) == 204
+    page.may_answer.clear()
+    with ThreadPoolExecutor() as pool:
+        slow = pool.submit(page.vote, 3)
+        wait_for(lambda: page.requests == 2)
+        line = pool.submit(page.press, "close")
+        wait_for(lambda: page.audience._is_paused)
+        refused = page.vote(4)
+        page.may_answer.set()
+    assert (slow.result(), refused, page.vote(5)) == (204, 409, 409)
+    assert line.result().endswith("Counted: 2. Before the opening: 1.")
+
+
+@pytest.mark.parametrize(("page", "counted"), [(True, 120), (False, 0)], indirect=["page"])
+def test_invented_phones_vote_in_the_open_poll_of_a_demo_only(page, counted):
+    page.statuses = [503, 204]
+    for action in ("vote", "open", "vote", "vote"):
+        page.press(action)
+    assert page.press("close").endswith(f"Counted: {counted}.")
