@@ -1,0 +1,52 @@
+"""The runbook of each paging alert begins with commands that a protected cluster on EC2 admits during a show."""
+
+import re
+import shlex
+
+import pytest
+
+from primetime.cli import _parser
+from primetime.core import notices
+from primetime.rolespec.alerts import declared
+from primetime.rolespec.settings import settings_classes
+from primetime.workflows.changing import changing
+from primetime.workflows.commands import POLICIES, action_of
+from primetime.workflows.policy import OnAir
+from tests.support.docs.operations_page import OPERATIONS, page
+from tests.support.guarded_cluster import ADMITTED, GuardedCluster, admit
+
+PAGING = [alert.runbook for alerts in declared().values() for alert in alerts if alert.severity == "page"]
+COMMAND = re.compile(r"(?:^|`)primetime ([^`\n]+)", re.MULTILINE)
+
+
+def commands_on_air(path):
+    """Those before the heading that ends the advice for a show."""
+    return COMMAND.findall(re.split("## Between shows|## Is it healthy", page(path))[0])
+
+
+@pytest.mark.parametrize("path", [*PAGING, OPERATIONS])
+def test_the_first_commands_are_for_a_show_and_say_what_they_interrupt(path):
+    introduction, first, *_ = page(path).split("\n## ")
+    assert not COMMAND.search(introduction)
+    assert first.startswith("On air\n") and COMMAND.search(first) and "interrupt" in first
+    for role, unit in re.findall(r"--role (\S+) -- systemctl start (\S+)", first):
+        assert unit in settings_classes()[role.replace("/", "_")].services
+
+
+def test_the_guard_admits_them_on_air_on_ec2(tmp_path, monkeypatch, capsys, no_local_hosts):
+    cluster = GuardedCluster("ec2", tmp_path, monkeypatch, capsys)
+    cluster.declare(on_air=True, protect_shows=True)
+    monkeypatch.setattr(notices, "_listeners", [])
+    monkeypatch.setattr("primetime.machines.ec2.up_down.scale", admit)  # only a group that shrinks asks the guard again
+
+    def outcome(line):
+        words = shlex.split(line)
+        action = action_of(_parser(words).parse_args(words))
+        if POLICIES[action].on_air is not OnAir.ALLOWED:
+            return cluster.run(words)
+        with changing(cluster.topology, action):
+            return ADMITTED
+
+    lines = {line for path in (*PAGING, OPERATIONS) for line in commands_on_air(path)}
+    assert {line: outcome(line) for line in lines} == dict.fromkeys(lines, ADMITTED)
+    assert outcome("converge") == "on_air"
