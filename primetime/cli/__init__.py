@@ -89,7 +89,7 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
     cleanup = ExitStack()
     try:
         if not words:
-            sys.stderr.write(_parser(words).format_help())
+            sys.stderr.write(_parser(words).format_first_steps())
             return 2
         arguments = _parser(words).parse_args(words)
         notices.listen(lambda text: console.print_error(f"primetime: {text}"))

@@ -31,6 +31,7 @@ NEWER_OPTIONS = {
     "restore": ("--during-show",),
     "test": ("--hosts", "--resume", "--aws", "--clean", "--controllers"),
 }
+FIRST_COMMANDS = ("demo", "init", "doctor", "up", "converge", "verify", "status", "down")
 _GLOBAL_OPTIONS = ("-t", "--topology", "--json")
 
 
@@ -100,6 +101,13 @@ class Main(Parser):
             self.prog += f" {self._used}"
         super().error(message)
 
+    def format_first_steps(self) -> str:
+        """The first commands, on one screen."""
+        lines = [f"usage: {program.name()} COMMAND [OPTION ...]", "", ABOUT, ""]
+        for verb in FIRST_COMMANDS:
+            lines += self._line(verb, has_example=False)
+        return "\n".join([*lines, "", f"{program.name()} --help lists all {len(self._commands)} commands.", ""])
+
     def format_help(self) -> str:
         """All commands in groups, each with an example."""
         lines = [f"usage: {program.name()} COMMAND [OPTION ...]", "", ABOUT]
@@ -114,12 +122,12 @@ class Main(Parser):
         ]
         return "\n".join(lines) + "\n"
 
-    def _line(self, verb: str) -> list[str]:
+    def _line(self, verb: str, *, has_example: bool = True) -> list[str]:
         """A command, its description and an example, wrapped to the terminal's width."""
         width = max(map(len, self._commands)) + 4
         examples = self._commands[verb].examples
         example = next((line for line in examples if line != verb), next(iter(examples), ""))
-        text = self._commands[verb].summary + (f" ({example})" if example else "")
+        text = self._commands[verb].summary + (f" ({example})" if example and has_example else "")
         first, *more = textwrap.wrap(text, max(40, shutil.get_terminal_size((120, 24)).columns - width))
         return [
             f"  {painted(verb.ljust(width - 2), 'cyan', sys.stdout)}{first}",

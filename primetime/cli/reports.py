@@ -5,15 +5,18 @@ from __future__ import annotations
 import sys
 import time
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from primetime.core import disk_space
+from primetime.core import disk_space, program
 from primetime.core.console import Console, table
 from primetime.core.plurals import plural
-from primetime.machines.local import expiry
+from primetime.core.project_file import default_topology
+from primetime.inventory.providers import remembered
+from primetime.inventory.service_health import HEALTHY
+from primetime.machines.local import expiry, ownership
 from primetime.machines.provider import Plan, Result
 from primetime.rolespec.dependencies import label, role
 from primetime.topology import NodeSpec, Topology
@@ -30,7 +33,7 @@ if TYPE_CHECKING:
 def print_result(console: Console, topology: Topology, result: Result, **fields: object) -> None:
     """Print a provider's result. `fields` join its JSON."""
     for line in result.lines:
-        console.print(line)
+        console.print_wrapped(line)
     console.result({"topology": topology.name, **fields, **result.details})
 
 
@@ -44,7 +47,7 @@ def print_plan(console: Console, topology: Topology, plan: Plan) -> int:
 def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> None:
     """Print the changes of a converge."""
     for planned in report.plan:
-        (console.detail if planned.outcome == "same" else console.print)(str(planned))
+        (console.detail if planned.outcome == "same" else console.print_wrapped)(str(planned))
     for node, operation in () if dry else report.changes:
         console.detail(f"changed {node}: {operation}")
     if report.changed or report.failures:
@@ -64,9 +67,11 @@ def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> Non
 def print_checks(console: Console, report: VerifyReport) -> None:
     """Print failed checks, then a summary. It names the skipped checks with --verbose."""
     for finding in report.failed:
-        console.print(f"failed: {finding}", colour="red")
+        console.print_wrapped(f"failed: {finding}", colour="red")
     for (node, group), following in groupby(report.following, lambda finding: (finding.node, finding.role)):
-        console.print(f"failed as a consequence: {node}: {group}: {', '.join(finding.check for finding in following)}")
+        console.print_wrapped(
+            f"failed as a consequence: {node}: {group}: {', '.join(finding.check for finding in following)}"
+        )
     failed, skipped = len(report.failed) + len(report.following), len(report.skipped)
     summary = f"{plural(report.checked - failed - skipped, 'check')} passed"
     if failed:
@@ -76,7 +81,7 @@ def print_checks(console: Console, report: VerifyReport) -> None:
     if skipped and console.verbose:
         hosts = sorted(Counter(finding.check for finding in report.skipped).items())
         summary += ": " + ", ".join(check if count == 1 else f"{check} ({count} hosts)" for check, count in hosts)
-    console.print(summary, colour="red" if failed else "green")
+    console.print_wrapped(summary, colour="red" if failed else "green")
 
 
 def print_expiry(console: Console, name: str) -> None:
@@ -93,7 +98,7 @@ def print_endpoints(console: Console, inventory: Inventory, without: Collection[
     """Print a table of the hosts with their endpoints. A terminal gets the endpoints only with --verbose."""
     nodes, rows = [node for node in inventory.topology.nodes if node.name not in without], []
     if sys.stdout.isatty() and not console.verbose:
-        _print_hosts(console, inventory, nodes)
+        print_hosts(console, inventory, nodes)
         return
     for node in nodes:
         address = inventory.located[node.name].address
@@ -105,11 +110,30 @@ def print_endpoints(console: Console, inventory: Inventory, without: Collection[
     console.print(table(rows, ("host", "role", "endpoint", "address", "open to")))
 
 
-def _print_hosts(console: Console, inventory: Inventory, nodes: list[NodeSpec]) -> None:
+def print_hosts(
+    console: Console, inventory: Inventory, nodes: Sequence[NodeSpec], health: Mapping[str, str] | None = None
+) -> None:
+    """Print a row for each host, with the `health` of its services if that is given."""
     rows = []
     for node in nodes:
         roles = dict.fromkeys(role(group) for group in node.groups if label(group) in choices())
         roles.pop("base", None)
-        rows.append((node.name, inventory.located[node.name].address, ", ".join(roles) or "base"))
-    console.print(table(rows, ("host", "address", "roles")))
-    console.print(f"ports: {inventory.topology.command('status', '-v')}")
+        address = "" if node.name in inventory.down else inventory.located[node.name].address
+        rows.append((node.name, address, *([health[node.name]] if health else []), ", ".join(roles) or "base"))
+    colours = {text: "green" if text == HEALTHY else "red" for text in (health or {}).values()}
+    console.print(table(rows, ("host", "address", *(["services"] if health else []), "roles"), colours=colours))
+    if not console.verbose:
+        console.print(f"ports: {inventory.topology.command('status', '-v')}")
+
+
+def print_other_clusters(console: Console, topology: Topology, *words: str) -> None:
+    """If the default topology has no hosts, `-t` was probably forgotten: print the command for each local cluster."""
+    if topology.given != default_topology() or not topology.can(Ability.RUN_HERE) or remembered(topology.name):
+        return
+    for name, file in ownership.local_clusters().items():
+        if file:
+            console.print(f"{name} is on this machine: {program.command(*words, topology=file)}")
+        else:
+            console.print(
+                f"{name} is on this machine, without its file: {program.command('down', '--dry-run', topology=name)}"
+            )

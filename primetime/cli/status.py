@@ -1,19 +1,26 @@
-"""`status`: shows hosts, their endpoints, and past runs."""
+"""`status`: shows hosts, their health and endpoints, and past runs."""
 
 from __future__ import annotations
 
 import argparse
+import sys
+from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
 from datetime import datetime
 
 from primetime.cli import add_topology
-from primetime.cli.reports import print_endpoints, print_expiry, print_result
+from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_other_clusters, print_result
 from primetime.core import run_log
 from primetime.core.console import Console, table
 from primetime.inventory import maintenance
-from primetime.topology import load, name_in
+from primetime.inventory.availability import AT_ONCE
+from primetime.inventory.model import Inventory
+from primetime.inventory.service_health import describe_health
+from primetime.machines.provider import Status
+from primetime.topology import Topology, load, name_in
 from primetime.workflows.control import session_state
 from primetime.workflows.status import setup_log, status
 
+HEALTH_S = 1.0  # the table waits so long for the hosts' answers
 MAX_PRINTED_RUNS = 20  # --json has all
 OUTCOMES = {run_log.RUNNING: "running", run_log.CUT_SHORT: "interrupted"}
 
@@ -37,13 +44,37 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(text.rstrip())
         console.result({"topology": topology.name, "instance": arguments.log, "log": text})
         return 0
-    cluster = status(topology)
-    if cluster.inventory:
+    shows_health = sys.stdout.isatty() and not console.as_json
+    cluster = _status_with_health(topology, console) if shows_health else status(topology)
+    if cluster.inventory and (console.verbose or not shows_health):
         print_endpoints(console, cluster.inventory, cluster.left_out)
     if cluster.details.get("expires"):
         print_expiry(console, topology.name)
     print_result(console, topology, cluster)
+    if not cluster.inventory:
+        print_other_clusters(console, topology, "status")
     return 0 if cluster.is_complete else 3
+
+
+def _status_with_health(topology: Topology, console: Console) -> Status:
+    """Prints the table of hosts at once, and the health of slow hosts when it is known."""
+    late: dict[Future[str], str] = {}
+
+    def print_table(inventory: Inventory) -> None:
+        nodes = inventory.topology.nodes
+        answers = {pool.submit(describe_health, inventory, node): node.name for node in nodes}
+        late.update({answer: answers[answer] for answer in wait(answers, HEALTH_S).not_done})
+        health = {name: "no answer yet" if answer in late else answer.result() for answer, name in answers.items()}
+        print_hosts(console, inventory, nodes, health)
+
+    pool = ThreadPoolExecutor(AT_ONCE)
+    try:
+        cluster = status(topology, print_table)
+        for answer in as_completed(late):
+            console.print_wrapped(f"{late[answer]}: {answer.result()}")
+        return cluster
+    finally:
+        pool.shutdown(cancel_futures=True)
 
 
 def _runs(topology: str, console: Console) -> int:

@@ -10,6 +10,7 @@ import contextlib
 import fcntl
 import json
 import os
+import re
 import shutil
 import sys
 import textwrap
@@ -29,6 +30,7 @@ PROGRESS_FORMAT = "PRIMETIME_PROGRESS"  # `json`: each step is a JSON object on 
 PIPE_BYTES = 1 << 20  # with Linux's 64 KiB, writer and reader wait for each other in turns
 LINES_AT_ONCE = 1000
 MIN_WRAPPED = 20  # the narrowest column in which wrapped text is readable
+_COMMAND = re.compile(r"(?<!\S)(?:'[^']*/primetime'|(?:\S*/)?primetime|aws|sudo|ssh) [a-z-]")
 TICK_S = 1.0  # refresh of the progress line, so that the command does not seem to hang
 HEARTBEAT_S = 15.0  # the same for announced stages without a terminal, where each refresh is a new line
 
@@ -55,6 +57,15 @@ class Console:
     def print(self, text: str = "", colour: str = "") -> None:
         """Print a line of the result as text. Prints nothing with --json."""
         self._note(text)
+        self._write(text, colour)
+
+    def print_wrapped(self, text: str, colour: str = "") -> None:
+        """`print` for a sentence, wrapped at spaces on a terminal. Further lines, such as a diff, stay whole."""
+        self._note(text)
+        first, *more = text.split("\n")
+        self._write(text if isinstance(text, Safe) else "\n".join([*_wrap_sentence(first), *more]), colour)
+
+    def _write(self, text: str, colour: str) -> None:
         with self._one_at_a_time:
             self._wipe()
             if not self.as_json:
@@ -335,6 +346,16 @@ def table(
 def _wrapped(text: str, width: int) -> list[str]:
     """Names and paths stay whole, so that they can be copied."""
     return textwrap.wrap(text, max(1, width), break_long_words=False, break_on_hyphens=False)
+
+
+def _wrap_sentence(text: str) -> list[str]:
+    """A command and what follows it stay in one line, so that it can be copied."""
+    columns, command = _columns(sys.stdout), _COMMAND.search(text)
+    if len(text) <= columns:
+        return [text]
+    indent, end = len(text) - len(text.lstrip()) + 4, command.start() if command else len(text)
+    first, *more = [*_wrapped(text[:end], columns - indent), *([text[end:]] if command else [])] or [""]
+    return [first, *(" " * indent + line for line in more)]
 
 
 def _coloured(cell: str, colours: Mapping[str, str]) -> str:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from primetime.inventory.availability import probed
 from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of, remembered
 from primetime.machines.local import expiry, hosts
 from primetime.machines.provider import Obstacles, Provider, Status
@@ -17,12 +19,15 @@ if TYPE_CHECKING:
 
 
 class DriverProvider(Provider):
-    def status(self) -> Status:
+    def status(self, on_located: Callable[[Inventory], None]) -> Status:
         topology = self.topology
         states, at_work = hosts.existing_states(topology), driver_for(topology).ex_at_work()
         lines = [f"{at_work} is running on {topology.name}, so this may change"] if at_work else []
         if stopped := [node.name for node in topology.nodes if states.get(node.name) != "running"]:
-            rest = probed(live(topology), topology.nodes) if len(stopped) < len(topology.nodes) else None
+            rest = live(topology) if len(stopped) < len(topology.nodes) else None
+            if rest:
+                on_located(rest)
+                rest = probed(rest, topology.nodes)
             lines += [f"{node.name}: {states.get(node.name, 'not created')}" for node in topology.nodes]
             lines.append(f"to create and start missing hosts, run {topology.command('up', '--yes')}")
             left_out = tuple(rest.down if rest else ())
@@ -34,6 +39,7 @@ class DriverProvider(Provider):
                 details={"nodes": [], "down": stopped},
             )
         inventory = live(topology)
+        on_located(inventory)
         silent = list(probed(inventory, topology.nodes).down)
         details = {"expires": expiry.expires_at(topology.name), "down": silent}
         return Status(inventory=inventory, is_complete=not silent, lines=lines, details=details)

@@ -176,8 +176,8 @@ class Provider(ABC):
         """Move the work and data of these hosts to others, and delete them."""
 
     @abstractmethod
-    def status(self) -> Status:
-        """Look at the cluster, without a lock."""
+    def status(self, on_located: Callable[[Inventory], None]) -> Status:
+        """Look at the cluster, without a lock. If a host runs, `on_located` is called before any slow step."""
 
     @abstractmethod
     def doctor(self) -> list[Finding]:

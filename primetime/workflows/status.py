@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -18,9 +19,9 @@ from primetime.topology.abilities import Ability
 ENDPOINTS = {"collector": ("collector", "http"), "thrift": ("hbase_thrift", "thrift"), "redis": ("redis", "redis")}
 
 
-def status(topology: Topology) -> Status:
-    """Look at the cluster, without a lock."""
-    cluster = provider_for(topology).status()
+def status(topology: Topology, on_located: Callable[[Inventory], None] = lambda inventory: None) -> Status:
+    """Look at the cluster, without a lock. `on_located` gets its hosts before the wait for those that are silent."""
+    cluster = provider_for(topology).status(on_located)
     if cluster.inventory is None or "nodes" in cluster.details:
         return cluster
     return replace(cluster, details={**summary(cluster.inventory), **cluster.details})

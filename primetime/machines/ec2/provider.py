@@ -15,6 +15,7 @@ from primetime.inventory import backup_places
 from primetime.inventory.ec2 import live, own_keys
 from primetime.inventory.ec2 import queues as ec2_queues
 from primetime.inventory.ec2.resources import Aws, find, find_balancers
+from primetime.inventory.model import Inventory
 from primetime.machines.doctor import Finding, remote
 from primetime.machines.ec2 import (
     change_freeze,
@@ -206,10 +207,11 @@ class Ec2Provider(Provider):
         following = f"{self.topology.command('up', '--yes')} and {self.topology.command('converge')}"
         return Deleted(lines=[f"deleted {', '.join(nodes)}; now run {following}"])
 
-    def status(self) -> Status:
+    def status(self, on_located: Callable[[Inventory], None]) -> Status:
         """Also has spools of terminated instances, and hosts that are starting or failed to start."""
         services, topology, lines = self.services, self.topology, []
         inventory = live.inventory(topology, services, with_stopped=True)
+        on_located(inventory)
         waiting = orphaned_spools.text_lines(orphaned_spools.orphans(services, topology.name))
         lacking = launch_failures.lacking(services, topology)
         start = f"start it with {topology.command('up', '--yes')}"

@@ -6,15 +6,19 @@ Two files with the same `name:` would refer to the same hosts.
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import STATE, process_folder
 from primetime.core.version import VERSION, is_newer
-from primetime.inventory.providers import state_folder
+from primetime.inventory.providers import remembered, state_folder
 from primetime.machines.local import extra_collector
 from primetime.topology import Topology
+
+_NOTE = "made-from.json"
 
 
 def require(topology: Topology, verb: str, take_over: bool) -> None:
@@ -45,8 +49,20 @@ def claimed(topology: Topology, verb: str, take_over: bool) -> Iterator[None]:
             files.write_json(_note(topology), {"file": topology.file, "version": VERSION})
 
 
+def local_clusters() -> dict[str, str]:
+    """Name → topology file of this machine's clusters that this user can see. A file that is gone is empty."""
+    clusters = {}
+    for parent in (STATE, process_folder("")):
+        with contextlib.suppress(OSError):
+            for note in sorted(parent.glob(f"*/{_NOTE}")):
+                if remembered(note.parent.name):
+                    file = str((files.read_json(note) or {}).get("file", ""))
+                    clusters[note.parent.name] = file if os.access(file, os.R_OK) else ""
+    return clusters
+
+
 def _note(topology: Topology) -> Path:
-    return state_folder(topology) / "made-from.json"
+    return state_folder(topology) / _NOTE
 
 
 def _is_same(topology: Topology, noted: str) -> bool:

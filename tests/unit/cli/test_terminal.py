@@ -1,0 +1,84 @@
+"""A terminal of 80 by 24: the bare command, wrapped plans, and `status`."""
+
+import sys
+import threading
+from types import SimpleNamespace
+
+import pytest
+
+from primetime import cli
+from primetime.cli import status
+from primetime.cli.reports import print_result
+from primetime.core import files, notices, ssh
+from primetime.core.console import Console
+from primetime.core.paths import process_folder
+from primetime.inventory.model import HostAccess, Inventory
+from primetime.machines import driver_provider
+from primetime.topology import load
+
+
+@pytest.fixture
+def run(monkeypatch, capsys, no_local_hosts):
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("NO_COLOR", "1")
+    monkeypatch.setattr(notices, "_listeners", [])
+
+    def on_terminal(*words):
+        monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+        return cli._run(list(words), Console()), "".join(capsys.readouterr())
+
+    return on_terminal
+
+
+def test_the_bare_command_fits_one_screen(run):
+    code, output = run()
+    lines = output.splitlines()
+    assert code == 2 and len(lines) < 24 and max(map(len, lines)) <= 80
+    assert "\n  demo " in output and "--help lists all" in lines[-1]
+
+
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_a_sentence_is_wrapped_at_spaces_but_no_command_or_diff(is_terminal, monkeypatch, capsys):
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
+    command, diff = f"bin/primetime up -t '{'my show ' * 12}.yml'", "    +" + "word " * 30
+    text = f"create store-1: {'hbase/master, ' * 12}with {command}\n{diff}"
+    print_result(Console(), load("demo"), SimpleNamespace(lines=[text], details={}))
+    output = capsys.readouterr().out
+    too_long = [line for line in output.splitlines() if len(line) > 80]
+    assert output.split() == text.split()
+    assert too_long == ([f"    {command}", diff] if is_terminal else text.splitlines())
+
+
+@pytest.mark.parametrize("words", [["status"], ["down", "--dry-run"]])
+def test_without_the_default_cluster_the_others_are_named(run, tmp_path, monkeypatch, words):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    (tmp_path / "mine.yml").touch()
+    for name in ("mine", "lost"):
+        process_folder(name).mkdir(parents=True)
+        files.write_json(process_folder(name) / "made-from.json", {"file": f"{tmp_path}/{name}.yml"})
+    output = run(*words)[1]
+    assert f"{words[0]} -t {tmp_path}/mine.yml" in output and "down -t lost --dry-run" in output
+    assert "mine.yml" not in run(*words, "-t", "ha")[1]
+
+
+def test_status_names_broken_services_without_waiting_for_a_slow_host(run, monkeypatch):
+    topology, is_printed = load("demo"), threading.Event()
+    inventory = Inventory(topology, {n.name: HostAccess("127.0.0.9", "", "", "") for n in topology.nodes}, "", ())
+    ports = {end.port for node in topology.nodes for _, end in inventory.endpoints(node, inventory.settings(node))}
+
+    def answer(host, script, within_s):
+        assert host.name != "store-1" or is_printed.wait(60)
+        units = script.removeprefix("for unit in ").partition(";")[0].split()
+        lines = [f"{unit} is {'failed' if unit == 'primetime-redis' else 'active'}" for unit in units]
+        return "\n".join(lines + [f"tcp LISTEN 0  511  127.0.0.9:{port} 0.0.0.0:*" for port in ports - {6379, 8080}])
+
+    monkeypatch.setattr(ssh.Host, "run", answer)
+    monkeypatch.setattr(driver_provider, "live", lambda _: inventory)
+    monkeypatch.setattr(driver_provider, "probed", lambda *_: is_printed.set() or inventory)
+    monkeypatch.setattr(driver_provider.hosts, "existing_states", lambda _: dict.fromkeys(inventory.located, "running"))
+    monkeypatch.setattr(status, "HEALTH_S", 0.1)
+    code, output = run("status")
+    assert code == 0 and "no answer yet" in output and "\nstore-1: healthy\n" in output
+    assert "primetime-redis is failed" in output and "collector does not listen on 8080" in output
+    assert "6379" not in output
