@@ -27,11 +27,21 @@ Each package imports only from those below it, and none imports agents/:
     core/         errors, paths, console, subprocesses, locks, ssh, the event format
 """
 
+import os as _os
 import sys as _sys
 from pathlib import Path as _Path
 
 from primetime import released_names
 
+
+def _hide_false_sve2(cpuinfo: _Path) -> None:
+    """Some VMs on Apple silicon announce SVE2 without SVE. The OpenSSL in `cryptography` then dies at its import."""
+    if cpuinfo.exists() and {"sve", "sve2"}.intersection(cpuinfo.read_text().split()) == {"sve2"}:
+        _os.environ.setdefault("OPENSSL_armcap", "0")
+
+
+if _sys.platform == "linux" and _os.uname().machine == "aarch64":
+    _hide_false_sve2(_Path("/proc/cpuinfo"))
 released_names.install()
 
 _share = _Path(__file__).resolve().parent / "_share"

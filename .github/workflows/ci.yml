@@ -99,7 +99,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: |
           sudo apt-get update -q
-          sudo apt-get install -qy systemd-container mmdebstrap nftables maven debian-archive-keyring
+          sudo apt-get install -qy systemd-container mmdebstrap nftables maven debian-archive-keyring gpg
       - run: sudo bin/primetime validate ${{ matrix.role }} --on ${{ matrix.on }} --junit validate.xml
       - uses: actions/upload-artifact@v6
         if: always()

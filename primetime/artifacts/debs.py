@@ -13,13 +13,13 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from primetime.artifacts.download_errors import download_error
 from primetime.core import file_lock
-from primetime.core.errors import PrimetimeError
-from primetime.core.paths import cache, page, program_beside
+from primetime.core.paths import cache, program_beside
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 
@@ -114,19 +114,14 @@ def _fetch(wanted: DebSet, scratch: Path) -> None:
     (scratch / _ARCHIVES / "partial").mkdir(parents=True)
     lists = wanted.root / "var/lib/apt/lists"
     download = ["install", "--download-only", "-y", *wanted.packages]
-    first = _apt(wanted, scratch, lists, download)
-    if first.returncode == 0:
+    if _apt(wanted, scratch, lists, download).returncode == 0:
         return
     fresh = scratch / "lists"
     shutil.copytree(lists, fresh, ignore=shutil.ignore_patterns("lock"))
-    if _apt(wanted, scratch, fresh, ["update", "--error-on=any"]).returncode == 0:
-        first = _apt(wanted, scratch, fresh, download)
-    if first.returncode != 0:
-        raise PrimetimeError(
-            f"The packages {', '.join(wanted.packages)} are not in {wanted.folder} and could not be fetched: connect "
-            f"this machine to its Debian mirror, or copy a filled cache to it ({page('start/install.md')}). "
-            "apt's errors: " + "; ".join(_errors(first.stderr))
-        )
+    last = _apt(wanted, scratch, fresh, ["update", "--error-on=any"])
+    if last.returncode or (last := _apt(wanted, scratch, fresh, download)).returncode:
+        problem = f"The packages {', '.join(wanted.packages)} are not in {wanted.folder} and could not be fetched"
+        raise download_error(problem, last.stdout.partition("unmet dependencies:")[2] + last.stderr)
 
 
 def _apt(wanted: DebSet, scratch: Path, lists: Path, words: list[str]) -> subprocess.CompletedProcess[str]:
@@ -152,11 +147,6 @@ def _apt(wanted: DebSet, scratch: Path, lists: Path, words: list[str]) -> subpro
     return subprocess.run(
         dies_with_parent(command), env=environment, capture_output=True, text=True, stdin=subprocess.DEVNULL
     )
-
-
-def _errors(said: str) -> Iterator[str]:
-    lines = [line.removeprefix("E: ") for line in said.splitlines() if line.startswith("E: ")]
-    yield from lines[:3] or ["nothing"]
 
 
 def stanza(deb: Path) -> str:

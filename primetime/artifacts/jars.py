@@ -7,26 +7,25 @@ primetime.artifacts.jars` to write SHA256SUMS again.
 from __future__ import annotations
 
 import hashlib
-import re
 import subprocess
 import tarfile
 import tempfile
 import zipfile
 from pathlib import Path
 
+from primetime.artifacts.download_errors import download_error
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.tool_environment import tool_environment
 
 SOURCE = REPO / "jars"
 POM = "pom.xml"
 LOCK = "SHA256SUMS"
 TAR = "jars.tar"
 _ARCHIVES = "*.[jw]ar"
-_COLOUR = re.compile(r"\x1b\[[\d;]*m")  # Maven colours its first line, even in a file
-_PASSWORD = re.compile(r"//[^/\s@]+@")  # a mirror's URL may contain one
 
 
 def ensure(progress: Progress = lambda _: None, source: Path = SOURCE) -> Path:
@@ -44,7 +43,9 @@ def unpacked(progress: Progress = lambda _: None) -> Path:
 
     def unpack(scratch: Path) -> Path:
         (scratch / "jars").mkdir()
-        subprocess.run(["tar", "--no-same-owner", "-xf", folder / TAR, "-C", scratch / "jars"], check=True)
+        subprocess.run(
+            ["tar", "--no-same-owner", "-xf", folder / TAR, "-C", scratch / "jars"], env=tool_environment(), check=True
+        )
         return scratch / "jars"
 
     return build_once(unpacked_folder(), unpack)
@@ -124,16 +125,16 @@ def _fetch(to: Path, source: Path, progress: Progress = lambda _: None) -> None:
     command += ["-B", "-q", "-f", str(source / POM), f"-Dmaven.repo.local={cache() / 'm2'}"]
     command += ["dependency:copy-dependencies", f"-DoutputDirectory={to}"]
     done = subprocess.run(
-        dies_with_parent(command), cwd=to.parent, capture_output=True, text=True, stdin=subprocess.DEVNULL
+        dies_with_parent(command),
+        cwd=to.parent,
+        env=tool_environment(),
+        capture_output=True,
+        text=True,
+        stdin=subprocess.DEVNULL,
     )
     if done.returncode != 0:
-        said = _COLOUR.sub("", _PASSWORD.sub("//", done.stdout + done.stderr))
-        errors = [line for line in said.splitlines() if line.startswith("[ERROR]")] or said.splitlines()
-        raise PrimetimeError(
-            f"Maven could not fetch the jars of {source / POM} (exit code {done.returncode}): check that it "
-            "reaches its "
-            "repository (~/.m2/settings.xml), and run the command again. Maven's output:\n" + "\n".join(errors[:5])
-        )
+        problem = f"Maven could not fetch the jars of {source / POM} with the settings of ~/.m2/settings.xml"
+        raise download_error(problem, done.stdout + done.stderr)
 
 
 def _sums(folder: Path) -> dict[str, str]:

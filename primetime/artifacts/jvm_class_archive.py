@@ -20,6 +20,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.tool_environment import tool_environment
 from primetime.rolespec.settings import settings_classes
 
 FOLDER = "/opt/primetime/classes"
@@ -100,7 +101,9 @@ def ensure_local(progress: Progress = lambda _: None) -> None:
         progress("archiving Java's classes for a quick start")
         (scratch / "classes").write_bytes(b"".join(filter(_OF_JAVA.match, listed().splitlines(keepends=True))))
         command = [*_local_java(scratch / "all.jsa"), "-Xshare:dump", "-XX:SharedClassListFile=classes"]
-        result = subprocess.run(dies_with_parent(command), cwd=scratch, capture_output=True, text=True)
+        result = subprocess.run(
+            dies_with_parent(command), cwd=scratch, env=tool_environment(), capture_output=True, text=True
+        )
         if result.returncode:
             raise PrimetimeError(f"Java could not archive its classes: {(result.stdout + result.stderr)[-400:]}")
         return scratch / "all.jsa"

@@ -17,6 +17,7 @@ from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.tool_environment import tool_environment
 
 LOCK = REPO / "requirements" / "compiler.lock"
 _COMPILE = ("clang", "-O2", "-fPIC", "-ffreestanding", "-Wall", "-Wextra", "-Werror", "-c")
@@ -31,7 +32,13 @@ def ensure(architecture: str = AMD64) -> Path:
     def build(scratch: Path) -> Path:
         zig = _fetch_compiler(scratch)
         for words in (compile_, (*_LINK, "loops.o", "-o", "loops.so")):
-            done = subprocess.run(dies_with_parent([str(zig), *words]), cwd=scratch, capture_output=True, text=True)
+            done = subprocess.run(
+                dies_with_parent([str(zig), *words]),
+                cwd=scratch,
+                env=tool_environment(),
+                capture_output=True,
+                text=True,
+            )
             if done.returncode:
                 raise PrimetimeError(f"{loops.SOURCE} could not be compiled. The compiler's output:\n{done.stderr}")
         return scratch / "loops.so"

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shlex
 import shutil
 import ssl
 import struct
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 from urllib.request import getproxies
@@ -16,6 +18,7 @@ from urllib.request import getproxies
 from primetime.artifacts import programs
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.core.tool_environment import JAVA_OPTIONS
 
 _GLOBAL_SETTINGS = Path("/etc/maven/settings.xml")
 # Java's optimizing compiler would take half of the CPU time. But without it, decrypting the downloads takes as much.
@@ -28,6 +31,9 @@ _QUICK = (
     "-XX:+UnlockDiagnosticVMOptions",
     "-XX:CompilerDirectivesFile=optimized.json",
 )
+# Of the user's options, Maven gets only properties and files of settings, which name mirrors, proxies and certificates.
+_PROPERTY = re.compile(r"""(?<!\S)-D(?:"[^"]*"|'[^']*'|\S)+""")
+_SETTINGS = re.compile(r"(?<!\S)(?:-g?s ?|--(?:global-)?settings[ =]|-D)\S+")
 _STORE_PASSWORD = "changeit"  # Java's default; the store has only public certificates
 
 
@@ -39,13 +45,22 @@ def is_available() -> bool:
 def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
     """Return the words that start Maven in the folder `scratch`. Raises PrimetimeError."""
     (scratch / "optimized.json").write_text(_OPTIMIZED)
+    inherited = _PROPERTY.findall(" ".join(os.environ.get(name, "") for name in (*JAVA_OPTIONS, "MAVEN_OPTS")))
+    arguments = " ".join(_SETTINGS.findall(os.environ.get("MAVEN_ARGS", ""))).split()
     if shutil.which("mvn"):
-        return ["env", f"MAVEN_OPTS={' '.join(_QUICK)} {os.environ.get('MAVEN_OPTS', '')}", "mvn"]
+        has_java = Path(os.environ.get("JAVA_HOME", ""), "bin/java").exists()
+        return [
+            "env",
+            *(() if has_java else ("-u", "JAVA_HOME")),
+            f"MAVEN_OPTS={' '.join([*_QUICK, *inherited])}",
+            "mvn",
+            *arguments,
+        ]
     if not is_available():
         raise PrimetimeError("mvn is not installed on this machine", "run brew, dnf or apt install maven")
     folder = programs.JAVA.ensure(progress)
     home, store = folder / "root/usr/share/maven", scratch / "authorities.jks"
-    store.write_bytes(_trust_store(ssl.create_default_context().get_ca_certs(binary_form=True)))
+    store.write_bytes(_trust_store(authorities()))
     properties = {
         "maven.home": home,
         "maven.multiModuleProjectDirectory": scratch,
@@ -59,10 +74,23 @@ def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
     return [
         *(str(folder / "bin/java"), *_QUICK, "-XX:-UsePerfData"),
         *(f"-D{name}={value}" for name, value in properties.items()),
-        *shlex.split(os.environ.get("MAVEN_OPTS", "")),
+        *shlex.split(" ".join(inherited)),
         *("-cp", f"{home}/boot/*", "org.codehaus.plexus.classworlds.launcher.Launcher"),
         *(["--global-settings", str(_GLOBAL_SETTINGS)] if _GLOBAL_SETTINGS.is_file() else []),
+        *arguments,
     ]
+
+
+def authorities() -> list[bytes]:
+    """Return the certificates that Python trusts, as DER. Raises PrimetimeError if there are none."""
+    context = ssl.create_default_context()
+    if folder := ssl.get_default_verify_paths().capath:  # which OpenSSL reads only when it needs a certificate
+        for file in Path(folder).glob("*.[0-9]"):
+            with suppress(OSError):
+                context.load_verify_locations(file)
+    if certificates := context.get_ca_certs(binary_form=True):
+        return certificates
+    raise PrimetimeError("Python trusts no certificate authority", "install ca-certificates, or set SSL_CERT_FILE")
 
 
 def _proxy_properties() -> dict[str, str]:

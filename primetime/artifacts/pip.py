@@ -10,6 +10,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from primetime.artifacts.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
 from primetime.core.subprocesses import dies_with_parent
@@ -23,7 +24,7 @@ def run_pip(
     A killed pip leaves its temporary files in `scratch`, which the caller removes. `markers` are those of the machine
     for which pip chooses the dependencies, if that is another one.
     """
-    pip = ["-Pc", program_beside(__file__, "pip_program.py"), json.dumps(markers)] if markers else ["-m", "pip"]
+    pip = ["-Pc", program_beside(__file__, "pip_program.py"), json.dumps(markers or {})]
     done = subprocess.run(
         dies_with_parent([sys.executable, *pip, *words, "--quiet", "--disable-pip-version-check", "-r", str(lock)]),
         env={**os.environ, "TMPDIR": str(scratch), **variables},
@@ -33,10 +34,7 @@ def run_pip(
     )
     if done.returncode != 0:
         _refuse_other_bytes(done.stderr, lock)
-        said = "\n".join(done.stderr.splitlines()[-5:])
-        raise PrimetimeError(
-            f"pip could not install the wheels of {lock}. Fix this and run the command again. pip's output:\n{said}"
-        )
+        raise download_error(f"pip could not install the wheels of {lock}", done.stderr)
 
 
 def host_markers(python: str, machine: str) -> dict[str, str]:

@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import os
 import platform
-import re
 import shutil
 import subprocess
 from collections.abc import Mapping
@@ -19,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
+from primetime.artifacts.download_errors import download_error
 from primetime.core import files
 from primetime.core.build_once import build_once
 from primetime.core.distributions import DISTRIBUTIONS
@@ -26,11 +26,13 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, page
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.tool_environment import tool_environment
 from primetime.rolespec.settings import packages
 
 NGINX_MODULES = "root/usr/lib/nginx/modules"
 _NEWEST_RELEASE = "trixie"  # whose names of packages are tried on an unknown release
-_PASSWORD = re.compile(r"//[^/\s@]+@")  # a mirror's URL may contain one
+_DISTRIBUTION_FIRST = Path(__file__).with_name("distribution_first.pref")
+TOO_OLD = ("buster", "bullseye", "focal", "jammy")  # they lack Redis 7, and Ubuntu 22.04 also nginx's Lua module
 _COMMAND = """#!/bin/sh
 root=${{0%/*}}/../root
 export LD_LIBRARY_PATH="$root/usr/lib/{machine}-linux-gnu:$root/lib/{machine}-linux-gnu:$root/usr/lib"
@@ -43,14 +45,28 @@ _NO_HOOKS = "".join(f"#clear APT::Update::{hook};\n" for hook in ("Pre-Invoke", 
 
 def obstacle() -> str:
     """Return why programs cannot be fetched on this machine, or an empty string."""
-    system = _system()
+    system = os_release()
     if "debian" not in (system.get("ID"), *system.get("ID_LIKE", "").split()):
         return f"this is {system.get('NAME', platform.system())}, not Debian or Ubuntu"
     missing = [tool for tool in ("apt-get", "dpkg-deb") if not shutil.which(tool)]
     return f"{missing[0]} is missing" if missing else ""
 
 
-def _system() -> dict[str, str]:
+def too_old() -> str:
+    """Return why this machine's release cannot run the demo, or an empty string."""
+    name = os_release().get("PRETTY_NAME", _release())
+    return f"{name} is too old: it takes Debian 12, Ubuntu 24.04 or newer" if _release() in TOO_OLD else ""
+
+
+def container_hint() -> str:
+    return f"use the container of {page('start/demo.md')}"
+
+
+def _release() -> str:
+    return os_release().get("UBUNTU_CODENAME") or os_release().get("VERSION_CODENAME", "")
+
+
+def os_release() -> dict[str, str]:
     try:
         return platform.freedesktop_os_release() if platform.system() == "Linux" else {}
     except OSError:
@@ -68,15 +84,19 @@ class ProgramSet:
 
     @property
     def packages(self) -> list[str]:
-        release = _system().get("UBUNTU_CODENAME") or _system().get("VERSION_CODENAME", "")
+        release = _release()
         return sorted(
             {*packages(self.groups, release if release in DISTRIBUTIONS else _NEWEST_RELEASE), *self.more_packages}
         )
 
     @property
     def folder(self) -> Path:
-        recipe = (_system().get("VERSION_CODENAME"), platform.machine(), self.packages, self.commands, _COMMAND)
+        recipe = (os_release().get("VERSION_CODENAME"), platform.machine(), self.packages, self.commands, _COMMAND)
         return cache() / "programs" / hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]
+
+    def obstacle(self) -> str:
+        """Return why this set cannot be fetched on this machine, or an empty string."""
+        return obstacle() or (too_old() if self is SERVERS else "")
 
     def ensure(self, progress: Progress = lambda _: None) -> Path:
         """Return the set's folder, and fetch it if it is not cached. Raises PrimetimeError."""
@@ -87,10 +107,8 @@ class ProgramSet:
         return dict(files.read_json(self.folder / "versions.json") or {})
 
     def _build(self, scratch: Path, progress: Progress) -> Path:
-        if reason := obstacle():
-            raise PrimetimeError(
-                f"cannot fetch {self.title}: {reason}", f"use the container of {page('start/demo.md')}"
-            )
+        if reason := self.obstacle():
+            raise PrimetimeError(f"cannot fetch {self.title}: {reason}", container_hint())
         progress(f"fetching {self.title}")
         debs = {deb.name.partition("_")[0]: deb for deb in self._download(scratch)}
         debs.pop("libc6", None)  # it must be the one of this machine's loader
@@ -114,7 +132,7 @@ class ProgramSet:
         return folder
 
     def _download(self, scratch: Path) -> list[Path]:
-        """Try this machine's package lists, then those in the cache, then update the latter."""
+        """Try this machine's package lists, those in the cache, and updated ones. At last, prefer the distribution."""
         lists = cache() / "programs" / "lists"
         for folder in (lists, scratch / "archives"):
             (folder / "partial").mkdir(parents=True, exist_ok=True)
@@ -122,16 +140,19 @@ class ProgramSet:
         (scratch / "apt.conf").write_text(_NO_HOOKS)
         download = ["install", "--download-only", "--no-install-recommends", *self.packages]
         own_lists = f"-oDir::State::lists={lists}"
-        if _apt(scratch, *download).returncode and _apt(scratch, own_lists, *download).returncode:
-            update = _apt(scratch, own_lists, "update")  # may fail for a source that is not needed
-            if (last := _apt(scratch, own_lists, *download)).returncode:
-                errors = [line for run in (update, last) for line in run.stderr.strip().splitlines()[:3]]
-                raise PrimetimeError(
-                    f"apt could not fetch {self.title} ({_PASSWORD.sub('//', '; '.join(errors))})",
-                    hint=f"connect this machine to its mirror, "
-                    f"or copy a filled cache to it ({page('start/install.md')})",
-                )
-        return sorted((scratch / "archives").glob("*.deb"))
+        update = ""
+        for number, options in enumerate(
+            ([], [own_lists], [own_lists], [own_lists, f"-oDir::Etc::Preferences={_DISTRIBUTION_FIRST}"])
+        ):
+            if number == 2:
+                update = _apt(scratch, own_lists, "update").stderr  # may fail for a source that is not needed
+            if not (last := _apt(scratch, *options, *download)).returncode:
+                return sorted((scratch / "archives").glob("*.deb"))
+            for deb in (scratch / "archives").glob("*.deb"):  # the next try may choose other versions
+                deb.unlink()
+        lacks_lists = "Unable to locate" in last.stderr
+        output = last.stdout.partition("unmet dependencies:")[2] + (update if lacks_lists else "") + last.stderr
+        raise download_error(f"apt could not fetch {self.title}", output)
 
 
 def _apt(scratch: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -144,11 +165,13 @@ def _apt(scratch: Path, *words: str) -> subprocess.CompletedProcess[str]:
         "Debug::NoLocking": "true",
         "APT::Get::AllowUnauthenticated": "false",
         "APT::Sandbox::User": "root",  # the cache may be in a folder that only root can read
+        "APT::Install-Suggests": "false",
+        "APT::Get::Simulate": "false",
         "Acquire::Languages": "none",
     }
     command = [
         "apt-get",
-        "-qq",
+        "-qy",
         "-c",
         str(scratch / "apt.conf"),
         *(f"-o{key}={value}" for key, value in options.items()),
@@ -162,7 +185,7 @@ def _unpack(deb: Path, root: Path) -> None:
 
 
 def _run(*command: str) -> subprocess.CompletedProcess[str]:
-    environment = {**os.environ, "LC_ALL": "C", "TAR_OPTIONS": "--no-same-owner"}
+    environment = tool_environment(LC_ALL="C", TAR_OPTIONS="--no-same-owner")
     return subprocess.run(
         dies_with_parent(command), env=environment, capture_output=True, text=True, stdin=subprocess.DEVNULL
     )

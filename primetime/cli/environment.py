@@ -18,6 +18,8 @@ OPEN_FILES = 10_240  # the most that macOS allows. Its default is 256, and `veri
 
 def normalise() -> None:
     """Change this process, and so the programs that it starts. In a locale without UTF-8, it starts again."""
+    if os.environ.pop("PYTHONOPTIMIZE", ""):  # it would remove the assertions of checks
+        os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
     if sys.getfilesystemencoding() != "utf-8" and "utf8" not in sys._xoptions:  # of paths and arguments; set at start
         os.execv(sys.executable, [sys.executable, "-X", "utf8", *sys.orig_argv[1:]])
     outputs.replace_umask(0o022)  # users of a local host must read its files; private files get their own mode

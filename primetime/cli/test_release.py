@@ -16,6 +16,7 @@ from primetime.core import file_lock, subprocesses
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.paths import cache
+from primetime.core.tool_environment import tool_environment
 
 _IN_CLONE = "PRIMETIME_GATE_CLONE"
 
@@ -61,7 +62,9 @@ def _options(arguments: argparse.Namespace) -> list[str]:
 def _run(clone: Path, options: Sequence[str]) -> int:
     """The child has its own session, so that it gets each Ctrl-C only once. A second one would end its clean-up."""
     command = subprocesses.dies_with_parent([str(checkout.COMMAND), "test", "--release", *options])
-    with subprocess.Popen(command, cwd=clone, env=os.environ | {_IN_CLONE: str(clone)}, start_new_session=True) as gate:
+    with subprocess.Popen(
+        command, cwd=clone, env=tool_environment() | {_IN_CLONE: str(clone)}, start_new_session=True
+    ) as gate:
         try:
             return abs(gate.wait())
         except KeyboardInterrupt:
@@ -70,7 +73,7 @@ def _run(clone: Path, options: Sequence[str]) -> int:
 
 
 def _git(folder: Path, *words: str) -> str:
-    done = subprocess.run(["git", *words], cwd=folder, capture_output=True, text=True)
+    done = subprocess.run(["git", *words], cwd=folder, env=tool_environment(), capture_output=True, text=True)
     if done.returncode:
         raise UsageError(f"git {words[0]} failed: {done.stderr.strip()}", hint="--release needs a commit to clone")
     return done.stdout.strip()

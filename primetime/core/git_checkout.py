@@ -5,6 +5,8 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
+from primetime.core.tool_environment import tool_environment
+
 SHOWN_DIGITS = 12
 
 
@@ -15,7 +17,7 @@ def head(folder: Path) -> str:
 
 def is_dirty(folder: Path) -> bool:
     """Whether the folder has changed or new files."""
-    return bool(_output(folder, "status", "--porcelain", "--", ".", ":!*.pyc"))
+    return bool(_output(folder, "status", "--porcelain", "--untracked-files=normal", "--", ".", ":!*.pyc"))
 
 
 def contains(folder: Path, commit: str) -> bool:
@@ -26,7 +28,9 @@ def contains(folder: Path, commit: str) -> bool:
 def _output(folder: Path, *words: str) -> str | None:
     command = ["git", "--no-optional-locks", "-C", str(folder), "-c", "safe.directory=*", *words]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            command, env=tool_environment(), capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL
+        )
     except OSError:
         return None
     return None if done.returncode else done.stdout.strip()

@@ -6,6 +6,7 @@ import re
 import subprocess
 
 from primetime.core.paths import REPO
+from primetime.core.tool_environment import tool_environment
 
 VERSION = "0.4.0"
 UNKNOWN = "not known"
@@ -31,7 +32,9 @@ def revision() -> str:
     if not (REPO / ".git").exists():  # otherwise git might use a repository in a parent folder
         return UNKNOWN
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=15, stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            command, env=tool_environment(), capture_output=True, text=True, timeout=15, stdin=subprocess.DEVNULL
+        )
     except (OSError, subprocess.TimeoutExpired):
         return UNKNOWN
     return done.stdout.strip() or UNKNOWN

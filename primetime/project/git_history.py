@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.tool_environment import tool_environment
 
 
 @dataclass(frozen=True)
@@ -72,5 +72,10 @@ def merge_base(folder: Path, revision: str, option: str, tracked: str) -> Base:
 def _git(folder: Path, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:
     command = ["git", "-C", str(folder), "-c", "safe.directory=*", *words]
     return subprocess.run(
-        command, capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL, env=os.environ | variables
+        command,
+        capture_output=True,
+        text=True,
+        errors="replace",
+        stdin=subprocess.DEVNULL,
+        env=tool_environment(**variables),
     )

@@ -86,6 +86,7 @@ class MysqlTable:
         options = [f"--{name}={value}" for name, value in given.items() if value]
         modes = [
             "--batch",
+            *("--skip-force", "--skip-table", "--skip-safe-updates"),  # whatever ~/.my.cnf says
             "--skip-column-names",
             "--default-character-set=utf8mb4",
             f"--connect-timeout={stretch(CONNECT_S):.0f}",

@@ -13,6 +13,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.subprocesses import dies_with_parent
 
 _QUIET = ("--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error")
+_DEFAULTS = ("--global=false", "--dry-run=false", "--package-lock=true", "--bin-links=true")  # whatever ~/.npmrc says
 
 
 def _bring(building: Building) -> None:
@@ -25,7 +26,7 @@ def _bring(building: Building) -> None:
         raise UsageError(f"{building.source / package.name} cannot be read: {error}", hint="correct it") from None
     building.progress("installing the packages of package-lock.json")
     if "build" in scripts:
-        _npm(building, "ci", "--ignore-scripts")
+        _npm(building, "ci", "--ignore-scripts", "--include=dev")  # also with NODE_ENV=production
         building.progress("running the app's `build` script")
         _npm(building, "run", "build")
         _npm(building, "prune", "--omit=dev", "--ignore-scripts")
@@ -45,7 +46,7 @@ def _refuse_compiled(package: Path) -> None:
 
 def _npm(building: Building, *words: str) -> None:
     done = subprocess.run(
-        dies_with_parent(["npm", *words, *_QUIET]),
+        dies_with_parent(["npm", *words, *_QUIET, *_DEFAULTS]),
         cwd=building.tree,
         env={**os.environ, "TMPDIR": str(building.vendor)},
         capture_output=True,

@@ -28,7 +28,7 @@ PACKAGE_OF = {
 
 def linux_hint() -> str:
     """The next step on a system that cannot run local hosts."""
-    return f"run it in a Linux VM, which `vagrant up` starts in a clone or a project folder: {page('start/demo.md')}"
+    return f"run it in the container, or in the Linux VM that `vagrant up` starts: {page('start/demo.md')}"
 
 
 def require_linux(what: str) -> None:

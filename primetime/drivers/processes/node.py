@@ -14,6 +14,7 @@ from pathlib import Path
 from primetime.core import file_lock, files
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
+from primetime.core.tool_environment import tool_environment
 from primetime.core.waiting import scale_by_load, stretch, wait_until
 
 # Files in a node's folder
@@ -114,7 +115,7 @@ class ProcessNode:
             result = subprocess.run(
                 command,
                 cwd=self.folder,
-                env=child_environment(),
+                env=tool_environment(child_environment()),
                 input=stdin,
                 capture_output=True,
                 text=True,

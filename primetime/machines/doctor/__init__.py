@@ -9,9 +9,10 @@ import subprocess
 from collections.abc import Iterator
 from dataclasses import replace
 
+from primetime.artifacts import programs
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn.commands import linux_hint
-from primetime.machines.doctor import fallback, host, mirror, processes
+from primetime.machines.doctor import fallback, host, mirror, prerequisites, processes
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding, all_of, blocking, privileges
 from primetime.machines.doctor.facts import gather
 from primetime.topology import Topology
@@ -35,7 +36,7 @@ def _local_findings(topology: Topology, chosen: Topology, reason: str, named: st
     """The checks for the topology as `demo` has `chosen` to run it. `reason` says why that is with processes."""
     if topology.can(Ability.LOG_IN):
         root = privileges(host.why_no_hosts(), os.geteuid() == 0, named)
-        for_hosts = [root, *(all_of(gather(topology, named)) if root.verdict == OK else ())]
+        for_hosts = [root, *_old_release(), *(all_of(gather(topology, named)) if root.verdict == OK else ())]
         if not reason:
             yield from for_hosts
             return
@@ -44,10 +45,15 @@ def _local_findings(topology: Topology, chosen: Topology, reason: str, named: st
     yield from processes.findings(chosen)
 
 
+def _old_release() -> list[Finding]:
+    reason = prerequisites.image_obstacle()
+    return [Finding("system", reason, BROKEN, programs.container_hint())] if reason else []
+
+
 def require(topology: Topology, named: str, verb: str) -> None:
     """PrimetimeError if a problem prevents creating hosts here and no command fixes it by itself."""
     if topology.can(Ability.LOG_IN):
-        problems = blocking(gather(topology, named, quick=True))
+        problems = _old_release() or blocking(gather(topology, named, quick=True))
     else:
         problems = [finding for finding in findings(topology, named) if finding.verdict == BROKEN]
     if problems:

@@ -37,7 +37,7 @@ def privileges(problem: str, is_root: bool, named: str) -> Finding:
         "root",
         problem,
         BROKEN,
-        prerequisites.PRIVILEGED if is_root else f"sudo {program.command('doctor', topology=named)}",
+        prerequisites.CONTAINER_HINT if is_root else f"sudo {program.command('doctor', topology=named)}",
     )
 
 
@@ -174,7 +174,7 @@ def overlayfs(facts: Facts) -> Finding:
 def namespaces(facts: Facts) -> Finding:
     if not facts.namespace_problem:
         return Finding("namespaces", "mount, pid, net, ipc and uts can be created")
-    return Finding("namespaces", facts.namespace_problem, BROKEN, prerequisites.PRIVILEGED)
+    return Finding("namespaces", facts.namespace_problem, BROKEN, prerequisites.CONTAINER_HINT)
 
 
 def container(facts: Facts) -> Iterator[Finding]:

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 import fcntl
 import os
-import platform
 import re
 import shutil
 import subprocess
-from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
 from primetime.artifacts import KINDS, jars, programs
+from primetime.artifacts.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, page
+from primetime.core.tool_environment import tool_environment
 from primetime.drivers.nspawn.apt_sources import KEYRING
 from primetime.drivers.nspawn.commands import require_linux
 from primetime.machines.doctor import host
@@ -25,7 +25,7 @@ from primetime.machines.doctor import host
 # apt's progress lines: `dlstatus:1:20.5:Retrieving file 1 of 5`
 _STATUS = re.compile(r"(dlstatus|pmstatus):[^:]*:([\d.]+):")
 _STAGES = {"dlstatus": "fetching", "pmstatus": "installing"}
-PRIVILEGED = "run this outside the container, or give it --privileged"
+CONTAINER_HINT = "run this outside the container, or give it --privileged"
 APT_WAIT_S = 300  # for another apt that is already running
 
 # required command → Debian package that provides it
@@ -65,6 +65,7 @@ BROWSER = {"chromium": "chromium", "chromedriver": "chromium-driver"}
 TEST_ALL = {
     **TEST,
     **BROWSER,
+    "pipx": "pipx",
     "shellcheck": "shellcheck",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
@@ -105,9 +106,21 @@ def missing_for(provider: str, groups: Collection[str] | None = None) -> list[st
     """
     commands, files = VAGRANT.get(provider.removeprefix("vagrant:"), ({}, {}))
     commands = {**DEMO, "apt-get": "apt", "dpkg-deb": "dpkg", **commands}
+    if programs.os_release().get("ID") != "debian" and not _has_image():
+        commands["gpg"] = "gpg"  # with which mmdebstrap finds Debian's keyring
     if not programs.obstacle() or (groups is not None and not needs_jars(groups)):
         del commands["mvn"]
     return missing(commands, {KEYRING: "debian-archive-keyring", **files})
+
+
+def image_obstacle() -> str:
+    """Why this machine cannot build its first image, or an empty string. Old releases lack the keys of Debian 12."""
+    has_keys = any(Path(KEYRING).parent.glob("debian-archive-bookworm-*"))
+    return "" if has_keys or _has_image() else programs.too_old()
+
+
+def _has_image() -> bool:
+    return any(cache().glob("images/*/image.json"))
 
 
 def needs_jars(groups: Collection[str]) -> bool:
@@ -133,7 +146,7 @@ def require_root(verb: str) -> None:
     if os.geteuid() != 0:
         raise PrimetimeError(f"{verb} creates hosts and networks, which needs root", hint="run it as root or with sudo")
     if reason := host.why_no_hosts():
-        raise PrimetimeError(f"{verb} cannot work: {reason}", hint=PRIVILEGED)
+        raise PrimetimeError(f"{verb} cannot work: {reason}", hint=CONTAINER_HINT)
 
 
 def require(packages: Iterable[str], verb: str) -> None:
@@ -146,11 +159,8 @@ def require(packages: Iterable[str], verb: str) -> None:
 
 def uses_apt() -> bool:
     """Whether apt manages this machine. Other systems may have it installed only to build images."""
-    try:
-        system = platform.freedesktop_os_release()
-    except OSError:
-        return False
-    return "debian" in (system["ID"], *system.get("ID_LIKE", "").split())
+    system = programs.os_release()
+    return "debian" in (system.get("ID"), *system.get("ID_LIKE", "").split())
 
 
 def install_command(packages: Iterable[str]) -> str:
@@ -163,7 +173,7 @@ def install_command(packages: Iterable[str]) -> str:
 
 def install(packages: list[str], progress: Callable[[str], None]) -> None:
     """Install Debian packages. PrimetimeError with the end of apt's output if that fails."""
-    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
+    environment = tool_environment(DEBIAN_FRONTEND="noninteractive")
     if not packages:
         return
     if not uses_apt():
@@ -175,9 +185,11 @@ def install(packages: list[str], progress: Callable[[str], None]) -> None:
     # Java's package creates links there, and fails on a minimal Debian, which has no such folder.
     Path("/usr/share/man/man1").mkdir(parents=True, exist_ok=True)
     wait = ["-o", f"DPkg::Lock::Timeout={APT_WAIT_S}"]
-    subprocess.run(["apt-get", "-qq", "update"], env=environment, capture_output=True, stdin=subprocess.DEVNULL)
+    update = subprocess.run(
+        ["apt-get", "-qq", "update"], env=environment, text=True, capture_output=True, stdin=subprocess.DEVNULL
+    )
     command = ["apt-get", "-qq", "install", *wait, "--no-install-recommends", "-o", "APT::Status-Fd=1", *packages]
-    output: deque[str] = deque(maxlen=8)
+    output = []
     with subprocess.Popen(
         command,
         env=environment,
@@ -197,5 +209,7 @@ def install(packages: list[str], progress: Callable[[str], None]) -> None:
                 tenths = now
                 progress(f"{_STAGES[status[1]]} {names}: {float(status[2]):.0f}%")
     if apt.returncode:
-        last_lines = "\n".join(output)
-        raise PrimetimeError(f"apt-get could not install {names}: fix this, then run the command again:\n{last_lines}")
+        errors = "\n".join(output)
+        raise download_error(
+            f"apt-get could not install {names}", (update.stderr if "Unable to locate" in errors else "") + errors
+        )

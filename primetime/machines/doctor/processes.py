@@ -7,7 +7,7 @@ import platform
 import time
 
 from primetime.artifacts import programs
-from primetime.core.paths import REPO, cache, home, page
+from primetime.core.paths import REPO, cache, home
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.machines.doctor import checks, host, prerequisites
 from primetime.machines.doctor.checks import BROKEN, WARNING, Finding
@@ -22,10 +22,9 @@ PROGRAM_SET_MB, DATA_MB = 350, 200  # on disk
 def findings(topology: Topology) -> list[Finding]:
     """Every check."""
     groups, missing = topology.all_groups(), missing_programs(topology)
-    if missing and (reason := programs.obstacle()):
-        return [
-            Finding("programs", f"cannot be fetched: {reason}", BROKEN, f"use the container of {page('start/demo.md')}")
-        ]
+    for needed in missing:
+        if reason := needed.obstacle():
+            return [Finding("programs", f"cannot be fetched: {reason}", BROKEN, programs.container_hint())]
     cache_mb = NEW_FILES_MB + PROGRAM_SET_MB * len(missing) + JARS_MB * prerequisites.needs_jars(groups)
     places = [disk_need(cache(), cache_mb, "PRIMETIME_CACHE"), disk_need(home(), DATA_MB, "PRIMETIME_HOME")]
     return [
@@ -39,12 +38,12 @@ def findings(topology: Topology) -> list[Finding]:
     ]
 
 
-def missing_programs(topology: Topology) -> list[str]:
+def missing_programs(topology: Topology) -> list[programs.ProgramSet]:
     needed = [item for item in (programs.SERVERS, programs.JAVA) if set(item.groups) & set(topology.all_groups())]
-    return [item.title for item in needed if not item.folder.exists()]
+    return [item for item in needed if not item.folder.exists()]
 
 
-def _programs(missing: list[str]) -> Finding:
+def _programs(missing: list[programs.ProgramSet]) -> Finding:
     if not missing:
         return Finding("programs", "all in the cache")
     return Finding("programs", "not in the cache: the first start needs the mirrors of apt and Maven", WARNING)

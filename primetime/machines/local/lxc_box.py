@@ -22,6 +22,7 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.tool_environment import tool_environment
 from primetime.drivers.nspawn import commands
 from primetime.drivers.vagrant import boxes, containers
 from primetime.machines.ec2 import image_cleanup
@@ -114,8 +115,10 @@ def main() -> int:
         print(error, file=sys.stderr)
         return 1
     with (folder / "rootfs.tar.gz").open("wb") as file:
-        tar = subprocess.Popen(["tar", "--numeric-owner", "-C", folder, "-c", "rootfs"], stdout=subprocess.PIPE)
-        packed = subprocess.run(["gzip", "-1"], stdin=tar.stdout, stdout=file)
+        tar = subprocess.Popen(
+            ["tar", "--numeric-owner", "-C", folder, "-c", "rootfs"], env=tool_environment(), stdout=subprocess.PIPE
+        )
+        packed = subprocess.run(["gzip", "-1"], env=tool_environment(), stdin=tar.stdout, stdout=file)
     return tar.wait() or packed.returncode
 
 

@@ -40,6 +40,6 @@ def nginx_folder() -> Path:
 
 
 def _folder(wanted: programs.ProgramSet) -> Path:
-    if not wanted.folder.exists() and (reason := programs.obstacle()):
+    if not wanted.folder.exists() and (reason := wanted.obstacle()):
         lacks(f"a way to fetch {wanted.title}: {reason}")
     return wanted.ensure()

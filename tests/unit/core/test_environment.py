@@ -30,6 +30,11 @@ def test_an_archive_is_no_more_public_than_the_callers_umask_allows(tmp_path, um
     assert {path.stat().st_mode & 0o777 for path in (tmp_path / "out").rglob("*")} == modes
 
 
+def test_assertions_stay_in_force():
+    program = "from primetime.cli.environment import normalise; normalise(); print(__debug__)"
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=REPO, env={"PYTHONOPTIMIZE": "1"}) == b"True\n"
+
+
 def test_text_is_utf_8_and_system_programs_are_found(tmp_path):
     program = (
         "import os, sys; from primetime.cli.environment import normalise; normalise(); "

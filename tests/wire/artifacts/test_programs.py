@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from hashlib import sha256
 
 import pytest
 
@@ -60,3 +61,15 @@ def test_an_unsigned_source_is_refused(deb, tmp_path):
     (tmp_path / "apt/sources.list").write_text(f"deb copy:{tmp_path} ./\n")
     with pytest.raises(PrimetimeError, match="Release file"):
         GREETER.ensure()
+
+
+@pytest.mark.parametrize("more", ["", "Depends: missing\n"], ids=["cannot be fetched", "does not fit"])
+def test_the_distribution_s_package_replaces_a_newer_one_that_is_unusable(deb, tmp_path, more):
+    index = (tmp_path / "Packages").read_bytes()
+    (tmp_path / "Release").write_text(f"Origin: Debian\nSHA256:\n {sha256(index).hexdigest()} {len(index)} Packages\n")
+    (tmp_path / "other").mkdir()
+    (tmp_path / "other/Packages").write_text(stanza(deb).replace("1:2", "1:3") + more)
+    with (tmp_path / "apt/sources.list").open("a") as sources:
+        sources.write(f"deb [trusted=yes] copy:{tmp_path}/other ./\n")
+    GREETER.ensure()
+    assert GREETER.versions() == {"greeter": "1:2"}

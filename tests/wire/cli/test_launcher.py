@@ -79,6 +79,15 @@ def test_a_suitable_python_gets_an_environment_of_its_own(
     assert (tmp_path / ".cache/primetime/venv" / key / "ready").exists()  # the name that released versions use
 
 
+@pytest.mark.needs("mount")
+def test_ubuntu_22_04_is_sent_to_the_container_before_any_download(tmp_path: Path) -> None:
+    (tmp_path / "release").write_text("VERSION_CODENAME=jammy\n")
+    script = 'mount --bind ~/release /etc/os-release; exec "$0" demo'
+    command = ["unshare", "--mount", "sh", "-ec", script, REPO / "bin/primetime"]
+    done = subprocess.run(command, env={"HOME": str(tmp_path), "PATH": "/usr/bin:/bin"}, capture_output=True, text=True)
+    assert (done.returncode, "use the container" in done.stderr, (tmp_path / ".cache").exists()) == (1, True, False)
+
+
 PACKAGES = [f"part{number}" for number in range(6)]
 
 
@@ -87,9 +96,10 @@ def first_start(tmp_path: Path):
     """Starts the launcher of a checkout whose lock has small wheels from a folder, and whose program imports them."""
     if subprocess.run([sys._base_executable, "-c", "import ensurepip"], capture_output=True).returncode:
         pytest.skip("this machine lacks ensurepip")
-    for folder in ("bin", "requirements", "primetime", "wheels"):
+    for folder in ("bin", "requirements", "primetime", "primetime/artifacts", "wheels"):
         (tmp_path / folder).mkdir()
-    shutil.copy(REPO / "bin/primetime", tmp_path / "bin")
+    for file in ("bin/primetime", "primetime/artifacts/pip_program.py"):
+        shutil.copy(REPO / file, tmp_path / file)
     (tmp_path / "primetime/__main__.py").write_text(f"import {', '.join(PACKAGES)}; print('started')")
     with (tmp_path / "requirements/run.lock").open("w") as lock:
         for name in PACKAGES:
@@ -103,7 +113,10 @@ def first_start(tmp_path: Path):
 
     def start(links: str = str(tmp_path / "wheels")) -> subprocess.Popen[str]:
         environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "PRIMETIME_PYTHON": sys._base_executable}
-        environment |= {"PIP_CONFIG_FILE": os.devnull, "PIP_NO_INDEX": "1", "PIP_FIND_LINKS": links}
+        settings = f"[global]\nfind-links = {links}\nuser = true\n[install]\nconstraint = /of/other/work\n"
+        (tmp_path / "pip.conf").write_text(settings)
+        environment |= {"PIP_CONFIG_FILE": str(tmp_path / "pip.conf"), "PIP_NO_INDEX": "1"}
+        environment |= dict.fromkeys(("PIP_TARGET", "PYTHONHOME"), str(tmp_path / "other work"))
         pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
         return subprocess.Popen([tmp_path / "bin/primetime"], env=environment, start_new_session=True, **pipes)
 

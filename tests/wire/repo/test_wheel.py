@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import re
 import subprocess
 import sys
 from pathlib import Path
 from zipfile import ZipFile
+
+import pytest
 
 from primetime.core.paths import REPO
 
@@ -18,3 +22,22 @@ def test_the_wheel_has_its_type_marker_and_the_clients(tmp_path: Path) -> None:
         assert "primetime/py.typed" in wheel.namelist()
         for file in [REPO / "CHANGELOG.md", *links, *(link.resolve() for link in links)]:
             assert wheel.read(f"primetime/_share/{file.relative_to(REPO)}") == file.read_bytes()
+
+
+@pytest.mark.long
+@pytest.mark.needs("pipx", "repository")
+def test_the_manual_s_commands_of_pipx_install_upgrade_and_uninstall(tmp_path: Path) -> None:
+    _, install, ensure_path, upgrade, uninstall = re.findall(
+        "`(pipx .*?)`", (REPO / "docs/start/install.md").read_text()
+    )
+    environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"} | {"HOME": str(tmp_path)}
+    lines = [
+        install.replace("/path/to/clone", '"$0"'),
+        ensure_path,
+        f'{upgrade} "$0"',
+        "~/.local/bin/primetime --version",
+        uninstall,
+    ]
+    output = subprocess.check_output(["sh", "-ec", "\n".join(lines), REPO], cwd=tmp_path, env=environment, text=True)
+    assert re.search(r"primetime \S+ \(revision [0-9a-f]{12}", output)
+    assert not (tmp_path / ".local/bin/primetime").exists()
