@@ -13,8 +13,13 @@ from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.text_files import read_text
+from primetime.core.visible import visible
 from primetime.topology import load
 from primetime.workflows.forget import forget, require_names
+
+# Spaces and direction marks that come with a name when it is copied. Inside a name they may be meant.
+_INVISIBLE = r"[\s\u200b\u200e\u200f\u202a-\u202e\u2060\u2066-\u2069]+"
+_PADDING = re.compile(f"^{_INVISIBLE}|{_INVISIBLE}$")
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -42,6 +47,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         f"also {erased}: {plural(data.dead_letters, 'dead letter')}, {plural(data.warehouse_rows, 'warehouse row')}, "
         f"{in_files} in warehouse files"
     )
+    if len(viewers) > 1:
+        console.print(f"{len(viewers) - len(data.without_data):,} of {len(viewers):,} names had data")
+        if data.without_data:
+            heading = "no event has these names, so check their case, leading zeros and accents:"
+            console.print("\n  ".join([heading, *map(visible, data.without_data)]))
     if data.outcome:
         whose = "this viewer" if len(viewers) == 1 else f"these {whom}"
         print_outcome(topology, data.outcome, f"forgotten: new events of {whose} are dropped", console)
@@ -58,4 +68,5 @@ def read_names(file: str) -> list[str]:
         if separator := re.search(r'[,;\t"]', line):
             hint = "write one name a line, and give a name that has this character as an argument"
             raise UsageError(f"{file}:{number}: {separator[0]!r} looks like part of a table", hint)
-    return [line for line in lines if line]
+    names = (_PADDING.sub("", name) for line in lines for name in line.split("\ufeff"))  # begins an appended file
+    return [name for name in names if name]

@@ -80,6 +80,20 @@ def from_dead_letters(hbase: Hbase, viewers: Collection[str]) -> int:
     return len(rows)
 
 
+def without_data(
+    hbase: Hbase, postgres: psycopg.Connection[Any] | None, viewers: Collection[str], events: Sequence[StoredEvent]
+) -> list[str]:
+    """The viewers who have none of these events, no dead letter and no event in the warehouse."""
+    unseen = set(viewers) - {event.viewer for event in events}
+    if unseen:
+        unseen -= {viewer_of(entry.letter.event) for entry in read(hbase)}
+    if unseen and postgres:
+        rows = postgres.execute("SELECT DISTINCT viewer FROM events WHERE viewer = ANY(%s)", [list(unseen)])
+        unseen -= {viewer for (viewer,) in rows}
+        unseen -= {viewer_of(bytes(event)) for (event,) in postgres.execute("SELECT event FROM odd")}
+    return sorted(unseen)
+
+
 def list_in_warehouse(postgres: psycopg.Connection[Any], list_: Forgotten) -> None:
     """Store the list of deleted viewers in PostgreSQL, which then discards their events like the shippers."""
     with postgres.transaction():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from primetime.core.errors import PrimetimeError, UsageError
@@ -40,6 +40,7 @@ class ViewerData:
     warehouse_rows: int
     warehouse_files: int = 0  # events in them
     outcome: erasure.Outcome | None = None
+    without_data: list[str] = field(default_factory=list)  # names that no event has, perhaps misspelt
 
 
 def forget(topology: Topology, viewers: Iterable[str], *, dry: bool = False, reporter: Reporter = SILENT) -> ViewerData:
@@ -50,7 +51,9 @@ def forget(topology: Topology, viewers: Iterable[str], *, dry: bool = False, rep
     with changing(topology, "forget", dry=dry) as change, erasure.connected(inventory) as stores:
         if dry:
             with reporter.stage("look"):
-                return _survey(stores, names, forget_viewer.find_events(stores.hbase, names, reporter.progress))
+                events = forget_viewer.find_events(stores.hbase, names, reporter.progress)
+                unseen = forget_viewer.without_data(stores.hbase, stores.postgres, names, events)
+                return replace(_survey(stores, names, events), without_data=unseen)
         with reporter.stage("announce"):
             spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
             counts = LiveCounts(stores.redis, spools) if stores.redis else None
@@ -88,6 +91,7 @@ def erase(
 ) -> tuple[ViewerData, Verdict]:
     """Erase viewers whose new events the shippers already drop. The verdict is from reading the stores again."""
     events = forget_viewer.find_events(stores.hbase, viewers, progress)
+    unseen = forget_viewer.without_data(stores.hbase, stores.postgres, viewers, events)
     if counts:
         counts.subtract(viewers, events, listed)
     forget_viewer.from_hbase(stores.hbase, events)
@@ -105,7 +109,7 @@ def erase(
         counts.finish(viewers, listed)
     failures = [f"{place} are left ({number:,}): run this again" for place, number in remains.items() if number]
     verdict = Verdict(tuple(f"the viewers' {place}, read again" for place in remains), tuple(failures))
-    return ViewerData(Counter(event.show for event in events), letters, rows), verdict
+    return ViewerData(Counter(event.show for event in events), letters, rows, without_data=unseen), verdict
 
 
 def wait_for_shippers(inventory: Inventory, listed: Forgotten, progress: Progress) -> Verdict:
