@@ -61,24 +61,24 @@ def bucket_of(address: str) -> tuple[str, str] | None:
 
 class Folder:
     def __init__(self, folder: Path) -> None:
-        self._folder = folder
+        self.path = folder
 
     def names(self, prefix: str) -> Iterator[str]:
         return iter(self.sizes(prefix))
 
     def sizes(self, prefix: str) -> dict[str, int]:
         sizes = {}
-        for folder, _, names in os.walk(self._folder / prefix, onerror=_raise_unless_missing):
+        for folder, _, names in os.walk(self.path / prefix, onerror=_raise_unless_missing):
             for path in (Path(folder, name) for name in names if not name.startswith(".")):
                 with suppress(FileNotFoundError):  # removed meanwhile
-                    sizes[str(path.relative_to(self._folder))] = path.stat().st_size
+                    sizes[str(path.relative_to(self.path))] = path.stat().st_size
         return dict(sorted(sizes.items()))
 
     def read(self, name: str) -> bytes:
-        return (self._folder / name).read_bytes()
+        return (self.path / name).read_bytes()
 
     def write(self, name: str, content: bytes) -> None:
-        target = self._folder / name
+        target = self.path / name
         created = [folder for folder in target.parents if not folder.exists()]
         outputs.make_folder(target.parent)
         new = target.with_name(f".{target.name}.new")
@@ -95,13 +95,13 @@ class Folder:
             _sync_folder(entry.parent)
 
     def remove(self, name: str) -> None:
-        (self._folder / name).unlink(missing_ok=True)
-        _sync_folder((self._folder / name).parent)
+        (self.path / name).unlink(missing_ok=True)
+        _sync_folder((self.path / name).parent)
 
     def remove_unfinished(self, prefix: str) -> None:
         """Remove what killed writers have left of files whose names begin with `prefix`."""
         folder, _, start = prefix.rpartition("/")
-        for path in (self._folder / folder).glob(f".{start}*.new"):
+        for path in (self.path / folder).glob(f".{start}*.new"):
             path.unlink(missing_ok=True)
 
 

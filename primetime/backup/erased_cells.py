@@ -5,12 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from primetime.backup.cells import StoredCell, rows
+from primetime.storage.polls.records import TOKEN
 from primetime.storage.tables.erasures import Erasures
 
 
 def without(erased: Erasures, table: str, show: str, cells: Iterable[StoredCell]) -> Iterator[StoredCell]:
     """The cells of a table that are not erased. `show` is that of cells of `events` and `polls`."""
-    if not erased or table == "ledger":
+    if table == "polls":
+        revoked = {f"{TOKEN}-{digest}".encode() for digest in erased.tokens}
+        yield from (cell for cell in cells if cell[3] > erased.shows.get(show, -1) and cell[1] not in revoked)
+    elif not erased or table == "ledger":
         yield from cells
     elif table == "events":
         yield from (cell for cell in cells if not erased.has_event(show, cell[2], cell[3]))
@@ -19,8 +23,6 @@ def without(erased: Erasures, table: str, show: str, cells: Iterable[StoredCell]
             # A row without its event cannot be judged. It is the rest of a letter in a damaged piece of format 1.
             if any(name == b"event" and not erased.has_letter(event, at_ms) for _, name, event, at_ms in row):
                 yield from row
-    elif table == "polls":
-        yield from (cell for cell in cells if cell[3] > erased.shows.get(show, -1))
     elif table == "friends":
         yield from (cell for cell in cells if not any(erased.has_viewer(name.decode()) for name in cell[:2]))
     else:  # rundown

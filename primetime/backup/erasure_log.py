@@ -22,21 +22,22 @@ from primetime.storage.tables.forgotten import Forgotten
 
 _VIEWER, _SHOW = b"v", b"s"  # followed by hash (32 bytes) and salt, or by time (8 bytes) and name
 _FILE = re.compile(r"(?:[0-9a-f]{2}){17,}")
+_TOKEN_FILE = re.compile(r"token-([0-9a-f]{64})")  # not encrypted: the digest of a random token reveals nothing
 
 
 def add(vault: Vault, topology: str, erased: Erasures) -> None:
     """Write the erasures that the place lacks."""
     existing = set(vault.place.names(_folder(topology)))
-    for record in _records(erased):
-        name = _folder(topology) + _cipher(vault).encrypt(record, [topology.encode()]).hex()
-        if name not in existing:
+    files = [_cipher(vault).encrypt(record, [topology.encode()]).hex() for record in _records(erased)]
+    for file in (*files, *(f"token-{digest}" for digest in sorted(erased.tokens))):
+        if (name := _folder(topology) + file) not in existing:
             vault.place.write(name, b"\n")
 
 
 def read(vault: Vault, topology: str) -> Erasures:
     """The erasures in the log. PrimetimeError if one has another key, because its data could return."""
     salt, hashes, shows = b"", set[bytes](), dict[str, int]()
-    files = (name.removeprefix(_folder(topology)) for name in vault.place.names(_folder(topology)))
+    files = [name.removeprefix(_folder(topology)) for name in vault.place.names(_folder(topology))]
     for file in filter(_FILE.fullmatch, files):
         try:
             record = _cipher(vault).decrypt(bytes.fromhex(file), [topology.encode()])
@@ -50,7 +51,8 @@ def read(vault: Vault, topology: str) -> Erasures:
         else:
             show = record[9:].decode()
             shows[show] = max(int.from_bytes(record[1:9]), shows.get(show, 0))
-    return Erasures(Forgotten(salt, frozenset(hashes)), shows)
+    tokens = frozenset(match[1] for match in map(_TOKEN_FILE.fullmatch, files) if match)
+    return Erasures(Forgotten(salt, frozenset(hashes)), shows, tokens)
 
 
 def of_place(vault: Vault, topology: str) -> Erasures:

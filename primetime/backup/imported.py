@@ -70,7 +70,17 @@ def restore_friends(postgres: psycopg.Connection[Any], cells: Iterable[StoredCel
         with cursor.copy("COPY friends (viewer, friend) FROM STDIN") as copy:
             for viewer, friend, _, _ in cells:
                 copy.write_row((viewer.decode(), friend.decode()))
-        return cursor.rowcount
+        return cursor.rowcount - drop_forgotten_friends(cursor)
+
+
+def drop_forgotten_friends(cursor: psycopg.Cursor[Any]) -> int:
+    """Delete the pairs with a forgotten viewer, and return their number. A later `forget` waits for the commit."""
+    cursor.execute("LOCK TABLE forgotten IN SHARE MODE")
+    return cursor.execute(
+        "DELETE FROM friends WHERE EXISTS (SELECT FROM forgotten) AND ("
+        "lane.viewer_hash(viewer) IN (SELECT hash FROM forgotten) OR "
+        "lane.viewer_hash(friend) IN (SELECT hash FROM forgotten))"
+    ).rowcount
 
 
 def restore_rundowns(postgres: psycopg.Connection[Any], cells: Iterable[StoredCell]) -> int:

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
+from primetime.archive.places import Destination
 from primetime.backup.vault import Damaged, Vault
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
@@ -71,7 +72,12 @@ def folder(topology: str) -> str:
 
 def names(vault: Vault, topology: str) -> list[str]:
     """Return the names of a topology's backups, oldest first."""
-    files = (name.removeprefix(folder(topology)) for name in vault.place.names(folder(topology)))
+    return names_in(vault.place, topology)
+
+
+def names_in(place: Destination, topology: str) -> list[str]:
+    """Like `names`, without the key."""
+    files = (name.removeprefix(folder(topology)) for name in place.names(folder(topology)))
     return sorted(filter(_NAME.fullmatch, files))
 
 

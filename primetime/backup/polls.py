@@ -14,7 +14,8 @@ from primetime.backup.cells import StoredCell
 from primetime.core.event import SALTS, rows_of_show
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import parse_polls, split_key
+from primetime.storage.polls.records import REVOKED, Records, parse_polls, split_key
+from primetime.storage.tables.erasures import Erasures
 
 TABLES = {"polls": in_hbase.TABLE, "receipts": "events"}  # by kind of part
 
@@ -44,3 +45,9 @@ def cells(hbase: Hbase, table: str, show: str) -> Iterator[StoredCell]:
     pages = (page for salt in range(SALTS) for page in hbase.versions(table, *rows_of_show(salt, show)))
     versions = (cell for page in pages for cell in page.cells())
     return (older for newer, older in pairwise(versions) if older[:2] == newer[:2])
+
+
+def revocations(records: Records) -> Erasures:
+    """The revoked read tokens, as erasures that keep them out of a restore."""
+    names = (split_key(key)[2].partition("-") for key in records)
+    return Erasures(tokens=frozenset(digest for kind, _, digest in names if kind == REVOKED))

@@ -16,7 +16,7 @@ import msgspec
 import psycopg
 
 from primetime.archive.places import open_destination
-from primetime.backup import drills, history, manifest, snapshot
+from primetime.backup import drills, history, known_places, manifest, snapshot
 from primetime.backup.lock import Busy
 from primetime.backup.pruning import Retention
 from primetime.backup.taking import Options
@@ -25,7 +25,6 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
 from primetime.core.plurals import plural
 from primetime.storage.hbase.reading_client import ReadingHbase
-from primetime.storage.tables import erasures
 
 KEY, PASSWORD = "key", "warehouse.password"  # files beside the configuration
 SUCCESS = "primetime_backup_success_timestamp_seconds"
@@ -67,15 +66,20 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
         password = (folder / PASSWORD).read_text().removesuffix("\n")
         options = Options(warehouse=partial(psycopg.connect, config.warehouse, password=password, autocommit=True))
     new = manifest.Backup(config.topology, int(began_s * 1000), secrets=tuple(config.secrets))
-    with closing(ReadingHbase(host, port, 60, others, config.region_servers)) as hbase:
-        erasures.add_place(hbase, config.to, config.region)
+    warnings = list[str]()  # an emptied bucket needs a backup all the more
+    with (
+        closing(ReadingHbase(host, port, 60, others, config.region_servers)) as hbase,
+        known_places.recording(hbase, vault.place, config.topology, config.to, config.region),
+    ):
+        known_places.check(hbase, vault.place, config.topology, config.to, warnings.append)
         result = snapshot.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, print)
+    warnings += result.taken.warnings
     notes = history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
-    for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *result.taken.warnings, *notes):
+    for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *warnings, *notes):
         print(line)
     backup = result.taken.backup
     print(f"{backup.name}: {plural(backup.events, 'event')}; {plural(result.removed, 'old backup')} deleted")
-    return result.taken.warnings
+    return warnings
 
 
 def _export(vault: Vault, config: Config, metrics: Path) -> int:

@@ -31,6 +31,7 @@ __all__ = [
     "create_backup",
     "names",
     "read",
+    "recount",
     "require_key",
     "restore",
 ]
@@ -97,13 +98,21 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
     Left out is everything that was erased according to the place, the store or `erased`, before or after the backup.
     If pieces are damaged, all other events are restored before Damaged is raised.
     """
-    erased = erasures.record(hbase, (erased or Erasures()) | erasure_log.of_place(vault, backup.topology))
-    damage: list[Damaged] = []
+    erased = erasures.record(
+        hbase, (Erasures() if erased is None else erased) | erasure_log.of_place(vault, backup.topology)
+    )
+    damage, watch = list[Damaged](), erasures.Watch(hbase, erased)
+
+    def contents(table: str, show: str, part: Part) -> Iterator[bytes]:
+        """Like a shipper, a long restore drops what is erased meanwhile, in case it is killed before its end."""
+        for content in _contents(vault, part, damage):
+            new = watch.cached_new()
+            yield packed(list(without(new, table, show, unpacked(content)))).content if new else content
 
     def put(table: str, show: str, part: Part) -> Part:
         progress(f"restoring {show or table}: {plural(part.cells, 'cell')}")
-        if not erased:
-            pieces = _contents(vault, part, damage)
+        pieces = contents(table, show, part)
+        if not erased and table != "polls":
             put_all(hbase, table, (rows for content in pieces for rows in puts_of(content, PUT_CELLS)))
             return part
         digest = Digest()
@@ -112,7 +121,7 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
             digest.add(packed(cells))
             return cells
 
-        kept = batches(without(erased, table, show, cells_of(vault, part, damage)), PUT_CELLS)
+        kept = batches(without(erased, table, show, chain.from_iterable(map(unpacked, pieces))), PUT_CELLS)
         put_all(hbase, table, map(by_row, map(counted, kept)))
         return replace(part, cells=digest.cells, digest=digest.text())
 
@@ -131,18 +140,27 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
     return replace(backup, shows=shows, tables=tables, erased=erased)
 
 
-def cells_of(vault: Vault, part: Part, damage: list[Damaged] | None = None) -> Iterator[StoredCell]:
-    """The cells of a part. A damaged piece raises, or is skipped and added to `damage`."""
-    return chain.from_iterable(map(unpacked, _contents(vault, part, damage)))
+def recount(vault: Vault, restored: Backup, new: Erasures) -> Backup:
+    """The result of `restore`, with the numbers of events that remain after further erasures."""
+    erased = restored.erased | new
+    shows = {
+        show: replace(part, cells=sum(1 for _ in without(erased, "events", show, cells_of(vault, part))))
+        for show, part in restored.shows.items()
+    }
+    return replace(restored, shows=shows, erased=erased)
 
 
-def _contents(vault: Vault, part: Part, damage: list[Damaged] | None) -> Iterator[bytes]:
+def cells_of(vault: Vault, part: Part) -> Iterator[StoredCell]:
+    """The cells of a part. Raises Damaged."""
+    return chain.from_iterable(unpacked(vault.get(piece)) for piece in part.pieces)
+
+
+def _contents(vault: Vault, part: Part, damage: list[Damaged]) -> Iterator[bytes]:
+    """The pieces that can be read. The others are added to `damage`."""
     for piece in part.pieces:
         try:
             content = vault.get(piece)
         except Damaged as error:
-            if damage is None:
-                raise
             damage.append(error)
         else:
             yield content

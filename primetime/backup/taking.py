@@ -23,6 +23,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.progress import Progress
 from primetime.storage.classify import Rejected, select
 from primetime.storage.hbase import Hbase
+from primetime.storage.polls import in_hbase
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import digests, erasures, restored_shows
 from primetime.storage.tables.dead_letters import REPLAYED
@@ -88,6 +89,7 @@ class Run:
         self._last = last or Backup(new.topology, 0)
         self._pieces = Pieces(vault, new.topology, new.began_ms, self._last.checked, lock.renew)
         self._erased = self._last.erased | erasure_log.read(vault, new.topology) | erasures.read(hbase)
+        self._erased |= polls.revocations(in_hbase.read(hbase))
         self._has_loss = new.accepted_loss
         self._merged = SegmentRanges()
 

@@ -91,16 +91,13 @@ def remove(
             hbase.delete_rows(_EVENTS, some)
     if letters := [letter.letter.row() for letter in _letters(hbase, found.show)]:
         hbase.delete_rows(TABLE, letters)
-    if client and (keys := list(_keys(client, found.show))):
-        client.unlink(*keys)
     if postgres:
         progress(f"removing {found.show} from the warehouse")
-        _from_warehouse(postgres, found.show)
-        in_warehouse.remove_show(postgres, found.show)
+        from_warehouse(postgres, found.show)
         forget_file()
     in_hbase.remove_show(hbase, found.show)
     if client:
-        in_redis.remove_show(client, found.show)
+        from_redis(client, found.show)
     for path in found.reports:
         Path(path).unlink(missing_ok=True)
 
@@ -120,7 +117,13 @@ def _keys(client: redis.Redis, show: str) -> Iterator[str]:
         yield from map(str, client.scan_iter(pattern, count=1000))
 
 
-def _from_warehouse(postgres: psycopg.Connection[Any], show: str) -> None:
+def from_redis(client: redis.Redis, show: str) -> None:
+    if keys := list(_keys(client, show)):
+        client.unlink(*keys)
+    in_redis.remove_show(client, show)
+
+
+def from_warehouse(postgres: psycopg.Connection[Any], show: str) -> None:
     """Remove a show's partition like an old show's, without blocking readers, and refuse new events of it."""
     row = postgres.execute(
         "UPDATE shows SET dropped = coalesce(dropped, now()) WHERE show_id = %s RETURNING number", [show]
@@ -134,3 +137,4 @@ def _from_warehouse(postgres: psycopg.Connection[Any], show: str) -> None:
         postgres.execute(f"DROP TABLE IF EXISTS {partition}".encode())
     for table in ("odd", "rundown"):
         postgres.execute(f"DELETE FROM {table} WHERE show_id = %s".encode(), [show])
+    in_warehouse.remove_show(postgres, show)

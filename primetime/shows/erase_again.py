@@ -1,4 +1,4 @@
-"""Applies all known erasures to a store that is new, or has returned to an earlier state."""
+"""Applies all known erasures to a store that is new, has returned to an earlier state, or was written meanwhile."""
 
 from __future__ import annotations
 
@@ -8,15 +8,17 @@ from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.event import split_row_key
 from primetime.core.progress import Progress
 from primetime.core.waiting import pause
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
+from primetime.inventory.redis_client import client_of, translate_redis_errors
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.ledger import dead_letters
-from primetime.shows import erasure_records, forget_viewer
+from primetime.shows import delete, erasure_records, forget_counts, forget_viewer, retention
 from primetime.shows.delete import AT_ONCE
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.polls import erased_votes, in_hbase
@@ -34,14 +36,56 @@ def keeping_erasures(inventory: Inventory, progress: Progress) -> Iterator[None]
     with closing(hbase_of(inventory)) as hbase, suppress(HbaseUnavailable):  # the table may be what was lost
         erasure_records.add_local(inventory.topology, erasures.read(hbase))
     yield
-    if failures := erase_again(inventory, Erasures(), progress):
+    if failures := erase_again(inventory, Erasures(), progress)[1]:
         raise NotAsDeclared("; ".join(failures), hint="erased data may be back; repair that and run the command again")
 
 
-def erase_again(inventory: Inventory, erased: Erasures, progress: Progress) -> list[str]:
+@contextmanager
+def applying_new_erasures(inventory: Inventory, hbase: Hbase, progress: Progress) -> Iterator[None]:
+    """Around a command that copies stored data into a store: what is erased meanwhile is erased again at its end.
+
+    An erasure is recorded before it searches. So either this finds its record, or it finds all that was written.
+    """
+    watch = erasures.Watch(hbase)
+    try:
+        yield
+    except BaseException:
+        hbase.close()  # a call may have been interrupted
+        try:
+            _apply_new(inventory, hbase, watch, progress)
+        except NotAsDeclared as error:
+            notices.send(f"warning: {error}")
+        raise
+    _apply_new(inventory, hbase, watch, progress)
+
+
+def _apply_new(inventory: Inventory, hbase: Hbase, watch: erasures.Watch, progress: Progress) -> None:
+    """The warehouse keeps out forgotten viewers by itself."""
+    try:
+        if not (new := watch.new()):
+            return
+        progress("applying erasures that were made meanwhile")
+        from_hbase(hbase, new, inventory.topology.shows)
+        # Another command may have recorded an old deletion, of a name that is in use again.
+        shows = [show for show in new.shows.keys() - inventory.topology.shows if not retention.is_stored(hbase, show)]
+        if client := client_of(inventory):
+            with translate_redis_errors(), closing(client):
+                forget_counts.remove_ballots(client, new.viewers)
+                for show in shows:
+                    delete.from_redis(client, show)
+        if shows and inventory.topology.in_group("warehouse"):
+            with warehouse_of(inventory) as postgres:
+                for show in shows:
+                    delete.from_warehouse(postgres, show)
+    except PrimetimeError as error:
+        hint = "repeat each `forget` and `show delete` that ran beside this command"
+        raise NotAsDeclared(f"new erasures were not applied: {error.message}", hint) from error
+
+
+def erase_again(inventory: Inventory, erased: Erasures, progress: Progress) -> tuple[Erasures, list[str]]:
     """Record `erased` and all other known erasures in the store and the warehouse, and delete their data there.
 
-    Returns a sentence for each source or target that failed. Can be repeated after an interruption.
+    Returns them all, and a sentence for each source or target that failed. Can be repeated after an interruption.
     """
     topology = inventory.topology
     erasure_records.create_table(inventory)
@@ -51,7 +95,7 @@ def erase_again(inventory: Inventory, erased: Erasures, progress: Progress) -> l
         if topology.in_group("warehouse"):
             try:
                 with warehouse_of(inventory) as postgres:
-                    erased = erasures.record(hbase, _of_warehouse(postgres))
+                    erased |= erasures.record(hbase, _of_warehouse(postgres))
                     if viewers := _list_in_warehouse(postgres, erased.viewers):
                         forget_viewer.from_files(inventory, *viewers)
                         forget_viewer.from_warehouse(postgres, *viewers)
@@ -63,7 +107,7 @@ def erase_again(inventory: Inventory, erased: Erasures, progress: Progress) -> l
             pause(forgotten.PROPAGATION_S)
         progress("deleting erased events")
         from_hbase(hbase, erased, topology.shows)
-    return failures
+    return erased, failures
 
 
 def from_hbase(hbase: Hbase, erased: Erasures, declared: Collection[str] = ()) -> None:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
 from libcloud.common.types import LibcloudError
 
 from primetime.backup import erasure_log, manifest, snapshot
+from primetime.backup.known_places import OTHER_SETS, visible_set
 from primetime.backup.vault import Vault
 from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError
@@ -22,6 +24,13 @@ from primetime.storage.hbase import Hbase, admin
 from primetime.storage.tables import erasures, forgotten
 from primetime.storage.tables.erasures import Erasures
 from primetime.topology import Topology
+
+
+class Place(NamedTuple):
+    """`sets`: the names of the sets of backups that were taken to it (backup/known_places.py)."""
+
+    region: str
+    sets: frozenset[str] = frozenset()
 
 
 def create_table(inventory: Inventory) -> None:
@@ -39,19 +48,23 @@ def read_local(topology: Topology) -> Erasures:
 
 
 def add_local(topology: Topology, erased: Erasures) -> None:
-    if erased:
+    if erased or erased.tokens:
         file = _file(topology)
         file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         with file_lock.locked(file.with_suffix(".lock"), "recording an erasure", timeout_s=30):
             write_json(file, (read_local(topology) | erased).to_json())
 
 
-def known_places(topology: Topology, hbase: Hbase) -> dict[str, str]:
-    """The places that this store was backed up to or restored from, and the topology's: address → region."""
-    return erasures.places(hbase) | backup_places.declared(topology)
+def known_places(topology: Topology, hbase: Hbase | None) -> dict[str, Place]:
+    """The places that this store was backed up to or restored from, and the topology's, by address."""
+    declared = backup_places.declared(topology)
+    if hbase is None or not hbase.has_table(forgotten.TABLE):
+        return {address: Place(region) for address, region in declared.items()}
+    regions = erasures.places(hbase) | declared
+    return {address: Place(regions[address], frozenset(erasures.backup_sets(hbase, address))) for address in regions}
 
 
-def publish(topology: Topology, places: Mapping[str, str], erased: Erasures) -> tuple[list[str], list[str]]:
+def publish(topology: Topology, places: Mapping[str, Place], erased: Erasures) -> tuple[list[str], list[str]]:
     """Write erasures to this machine and the places. Return what the places still hold, and the failures."""
     add_local(topology, erased)
     remains = []
@@ -62,6 +75,8 @@ def publish(topology: Topology, places: Mapping[str, str], erased: Erasures) -> 
             days = f", and {plural(newest.keep_days, 'day')} after the next one" if newest.keep_days else ""
             until = f"{plural(newest.keep, 'more backup')} exist{days}" if newest.keep else "`backup` prunes them"
             remains.append(f"backups in {address}: encrypted, and left out by every restore; until {until}")
+        if places[address].sets - {visible_set(vault.place, topology.name)}:
+            raise PrimetimeError(OTHER_SETS)
 
     failures = _in_each(topology, places, write)
     hint = f"run this command again, or {topology.command('backup', 'retire', '--to', 'PLACE')} if the place is gone"
@@ -70,7 +85,7 @@ def publish(topology: Topology, places: Mapping[str, str], erased: Erasures) -> 
     ]
 
 
-def gather(topology: Topology, places: Mapping[str, str]) -> tuple[Erasures, list[str]]:
+def gather(topology: Topology, places: Mapping[str, Place]) -> tuple[Erasures, list[str]]:
     """Return the erasures that this machine and the places know, and the failures."""
     erased = read_local(topology)
 
@@ -82,12 +97,12 @@ def gather(topology: Topology, places: Mapping[str, str]) -> tuple[Erasures, lis
     return erased, [f"erasures were not read from {failure}" for failure in failures]
 
 
-def _in_each(topology: Topology, places: Mapping[str, str], action: Callable[[str, Vault], None]) -> list[str]:
+def _in_each(topology: Topology, places: Mapping[str, Place], action: Callable[[str, Vault], None]) -> list[str]:
     """Call `action` for each place, and return `address: reason` for those that fail."""
     failures = []
-    for address, region in places.items():
+    for address, place in places.items():
         try:
-            vault = backup_places.vault_of(topology, address, region)
+            vault = backup_places.vault_of(topology, address, place.region)
             # An empty folder may be a disk that is not mounted, or a path of another machine.
             if address not in backup_places.declared(topology) and not manifest.names(vault, topology.name):
                 raise PrimetimeError(f"this machine sees no backups of {topology.name} there")

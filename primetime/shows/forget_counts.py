@@ -34,9 +34,6 @@ class LiveCounts:
 
     def __init__(self, client: redis.Redis, collectors: reconcile.Collectors) -> None:
         self._client = client
-        self._script = client.register_script(
-            resources.files("primetime.storage.counts").joinpath("subtract.lua").read_text()
-        )
         self._since_ms = min((spool.at_ms for spool in collectors.survey({})), default=reconcile.NEVER_MS)
         self._pending = Pending(collectors.pending(read_positions(client)))
 
@@ -60,12 +57,7 @@ class LiveCounts:
             }
             for (show, viewer), own in by_viewer.items()
         )
-        for first in range(0, len(requests), AT_ONCE):
-            pipe = self._client.pipeline(transaction=False)
-            for request in requests[first : first + AT_ONCE]:
-                self._script(args=[orjson.dumps(request)], client=pipe)
-            if not all(pipe.execute()):
-                raise PrimetimeError("another command is reconciling the counts", hint="run this one again after it")
+        _send(self._client, requests)
 
     def finish(self, viewers: Collection[str], listed: Forgotten) -> None:
         """Call it when HBase no longer has events of these viewers."""
@@ -88,6 +80,23 @@ def find_ballots(client: redis.Redis, viewers: Collection[str]) -> Iterator[tupl
         for first in range(0, len(names), AT_ONCE):
             some = names[first : first + AT_ONCE]
             yield from ((str(key), name) for name, ballot in zip(some, client.hmget(key, some), strict=True) if ballot)
+
+
+def remove_ballots(client: redis.Redis, listed: Forgotten) -> None:
+    """Remove the ballots of viewers of whom only the hashes are known. It reads the name of every voter."""
+    for key in client.scan_iter("vote:*", count=AT_ONCE) if listed.hashes else ():
+        voters = (str(name) for name, _ in client.hscan_iter(key, count=AT_ONCE))
+        _send(client, [{"viewer": name, "ballots": [key]} for name in voters if listed.hash(name) in listed.hashes])
+
+
+def _send(client: redis.Redis, requests: Sequence[dict[str, Any]]) -> None:
+    script = client.register_script(resources.files("primetime.storage.counts").joinpath("subtract.lua").read_text())
+    for first in range(0, len(requests), AT_ONCE):
+        pipe = client.pipeline(transaction=False)
+        for request in requests[first : first + AT_ONCE]:
+            script(args=[orjson.dumps(request)], client=pipe)
+        if not all(pipe.execute()):
+            raise PrimetimeError("another command is reconciling the counts", hint="run this one again after it")
 
 
 def _parsed(events: Sequence[StoredEvent]) -> Iterator[tuple[StoredEvent, dict[str, Any]]]:

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import closing
 from functools import cache
+from itertools import islice
 
 from primetime.archive import shows
 from primetime.archive.hadoop import Shell, through
+from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Destination
-from primetime.core.errors import UsageError
+from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.progress import Reporter
 from primetime.inventory.answering import answering
 from primetime.inventory.hbase_client import hbase_of
@@ -20,6 +23,7 @@ from primetime.storage.tables.events import received_events
 from primetime.storage.tables.forgotten import viewer_of
 from primetime.storage.tables.ledger import DONE, everything
 
+BATCH = 10_000
 # The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
 # because that configuration sends warnings to standard output, between the bytes of a file.
 FS_SHELL = (
@@ -33,11 +37,12 @@ def archive_show(
     inventory: Inventory, show: str, to: Destination, accept_loss: bool, dry: bool, reporter: Reporter
 ) -> tuple[shows.Written, list[str]]:
     """Write a show's files. A `dry` run writes none, and also returns those that would lose events."""
-    listed = cache(lambda: erasures.read(hbase_of(inventory)))  # late, so that it explains all missing events
     losing = list[str]()
-    with reporter.stage("archive"):
-        written = shows.write(
-            received_events(lambda: hbase_of(inventory), show),
+
+    def write(watch: erasures.Watch) -> shows.Written:
+        listed = cache(lambda: watch.known | watch.new())  # late, so that it explains all missing events
+        return shows.write(
+            _unerased_events(inventory, show, watch),
             show,
             to,
             reporter.progress,
@@ -45,7 +50,24 @@ def archive_show(
             accept_loss=accept_loss,
             preview=losing.append if dry else None,
         )
-    return written, losing
+
+    with reporter.stage("archive"), closing(hbase_of(inventory)) as hbase, writing_to(to):
+        while True:
+            written = write(watch := erasures.Watch(hbase))
+            if dry or not watch.new().viewers.hashes:
+                return written, losing
+            reporter.progress("archiving again, without viewers who were forgotten meanwhile")
+
+
+def _unerased_events(inventory: Inventory, show: str, watch: erasures.Watch) -> Iterator[tuple[bytes, int]]:
+    """A show's events, without those that a running `forget` has yet to delete. Raises if the show is deleted."""
+    events = iter(received_events(lambda: hbase_of(inventory), show))
+    while batch := list(islice(events, BATCH)):
+        for erased in filter(None, (watch.known, watch.cached_new())):
+            batch = [pair for pair in batch if not erased.has_event(show, *pair)]
+        yield from batch
+    if show in watch.new().shows:
+        raise NotAsDeclared(f"{show} was deleted while it was read", hint="archive a show before you delete it")
 
 
 def send_show(inventory: Inventory, show: str, stream: str, region: str | None, reporter: Reporter) -> int:
@@ -54,8 +76,8 @@ def send_show(inventory: Inventory, show: str, stream: str, region: str | None, 
     from primetime.drivers.aws.kinesis import StreamsDriver
 
     region = region or next((flow.region for flow in inventory.topology.flows if flow.stream == stream), None)
-    with reporter.stage("archive"):
-        events = (event for event, _ in received_events(lambda: hbase_of(inventory), show))
+    with reporter.stage("archive"), closing(hbase_of(inventory)) as hbase:
+        events = (event for event, _ in _unerased_events(inventory, show, erasures.Watch(hbase)))
         return streams.send(events, Stream(stream, lambda: StreamsDriver(region=region)), reporter.progress)
 
 

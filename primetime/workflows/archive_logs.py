@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from itertools import groupby
 
 from primetime.archive import logs
+from primetime.archive.known_folders import writing_to
 from primetime.archive.logs import Entry
 from primetime.archive.places import Destination
 from primetime.core import ssh
@@ -48,7 +49,7 @@ def archive_logs(inventory: Inventory, start: str | None, to: Destination, repor
         asked = {node.name: (node.name, None) for node in inventory.topology.nodes}
     files = new = lines = 0
     unread: dict[str, str] = {}
-    with reporter.stage("archive"):
+    with reporter.stage("archive"), writing_to(to):
         for host, (node, of_hosts) in asked.items():
             if node in inventory.down:
                 unread[host] = f"it {inventory.down[node]}"

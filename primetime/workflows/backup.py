@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from primetime.archive.known_folders import writing_to
 from primetime.archive.places import open_destination
-from primetime.backup import drills, manifest, snapshot
+from primetime.backup import drills, known_places, manifest, snapshot
 from primetime.backup import history as history_copy
 from primetime.backup.completeness import has_every_show
 from primetime.backup.pruning import KEEP, KEEP_DAYS, Retention
@@ -23,6 +24,7 @@ from primetime.inventory import backup_places, history
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.inventory.protection import confirm_risk
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.shows import erasure_records
 from primetime.storage.tables import erasures
@@ -53,18 +55,21 @@ def back_up(
     reporter: Reporter = SILENT,
 ) -> snapshot.Result:
     """Take a backup, and delete expired ones. The retention defaults to the topology's."""
-    open_destination(address, region)  # a wrong address is reported before a cluster that is down
+    place = open_destination(address, region)  # a wrong address is reported before a cluster that is down
     inventory = live(topology)
-    vault, began = _writable_vault(topology, address, region, reporter), time.time()
+    retire = topology.command("backup", "retire", "--to", address)
+    on_empty = partial(confirm_risk, topology, hint=f"mount its disk; if those backups are gone, run {retire}")
     warehouse = partial(warehouse_of, inventory) if topology.in_group("warehouse") else None
     options = Options(full, accept_loss, warehouse)
-    new = manifest.Backup(topology.name, int(began * 1000), secrets=tuple(secrets.declared(topology)))
+    new = manifest.Backup(topology.name, int(time.time() * 1000), secrets=tuple(secrets.declared(topology)))
     with changing(topology, "backup"), reporter.stage("backup"), closing(hbase_of(inventory)) as hbase:
         erasure_records.create_table(inventory)
-        erasures.add_place(hbase, address, region)
-        result = snapshot.back_up(
-            hbase, vault, new, _retention(topology, address, keep, keep_days), options, reporter.progress
-        )
+        known_places.check(hbase, place, topology.name, address, on_empty)
+        vault = _writable_vault(topology, address, region, reporter)
+        with known_places.recording(hbase, place, topology.name, address, region), writing_to(place):
+            result = snapshot.back_up(
+                hbase, vault, new, _retention(topology, address, keep, keep_days), options, reporter.progress
+            )
         for warning in history_copy.add(vault, topology.name, lambda known: history.read(topology, known=known)):
             reporter.print(f"warning: {warning}")
     export_drill(inventory, drills.tested_s(vault, topology.name))

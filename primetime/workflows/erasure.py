@@ -34,7 +34,7 @@ class Stores(NamedTuple):
 class Outcome:
     """`places`: the known backup places. `failures` are of steps, and `checks` are of the resulting state."""
 
-    places: Mapping[str, str]
+    places: Mapping[str, erasure_records.Place]
     remains: list[str]
     failures: list[str]
     checks: list[Verdict] = field(default_factory=list)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -20,6 +20,7 @@ from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.report import Report
 from primetime.ledger.segment_status import UNCERTAIN, Problem
 from primetime.rolespec.settings import value
+from primetime.shows.erase_again import applying_new_erasures
 from primetime.storage.hbase import Hbase, admin
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import evidence
@@ -86,7 +87,8 @@ def reconcile_counts(
             create_evidence(inventory, hbase)
         spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
         shows = [show] if show else sorted(known)
-        with reporter.stage("reconcile"):
+        erasing = applying_new_erasures(inventory, hbase, reporter.progress) if apply else nullcontext()
+        with reporter.stage("reconcile"), erasing:
             return reconcile(hbase, client, spools, shows, whole=not show, apply=apply, progress=reporter.progress)
 
 
@@ -116,7 +118,11 @@ def dead_letter_limit(topology: Topology) -> int:
 
 
 def replay_dead_letters(topology: Topology, selection: str = "", reporter: Reporter = SILENT) -> dead_letters.Replay:
-    with changing(topology, "ledger deadletters replay"), _connected(topology, "redis") as (inventory, hbase):
+    with (
+        changing(topology, "ledger deadletters replay"),
+        _connected(topology, "redis") as (inventory, hbase),
+        applying_new_erasures(inventory, hbase, reporter.progress),
+    ):
         return dead_letters.replay(hbase, client_of(inventory), selection, reporter.progress)
 
 

@@ -166,7 +166,10 @@ def revoke_tokens(inventory: Inventory, show: str) -> int:
     with changing(inventory.topology, "poll token"), _stores(inventory, show, PATIENT_S) as stores:
         if not stores.records:
             series.require_show(inventory.topology, show)
-        return read_tokens.revoke_all(stores)
+        try:
+            return read_tokens.revoke_all(stores)
+        finally:  # also while HBase is lost, which a restore will follow
+            read_tokens.keep_out_of_restores(inventory.topology, stores)
 
 
 def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:

@@ -13,6 +13,7 @@ from primetime.backup import drills, erasure_log, imported, manifest, polls, sna
 from primetime.backup.cells import StoredCell
 from primetime.backup.completeness import has_every_show
 from primetime.backup.erased_cells import without
+from primetime.backup.known_places import visible_set
 from primetime.backup.vault import Vault
 from primetime.converge.facts import unchanged
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
@@ -29,7 +30,10 @@ from primetime.inventory.warehouse_client import warehouse_of
 from primetime.ledger import after_restore, spool_survey
 from primetime.machines.doctor import prerequisites
 from primetime.shows import erasure_records
-from primetime.shows.erase_again import erase_again
+from primetime.shows.erase_again import applying_new_erasures, erase_again
+from primetime.storage.hbase import Hbase
+from primetime.storage.polls import in_hbase
+from primetime.storage.polls.records import parse_tokens
 from primetime.storage.tables import erasures
 from primetime.topology import Topology, load
 from primetime.workflows.backup import export_drill
@@ -91,19 +95,24 @@ def restore(
     with changing(topology, "restore", overrides) as change:
         inventory = live(topology)
         with reporter.stage("erase"):
-            failures = erase_again(inventory, erasure_log.of_place(vault, topology.name), reporter.progress)
+            erased, failures = erase_again(inventory, erasure_log.of_place(vault, topology.name), reporter.progress)
         with reporter.stage("restore"), closing(hbase_of(inventory)) as hbase:
-            erasures.add_place(hbase, address, region)
+            erasures.add_place(hbase, address, region, visible_set(vault.place, topology.name))
             create_evidence(inventory, hbase)
             if any(map(polls.source, backup.tables)):
                 upgrade_tables(hbase)
-            restored = snapshot.restore(hbase, vault, backup, reporter.progress)
-            ledger = snapshot.cells_of(vault, backup.tables["ledger"])
-            if after_restore.correct(hbase, ledger, backup.name, time.time_ns() // 1_000_000):
-                failures += _restart_shippers(inventory)
-            after_restore.record_digests(hbase, vault, restored)
-            failures += after_restore.unreadable_events(hbase, restored, reporter.progress)
-        failures += _restore_warehouse(inventory, vault, restored, reporter)
+            tokens = parse_tokens(in_hbase.read(hbase))
+            with applying_new_erasures(inventory, hbase, reporter.progress):
+                restored = snapshot.restore(hbase, vault, backup, reporter.progress, erased)
+                ledger = snapshot.cells_of(vault, backup.tables["ledger"])
+                if after_restore.correct(hbase, ledger, backup.name, time.time_ns() // 1_000_000):
+                    failures += _restart_shippers(inventory)
+                failures += _restore_warehouse(inventory, vault, restored, reporter)
+            restored, unreadable = _read_back(hbase, vault, restored, reporter)
+            failures += unreadable
+            for show in sorted({show for _, show in parse_tokens(in_hbase.read(hbase)).items() - tokens.items()}):
+                revoke = topology.command("poll", "token", show, "--revoke")
+                reporter.print(f"read tokens of {show} are valid again: to end them, run {revoke}")
         change.exit_code = NotAsDeclared.exit_code if failures else 0
     is_newest = backup.name == snapshot.names(vault, topology.name)[-1]
     return Restored(backup.name, restored.events, backup.events - restored.events, failures, is_newest)
@@ -162,6 +171,18 @@ def _may_lack(later: snapshot.Backup, earlier: snapshot.Backup) -> bool:
     if later.version > 1:
         return later.accepted_loss
     return any(show not in later.shows or later.shows[show].cells < part.cells for show, part in earlier.shows.items())
+
+
+def _read_back(
+    hbase: Hbase, vault: Vault, restored: snapshot.Backup, reporter: Reporter
+) -> tuple[snapshot.Backup, list[str]]:
+    """Return what remains of the restored events, and the failures. An event that was erased meanwhile is no loss."""
+    while True:
+        after_restore.record_digests(hbase, vault, restored)
+        failures = after_restore.unreadable_events(hbase, restored, reporter.progress)
+        if not (new := erasures.read(hbase).since(restored.erased)):
+            return restored, failures
+        restored = snapshot.recount(vault, restored, new)
 
 
 def _restart_shippers(inventory: Inventory) -> list[str]:

@@ -94,10 +94,15 @@ def refill(
 ) -> Refilled:
     """Add missing events to one show, or to all recent shows that lack some."""
     from primetime.ledger.warehouse import check, rebuild
+    from primetime.shows.erase_again import applying_new_erasures
 
     connect = partial(hbase_of, inventory)
     added, is_complete = {}, True
-    with closing(connect()) as hbase, warehouse_of(inventory) as postgres:
+    with (
+        closing(connect()) as hbase,
+        applying_new_erasures(inventory, hbase, reporter.progress),
+        warehouse_of(inventory) as postgres,
+    ):
         shows, older = [show or ""], list[str]()
         if not show:
             settings = from_data(settings_classes()["warehouse"], overrides(["warehouse"], inventory.topology.settings))

@@ -16,6 +16,7 @@ from primetime.archive.databases.copying import Copied, copy
 from primetime.archive.databases.mysql import MysqlTable
 from primetime.archive.databases.postgresql import postgresql
 from primetime.archive.databases.table import Row, Table
+from primetime.archive.known_folders import writing_to
 from primetime.archive.places import open_destination
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
@@ -44,7 +45,7 @@ def export_file(
     format_ = "csv" if as_csv else "parquet"
     to = open_destination(place, region, lambda: hadoop_of(inventory))
     name = f"{show}.csv" if as_csv else f"show_id={show}/events.parquet"
-    with reporter.stage("export"):
+    with reporter.stage("export"), writing_to(to):
         try:
             content = job_output(inventory, "export", show, "--format", format_)
         except PrimetimeError as error:

@@ -23,6 +23,17 @@ from tests.support.hbase.memory_hbase import RECEIVED_MS, ReadHbase
 TOPOLOGY, SHOWS = "t", ("quiz-20261114", "quiz-20261121")
 KEY = urlsafe_b64encode(bytes(range(32))).decode()
 SOURCE = "S-w00"
+STORE_TOPOLOGY = f"""\
+name: {TOPOLOGY}
+provider: nspawn
+image: bookworm
+shows: [{SHOWS[1]}]
+groups:
+  store:
+    roles: [zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift]
+    count: 1
+    memory_mb: 2816
+"""
 _numbers = count(1)  # of events and segments, and the milliseconds of the clock
 
 

@@ -1,25 +1,6 @@
 """Keeps unit tests away from this machine's real state."""
 
-from collections.abc import Iterator
-
-import pytest
-
-from primetime.core import file_lock
-from primetime.drivers.nspawn import leftovers, network, state
-from primetime.drivers.vagrant import containers
-from primetime.machines import background
+from tests.support.hosts.no_local_hosts import no_local_hosts
 from tests.support.suite.empty_home import module_home, pytest_make_collect_report
 
-__all__ = ["module_home", "pytest_make_collect_report"]
-
-
-@pytest.fixture(scope="module")
-def no_local_hosts(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Empty folders instead of /var/lib/primetime, /run/primetime and LXC's, for code that looks for local hosts."""
-    root = tmp_path_factory.mktemp("machine")
-    with pytest.MonkeyPatch.context() as patch:
-        for module in (background, file_lock, leftovers, network, state):
-            for name in {"STATE", "RUN"} & vars(module).keys():
-                patch.setattr(module, name, root / name.lower())
-        patch.setattr(containers, "folder", lambda: root / "lxc")
-        yield
+__all__ = ["module_home", "no_local_hosts", "pytest_make_collect_report"]

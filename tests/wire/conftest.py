@@ -8,9 +8,19 @@ from tests.support.aws.account import account
 from tests.support.aws.moto_server import Moto, moto, running
 from tests.support.aws.show_day import small_bundle
 from tests.support.hbase.hdfs_machine import machine
+from tests.support.hosts.no_local_hosts import no_local_hosts
 from tests.support.suite.empty_home import module_home, pytest_make_collect_report
 
-__all__ = ["account", "machine", "module_home", "moto", "moto_server", "pytest_make_collect_report", "small_bundle"]
+__all__ = [
+    "account",
+    "machine",
+    "module_home",
+    "moto",
+    "moto_server",
+    "no_local_hosts",
+    "pytest_make_collect_report",
+    "small_bundle",
+]
 
 
 @pytest.fixture(scope="module")

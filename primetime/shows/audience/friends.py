@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from primetime.backup.imported import drop_forgotten_friends
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.shows import csv_files
@@ -78,12 +79,7 @@ def store(postgres: psycopg.Connection[Any], pairs: list[Pair], allow_fewer: boo
         with cursor.copy("COPY friends FROM STDIN") as copy:
             for pair in pairs:
                 copy.write_row(pair)
-        forgotten = cursor.execute(
-            "DELETE FROM friends WHERE EXISTS (SELECT FROM forgotten) AND ("
-            "lane.viewer_hash(viewer) IN (SELECT hash FROM forgotten) OR "
-            "lane.viewer_hash(friend) IN (SELECT hash FROM forgotten))"
-        ).rowcount
-    return len(pairs) - forgotten
+        return len(pairs) - drop_forgotten_friends(cursor)
 
 
 def _score(cells: list[str]) -> int:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import secrets
 from hashlib import sha256
 
-from primetime.core import identity
+from primetime.core import identity, notices
 from primetime.core.errors import NotAsDeclared
-from primetime.shows.polls.stores import Stores
+from primetime.shows.polls.stores import HBASE, Stores
 from primetime.storage.polls.records import REVOKED, TOKEN, parse_tokens, record
+from primetime.topology import Topology
 
 
 def create(stores: Stores) -> str:
@@ -26,3 +27,14 @@ def revoke_all(stores: Stores) -> int:
     for store, cause in stores.failures.items():
         raise NotAsDeclared(f"{store} may still have a valid token: {cause}", hint="run this again when it is back")
     return len(digests)
+
+
+def keep_out_of_restores(topology: Topology, stores: Stores) -> None:
+    """Record the revocations like erasures, on this machine and with the backups. Warns of a place that lacks them."""
+    from primetime.backup.polls import revocations  # imported late: other actions on polls must start quickly
+    from primetime.shows import erasure_records
+
+    if (revoked := revocations(stores.records)).tokens:
+        hbase = None if HBASE in stores.failures else stores.hbase
+        for failure in erasure_records.publish(topology, erasure_records.known_places(topology, hbase), revoked)[1]:
+            notices.send(f"warning: the revocation is {failure}")

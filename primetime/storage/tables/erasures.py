@@ -17,16 +17,24 @@ from primetime.storage.tables.forgotten import SALT, TABLE, VIEWER, Forgotten, v
 
 SHOW = b"show:"  # prefix of a deleted show's row
 PLACE = b"backups:"  # prefix of a backup place's row
+SETS = b"sets:"  # prefix of the row with a place's sets of backups (backup/known_places.py)
+FIRST_SET = "first"
+WATCH_S = 5.0  # well below the time that `forget` waits for the shippers
 
 
 @dataclass(frozen=True)
 class Erasures:
-    """`shows`: name → epoch ms. Events received until then are erased, so the name can be used again."""
+    """`shows`: name → epoch ms. Events received until then are erased, so the name can be used again.
+
+    `tokens`: the digests of revoked read tokens. The store has them among the records of polls, not in this table.
+    """
 
     viewers: Forgotten = field(default_factory=Forgotten)
     shows: Mapping[str, int] = field(default_factory=dict)
+    tokens: frozenset[str] = frozenset()
 
     def __bool__(self) -> bool:
+        """Whether any events are erased."""
         return bool(self.viewers.hashes or self.shows)
 
     def __or__(self, other: Erasures) -> Erasures:
@@ -38,7 +46,13 @@ class Erasures:
             )
         viewers = Forgotten(salts.pop() if salts else b"", self.viewers.hashes | other.viewers.hashes)
         names = {*self.shows, *other.shows}
-        return Erasures(viewers, {name: max(self.shows.get(name, 0), other.shows.get(name, 0)) for name in names})
+        shows = {name: max(self.shows.get(name, 0), other.shows.get(name, 0)) for name in names}
+        return Erasures(viewers, shows, self.tokens | other.tokens)
+
+    def since(self, earlier: Erasures) -> Erasures:
+        """The viewers and the deletions of shows that `earlier` lacks."""
+        shows = {show: until_ms for show, until_ms in self.shows.items() if until_ms > earlier.shows.get(show, -1)}
+        return Erasures(Forgotten(self.viewers.salt, self.viewers.hashes - earlier.viewers.hashes), shows)
 
     def has_viewer(self, viewer: str | None) -> bool:
         return viewer is not None and self.viewers.hash(viewer) in self.viewers.hashes
@@ -56,11 +70,33 @@ class Erasures:
 
     def to_json(self) -> dict[str, Any]:
         hashes = sorted(digest.hex() for digest in self.viewers.hashes)
-        return {"salt": self.viewers.salt.decode(), "viewers": hashes, "shows": dict(sorted(self.shows.items()))}
+        plain = {"salt": self.viewers.salt.decode(), "viewers": hashes, "shows": dict(sorted(self.shows.items()))}
+        return {**plain, "tokens": sorted(self.tokens)} if self.tokens else plain
+
+
+class Watch:
+    """Follows the store's erasures while a command copies events. A store of version 0.1.0 has none."""
+
+    def __init__(self, hbase: Hbase, known: Erasures | None = None) -> None:
+        self._hbase, self._read_at, self._new = hbase, time.monotonic(), Erasures()
+        self.known = self._read() if known is None else known
+
+    def new(self) -> Erasures:
+        """Read the erasures that were recorded since the start."""
+        self._read_at, self._new = time.monotonic(), self._read().since(self.known)
+        return self._new
+
+    def cached_new(self) -> Erasures:
+        """Like `new`, but up to WATCH_S old."""
+        return self._new if time.monotonic() - self._read_at < WATCH_S else self.new()
+
+    def _read(self) -> Erasures:
+        return read(self._hbase) if self._hbase.has_table(TABLE) else Erasures()
 
 
 def from_json(plain: Mapping[str, Any]) -> Erasures:
-    return Erasures(Forgotten(plain["salt"].encode(), frozenset(map(bytes.fromhex, plain["viewers"]))), plain["shows"])
+    viewers = Forgotten(plain["salt"].encode(), frozenset(map(bytes.fromhex, plain["viewers"])))
+    return Erasures(viewers, plain["shows"], frozenset(plain.get("tokens", ())))
 
 
 def is_of_show(event: bytes, show: str) -> bool:
@@ -111,10 +147,26 @@ def places(hbase: Hbase) -> dict[str, str]:
     return {row.removeprefix(PLACE).decode(): region.decode() for row, _, region, _ in cells}
 
 
-def add_place(hbase: Hbase, address: str, region: str) -> None:
+def backup_sets(hbase: Hbase, address: str) -> set[str]:
+    """The sets of completed backups in a place. Versions before 0.5.0 recorded only the place, which has one."""
+    if address not in places(hbase):
+        return set()
+    return set(hbase.get(TABLE, SETS + address.encode()).get(b"names", FIRST_SET.encode()).decode().split())
+
+
+def add_place(hbase: Hbase, address: str, region: str, backup_set: str | None = None) -> None:
+    row, sets = SETS + address.encode(), backup_sets(hbase, address) | ({backup_set} if backup_set else set())
+    if hbase.get(TABLE, row).get(b"names") != (names := " ".join(sorted(sets)).encode()):
+        overwrite(hbase, row, b"names", names)
     if places(hbase).get(address) != region:
         hbase.put(TABLE, {PLACE + address.encode(): [(b"region", region.encode(), time.time_ns() // 1_000_000)]})
 
 
 def remove_place(hbase: Hbase, address: str) -> None:
     hbase.delete(TABLE, PLACE + address.encode())
+
+
+def overwrite(hbase: Hbase, row: bytes, qualifier: bytes, value: bytes) -> None:
+    """Write a cell of this table, also if a machine with a later clock has written the row before."""
+    last_ms = max((at_ms for *_, at_ms in hbase.scan(TABLE, row, row + b"\0")), default=0)
+    hbase.put(TABLE, {row: [(qualifier, value, max(time.time_ns() // 1_000_000, last_ms + 1))]})

@@ -6,11 +6,11 @@ A restore that fails leaves no trace in the ledger. These rows tell the next bac
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from primetime.storage.hbase import Hbase
+from primetime.storage.tables.erasures import overwrite
 from primetime.storage.tables.forgotten import TABLE
 
 _PREFIX, _WRITING = b"restored:", b"writing"
@@ -37,6 +37,4 @@ def _new_version() -> bytes:
 
 
 def _mark(hbase: Hbase, show: str, value: bytes) -> None:
-    row = _PREFIX + show.encode()
-    last_ms = max((at_ms for *_, at_ms in hbase.scan(TABLE, row, row + b"\0")), default=0)  # maybe of another clock
-    hbase.put(TABLE, {row: [(b"version", value, max(time.time_ns() // 1_000_000, last_ms + 1))]})
+    overwrite(hbase, _PREFIX + show.encode(), b"version", value)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import json
+import shutil
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
@@ -12,30 +13,23 @@ import pytest
 
 from primetime.backup import drills
 from primetime.cli import _parser, backup, restore
+from primetime.core import notices
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared
+from primetime.core.refusals import DataProtected
 from primetime.inventory import backup_places
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.shows import erase_again, erasure_records
-from primetime.storage.hbase import admin
+from primetime.storage.hbase import HbaseUnavailable, admin
+from primetime.storage.polls import in_hbase
+from primetime.storage.polls.records import parse_tokens
 from primetime.storage.tables import erasures
 from primetime.topology import load
 from primetime.workflows import backup as backing_up
+from primetime.workflows import erasure, polls
 from primetime.workflows import restore as restoring
 from tests.support.archived_show import quiet
-from tests.support.backups import SHOWS, TOPOLOGY, Store
-
-TEXT = f"""\
-name: {TOPOLOGY}
-provider: nspawn
-image: bookworm
-shows: [{SHOWS[1]}]
-groups:
-  store:
-    roles: [zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift]
-    count: 1
-    memory_mb: 2816
-"""
+from tests.support.backups import SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store
 
 
 class Cluster:
@@ -43,7 +37,7 @@ class Cluster:
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> None:
         self.file, self.place, self.store, self._capfd = folder / "t.yml", str(folder / "backups"), Store(), capfd
-        self.file.write_text(TEXT)
+        self.file.write_text(STORE_TOPOLOGY)
         monkeypatch.setenv("PRIMETIME_HOME", str(folder / "home"))
         located = {"store-1": HostAccess("127.0.0.1", "", "", "")}
         self.inventory = Inventory(load(str(self.file)), located, "127.0.0.0/24", ())
@@ -52,6 +46,8 @@ class Cluster:
             monkeypatch.setattr(module, "hbase_of", lambda _: self.store)
         for module in (backing_up, restoring):
             monkeypatch.setattr(module, "live", lambda _: self.inventory)
+        self.warnings = []
+        monkeypatch.setattr(notices, "send", self.warnings.append)
         for show in SHOWS:
             self.store.ship(show, "anna", "ben")
 
@@ -105,6 +101,64 @@ def test_erasures_survive_a_return_to_an_earlier_store(cluster: Cluster) -> None
     with erase_again.keeping_erasures(cluster.inventory, quiet):
         cluster.store = earlier
     assert (len(left), earlier.events()) == (1, left)
+
+
+def failures_of_an_erasure(cluster):
+    return erasure.start(cluster.inventory, cluster.store, erasures.Erasures(shows={"old": 1})).failures
+
+
+@pytest.mark.parametrize("is_of_0_4_0", [False, True])
+def test_a_backup_beside_an_unmounted_disk_warns_and_does_not_satisfy_an_erasure(cluster, tmp_path, is_of_0_4_0):
+    cluster.run("backup")
+    if is_of_0_4_0:
+        cluster.store.delete("forgotten", erasures.SETS + cluster.place.encode())
+    assert failures_of_an_erasure(cluster) == cluster.warnings == []
+    Path(cluster.place).rename(tmp_path / "disk")
+    for warning in ("and has none now: mount its disk", "also had other backups"):
+        assert cluster.run("backup")["exit"] == 0 and warning in cluster.warnings.pop()
+        assert "not mounted" in failures_of_an_erasure(cluster)[0]
+    Path(cluster.place).rename(tmp_path / "hidden")
+    (tmp_path / "disk").rename(cluster.place)
+    assert failures_of_an_erasure(cluster)  # the hidden backups have the data too
+    cluster.run("backup", "retire")
+    cluster.run("backup")
+    assert failures_of_an_erasure(cluster) == cluster.warnings == []
+
+
+def test_with_protected_data_an_emptied_place_is_refused_but_not_one_whose_first_backup_failed(cluster):
+    cluster.file.write_text(f"{STORE_TOPOLOGY}protect_data: true")
+    cluster.store.before_scan = lambda table: setattr(cluster.store, "failures", table == "ledger")
+    with pytest.raises(HbaseUnavailable):
+        cluster.run("backup")
+    cluster.store.before_scan = quiet
+    cluster.run("backup")
+    shutil.rmtree(cluster.place)
+    with pytest.raises(DataProtected, match="backup retire"):
+        cluster.run("backup")
+    assert not Path(cluster.place).exists()
+    cluster.store = Store()  # only this machine knows the place now
+    cluster.run("backup")
+    assert "check that its disk is mounted" in cluster.warnings.pop()
+
+
+@pytest.mark.usefixtures("no_local_hosts")
+@pytest.mark.parametrize("witness", ["the place", "this machine", "a later backup"])
+def test_a_restore_brings_back_a_valid_read_token_but_no_revoked_one(cluster, monkeypatch, tmp_path, witness):
+    monkeypatch.setattr(polls, "_connect", lambda *_: cluster.store)
+    for module in (polls, restoring):
+        monkeypatch.setattr(module, "upgrade_tables", quiet)
+    in_hbase.add(cluster.store, {f"{SHOWS[0]}::token-{'a' * 64}": "{}"})
+    polls.create_token(cluster.inventory, SHOWS[1])
+    first = cluster.run("backup")["name"]
+    assert polls.revoke_tokens(cluster.inventory, SHOWS[1]) == 1
+    for name, folder in (("the place", "backups"), ("this machine", "home")):
+        if name != witness:
+            shutil.rmtree(tmp_path / folder / "erasures")
+    if witness == "a later backup":
+        cluster.run("backup")
+    cluster.store = Store()
+    assert cluster.run("restore", "--at", first)["exit"] == 0
+    assert parse_tokens(in_hbase.read(cluster.store)) == {"a" * 64: SHOWS[0]}
 
 
 class LeakyStore(Store):

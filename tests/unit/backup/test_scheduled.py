@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import time
 from pathlib import Path
 
@@ -73,3 +74,10 @@ def test_a_host_leaves_the_backup_to_one_that_is_at_work(job: Job) -> None:
     with lock.held(job.vault.place, TOPOLOGY):
         assert job.run() == {}
     assert snapshot.names(job.vault, TOPOLOGY) == []
+
+
+def test_an_emptied_place_gets_a_backup_and_fails_the_run(job):
+    job.run()
+    shutil.rmtree(job.folder / "place")
+    assert scheduled.run(job.folder, job.folder / "metrics.prom") == 3
+    assert restored(job.vault).events() == job.store.events()

@@ -47,7 +47,7 @@ def test_without_the_right_key_only_this_machine_has_the_record(
     topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: str
 ) -> None:
     monkeypatch.setenv(backup_places.VARIABLE, key)
-    _, [failure] = erasure_records.publish(topology, {str(tmp_path / "backups"): ""}, ERASED)
+    _, [failure] = erasure_records.publish(topology, {str(tmp_path / "backups"): erasure_records.Place("")}, ERASED)
     assert " key " in failure
     assert not (tmp_path / "backups" / "erasures").exists()
     assert erasure_records.gather(topology, {}) == (ERASED, [])

@@ -1,0 +1,51 @@
+"""Notices that a known place has lost its backups, as a folder does while its disk is not mounted.
+
+The backups that are begun anew in such a folder are another *set*, and get a file with a random name. The store lists
+the sets of each place. So backups beside an unmounted disk are never taken for those on the disk.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from primetime.archive.places import Destination, Folder
+from primetime.backup import manifest
+from primetime.core import notices
+from primetime.storage.hbase import Hbase
+from primetime.storage.tables import erasures
+from primetime.storage.tables.erasures import FIRST_SET
+
+OTHER_SETS = "it also had other backups, which this machine does not see now, as on a disk that is not mounted"
+_SET = re.compile(r"[0-9a-f]{16}")
+
+
+def visible_set(place: Destination, topology: str) -> str | None:
+    """The name of the set of backups that the place has now; None if it has no backup."""
+    return _set_name(place, topology) if manifest.names_in(place, topology) else None
+
+
+def check(hbase: Hbase, place: Destination, topology: str, address: str, on_empty: Callable[[str], None]) -> None:
+    """Call this before a backup. If the place had backups and has none, `on_empty` gets that problem, and may raise."""
+    known, visible = erasures.backup_sets(hbase, address), visible_set(place, topology)
+    if known and visible is None:
+        on_empty(f"{address} had backups of {topology}, and has none now")
+        if isinstance(place, Folder):  # nothing is hidden behind an empty bucket
+            place.write(f"sets/{topology}/{secrets.token_hex(8)}", b"\n")
+    elif known - {visible}:
+        notices.send(f"warning: {address}: {OTHER_SETS}")
+
+
+@contextmanager
+def recording(hbase: Hbase, place: Destination, topology: str, address: str, region: str) -> Iterator[None]:
+    """Record the place before a backup, so that it misses no erasure, and a new set once it exists."""
+    erasures.add_place(hbase, address, region, visible_set(place, topology))
+    yield
+    erasures.add_place(hbase, address, region, visible_set(place, topology))
+
+
+def _set_name(place: Destination, topology: str) -> str:
+    files = place.names(f"sets/{topology}/") if isinstance(place, Folder) else ()
+    return min(filter(_SET.fullmatch, (file.rpartition("/")[2] for file in files)), default=FIRST_SET)
