@@ -15,6 +15,7 @@ from primetime.core.paths import home
 
 MIN_SAMPLES = 5  # finished operations needed to estimate operations without a known duration
 OTHER_WORK, NOTICED_S = 10, 0.5  # an operation that takes 10 times as long, and 0.5 s more, had less to do last time
+TOLERANCE_S = 3.0  # an estimate was wrong if the run takes twice as long, and this much more
 FILE = "operations.json"
 
 
@@ -27,6 +28,7 @@ class Pace:
         self._to_come: list[str] = []
         self._possible: frozenset[str] = frozenset()
         self._started = clock()
+        self._wrong_after = float("inf")
         self._began: dict[str, float] = {}
         self.took: dict[str, float] = {}
 
@@ -44,7 +46,14 @@ class Pace:
             self.took[operation] = self._clock() - self._began[operation]
 
     def remaining_s(self) -> float | None:
-        """Remaining seconds, or None if unknown."""
+        """Remaining seconds, or None if unknown. After an estimate has proved far too short, no other is given."""
+        now = self._clock()
+        if now > self._wrong_after or (seconds := self._estimate_s()) is None:
+            return None
+        self._wrong_after = min(self._wrong_after, now + 2 * seconds + TOLERANCE_S)
+        return seconds
+
+    def _estimate_s(self) -> float | None:
         to_come = [operation for operation in self._to_come if operation in self._possible]
         known = [self._remembered[operation] for operation in to_come if operation in self._remembered]
         unknown = len(to_come) - len(known)

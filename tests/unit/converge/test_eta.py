@@ -60,6 +60,13 @@ def test_an_operation_that_had_nothing_to_do_last_time_does_not_make_the_run_loo
     assert run.pace.remaining_s() == 10.0
 
 
+def test_no_estimate_follows_one_that_was_far_too_short() -> None:
+    run = Run(dict.fromkeys(QUICK, 0.1), QUICK, QUICK)
+    assert run.pace.remaining_s()
+    run.do(QUICK[0], 20.0)
+    assert run.pace.remaining_s() is None
+
+
 def test_only_operations_with_changes_are_recorded() -> None:
     run = Run({}, QUICK, QUICK[1:])
     run.do(QUICK[0], 0.0)
