@@ -14,6 +14,7 @@ from pathlib import Path
 
 from primetime.artifacts import bundle
 from primetime.artifacts.pip import run_pip
+from primetime.core import project_modules
 from primetime.core.build_once import build_once
 from primetime.core.paths import REPO, cache, project
 
@@ -22,10 +23,12 @@ OWN_LOCK = REPO / "requirements" / "run.lock"
 
 
 def activate() -> None:
-    """Let this process import them. Installs them at first use; PrimetimeError if pip fails."""
+    """Make them and the project's modules importable. Installs them at first use; PrimetimeError if pip fails."""
     is_bundled = project() == REPO / "project"  # an instance on EC2 has them with primetime's own
     if _is_listed() and not is_bundled and (site := str(_ensure() / "site")) not in sys.path:
-        sys.path.append(site)
+        own = str(project())  # its files must not hide a package
+        sys.path.insert(len(sys.path) - (sys.path[-1] == own), site)
+    project_modules.make_importable()
 
 
 def added_to(own: Path, scratch: Path, python: str, architecture: str) -> Path:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from pyinfra.api import StringCommand
+from pyinfra.api.command import PyinfraCommand
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
@@ -46,7 +47,7 @@ class Guard:
     def __init__(self, state: State, foreseen: Iterable[Prediction]) -> None:
         changing = [each for each in foreseen if each.outcome != "same"]
         names = {each.host for each in changing}
-        of_sshd = {each.host for each in changing if any(f"{SSHD}/sshd" in text_of(part) for part in each.commands)}
+        of_sshd = {each.host for each in changing if any(map(_names_sshd, each.commands))}
         self._state = state
         self._hosts = [host for host in state.active_hosts if host.data.get("is_guest") and host.name in names]
         self._changing_sshd = [host for host in self._hosts if host.name in of_sshd]
@@ -56,6 +57,17 @@ class Guard:
         wanted = {host: _declared(self._state, host) for host in self._hosts}
         in_parallel(lambda host: _server(host).call(on_server, "keep", wanted=wanted[host]), self._hosts)
         in_parallel(lambda host: _server(host).run(_SAVE), self._changing_sshd)
+
+    def before_command(self, host: Host, command: PyinfraCommand) -> None:
+        """The same for a command that was not predicted."""
+        if not host.data.get("is_guest"):
+            return
+        if host not in self._hosts:
+            _server(host).call(on_server, "keep", wanted=_declared(self._state, host))
+            self._hosts.append(host)
+        if host not in self._changing_sshd and _names_sshd(command):
+            _server(host).run(_SAVE)
+            self._changing_sshd.append(host)
 
     def end(self) -> list[dict[str, str]]:
         """Confirm changes of sshd by a new login, or undo them. Returns a failure for each that was undone."""
@@ -72,6 +84,10 @@ def new_login(host: Host, line: str, connect_s: int | None = None) -> str:
     program, *words = ssh.plain_command(host.data.ssh_config, str(host.name), line, connect_s)
     done = subprocess.run([program, "-oControlPath=none", *words], stdin=subprocess.DEVNULL, capture_output=True)
     return (reason(done.stderr.decode(errors="replace")) or f"exit code {done.returncode}") if done.returncode else ""
+
+
+def _names_sshd(command: PyinfraCommand) -> bool:
+    return f"{SSHD}/sshd" in text_of(command)
 
 
 def _server(host: Host) -> Found:
@@ -100,14 +116,14 @@ def _declared(state: State, host: Host) -> dict[str, list[str]]:
         if path.startswith("/") and not is_within(path := posixpath.normpath(path), "/run"):
             is_of_system = is_within(path, "/etc") or is_within(path, "/usr/share/man")
             (found["paths"] if function in _WITHOUT_DATA or is_of_system else data).append(path)
-        elif function == "service":
+        elif function == "service" and "service" in given:
             found["units"].append(given["service"])
         elif function == "packages":
             names = [given["packages"]] if isinstance(given.get("packages"), str) else given.get("packages") or ()
             found["packages"] += [name.partition("=")[0] for name in names]
-        elif function in ("system_user", "user"):
+        elif function in ("system_user", "user") and "user" in given:
             found["users"].append(given["user"])
-        elif function in ("system_group", "group"):
+        elif function in ("system_group", "group") and "group" in given:
             found["groups"].append(given["group"])
         elif function == "kernel_settings":
             found["sysctls"] += given["wanted"]

@@ -10,17 +10,23 @@ import functools
 import inspect
 import shlex
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from copy import copy
+from pathlib import Path
 from types import FrameType, MethodType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from pyinfra.api import arguments, command, facts, util
+from jinja2 import Environment, FileSystemLoader
+from pyinfra.api import arguments, command, facts, operations, util
 from pyinfra.api.host import Host, HostData
 from pyinfra.api.operation import OperationMeta
 from pyinfra.api.state import State, StateOperationHostData
+from pyinfra.connectors.util import CommandOutput
+from pyinfra.context import ContextObject
 
 from primetime.core.compiled_templates import CompiledTemplates
+from primetime.core.paths import REPO
 
 # Replaced functions of pyinfra, as (module, name).
 REPLACED: tuple[tuple[Any, str], ...] = (
@@ -33,7 +39,17 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (facts, "pop_global_arguments"),
     (facts, "getcallargs"),
     (command, "shlex"),
+    (util, "FileSystemLoader"),
+    (operations, "_run_host_op_with_context"),
 )
+# Functions that read `state.cwd` → their variable with the path to read. Others call it `src`. `files.get` writes.
+_PATH_VARIABLES = {
+    "get_file_path": "filename",
+    "include": "filename",
+    "read_any_pub_key_file": "key",
+    "rendered": "template",
+    "get": "",
+}
 _installed = False
 _signature = functools.cache(inspect.signature)
 _last_arguments: dict[Host, tuple[Any, Any]] = {}  # what was given for the last fact of each host, and the result
@@ -62,6 +78,60 @@ def install() -> None:
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
 
 
+@contextmanager
+def suspended(hosts: Iterable[Host]) -> Iterator[None]:
+    """Undo the patches that assume something about a role. Those that remain cannot change a result."""
+    with ExitStack() as stack:
+        stack.enter_context(_replaced(util, "Environment", Environment))
+        stack.enter_context(_replaced(facts, "pop_global_arguments", arguments.pop_global_arguments))
+        # a project's templates may import the built-in macros
+        stack.enter_context(_replaced(util, "FileSystemLoader", lambda folder: FileSystemLoader([folder, REPO])))
+        for host in hosts:
+            stack.callback(setattr, host, "data", host.data)
+            host.data = vars(host.data).get("original", host.data)
+        _forget_cached()
+        stack.callback(_forget_cached)
+        yield
+
+
+def _forget_cached() -> None:
+    """A local file may change after a prediction has read it, and config.py may set another TEMP_DIR."""
+    for cached in (util.FILE_SHAS, util.TEMPLATES, Host._get_temp_directory.cache):
+        cached.clear()
+
+
+@contextmanager
+def _replaced(module: Any, name: str, replacement: object) -> Iterator[None]:
+    before = getattr(module, name)
+    _replace(module, name, replacement)
+    try:
+        yield
+    finally:
+        _replace(module, name, before)
+
+
+def run_operation(state: State, op_hash: str, on_exception: Callable[[Host, Exception], None]) -> None:
+    """Run an operation on all hosts, in pyinfra's own loop. That raises an exception without naming its host."""
+    run = operations._run_host_op_with_context
+
+    def observed(state: State, host: Host, op_hash: str) -> Any:
+        try:
+            return run(state, host, op_hash)
+        except Exception as error:
+            on_exception(host, error)
+            raise
+
+    with _replaced(operations, "_run_host_op_with_context", observed):
+        operations._run_single_op(state, op_hash)
+
+
+def path_to_read(frame: FrameType) -> str:
+    """The local path for which the function of `frame` asks for `state.cwd`; empty if there is none."""
+    caller = next(each for each in _frames(frame) if each.f_code is not ContextObject.__getattr__.__code__)
+    path = caller.f_locals.get(_PATH_VARIABLES.get(caller.f_code.co_name, "src"))
+    return str(path) if isinstance(path, str | Path) else ""
+
+
 class _FrameInfo(NamedTuple):
     """What pyinfra wants to know of a frame."""
 
@@ -87,9 +157,15 @@ class _MergedData(HostData):
 
 
 def merge_data(host: Host) -> dict[str, Any]:
-    """Merge the data of all groups of a host, since pyinfra looks up 30 names per operation in each of them."""
-    merged: dict[str, Any] = dict(host.data.dict())
-    host.data = _MergedData(host, merged, host.get_deploy_data)
+    """Merge the data of all groups of a host, since pyinfra looks up 30 names per operation in each of them.
+
+    Global arguments, such as `_sudo`, are left out: they are meant for the project's code.
+    """
+    original = host.data
+    merged: dict[str, Any] = {name: value for name, value in original.dict().items() if not name.startswith("_")}
+    host.data = _MergedData(host)
+    assigned = original.override_datas
+    vars(host.data).update(original=original, override_datas=assigned, datas=(assigned, merged, host.get_deploy_data))
     return merged
 
 
@@ -142,9 +218,25 @@ class _Planned(list[str]):
         return int(self._changed())
 
 
-def pretend_done(meta: OperationMeta, changed: Callable[[], bool]) -> None:
-    """Make `meta.did_change()` return the prediction, for the `_if` of later operations."""
+class NotRunYet(Exception):
+    """The output of an operation is read in a prediction. The message is that operation's name."""
+
+
+class _UnknownOutput(CommandOutput):
+    def __init__(self, operation: str) -> None:
+        self._operation = operation
+
+    def __getattr__(self, name: str) -> Any:
+        raise NotRunYet(self._operation)
+
+
+def pretend_done(meta: OperationMeta, changed: Callable[[], bool], name: str = "") -> None:
+    """Make `meta.did_change()` return the prediction, for the `_if` of later operations.
+
+    Give the `name` of an operation that may run, so that its output raises NotRunYet. Otherwise it is empty.
+    """
     meta._success, meta._commands = True, _Planned(changed)
+    meta._combined_output = _UnknownOutput(name) if name else CommandOutput([])
 
 
 def call_of(data: StateOperationHostData) -> tuple[str, dict[str, Any]]:
@@ -160,12 +252,21 @@ def full_name(data: StateOperationHostData) -> str:
     return f"{function.__module__}.{function.__name__}"
 
 
+def has_known_effects(data: StateOperationHostData) -> bool:
+    """Whether an operation is an idempotent one of pyinfra or primetime, or only reloads systemd."""
+    name = full_name(data)
+    is_idempotent = _closure(data)["func"].is_idempotent or name.endswith(".daemon_reload")
+    return name.startswith(("pyinfra.", "primetime.")) and bool(is_idempotent)
+
+
 def _closure(data: StateOperationHostData) -> dict[str, Any]:
     generator: Any = data.command_generator
+    while isinstance(generator, functools.partial):  # a wrapper of ours
+        generator = generator.args[0]
     cells = zip(generator.__code__.co_freevars, generator.__closure__, strict=True)
     return {name: cell.cell_contents for name, cell in cells}
 
 
 def undo_pretend_done(meta: OperationMeta) -> None:
     """Undo `pretend_done`."""
-    meta._success = meta._commands = None
+    meta._success = meta._commands = meta._combined_output = None

@@ -10,6 +10,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from primetime.core import project_modules
 from primetime.core.errors import UsageError, joined
 from primetime.core.files import source_files
 from primetime.core.paths import search_path
@@ -28,24 +29,35 @@ def group_data() -> Mapping[str, Mapping[str, Any]]:
     return _group_data(search_path())
 
 
+def underscored(group: str) -> dict[str, Any]:
+    """The variables of a group that begin with an underscore, as pyinfra's global arguments do."""
+    return {name: value for name, value in _variables(search_path()).get(group, {}).items() if name.startswith("_")}
+
+
 @cache
 def _group_data(folders: tuple[Path, ...]) -> Mapping[str, Mapping[str, Any]]:
+    return {group: _public(values) for group, values in _variables(folders).items()}
+
+
+@cache
+def _variables(folders: tuple[Path, ...]) -> Mapping[str, Mapping[str, Any]]:
     merged: dict[str, dict[str, Any]] = {}
     for place in folders:
         for path in source_files(place / "group_data", "*.py"):
-            merged.setdefault(path.stem, {}).update(_read(path))
+            values = _run(path)
+            if found := problems(_public(values), str(path)):
+                raise UsageError(joined(found))
+            merged.setdefault(path.stem, {}).update(values)
     return merged
-
-
-def _read(path: Path) -> dict[str, Any]:
-    data = values_in(path)
-    if found := problems(data, str(path)):
-        raise UsageError(joined(found))
-    return data
 
 
 def values_in(path: Path) -> dict[str, Any]:
     """The variables of a file, which are not compared with the roles' settings. Raises UsageError."""
+    return _public(_run(path))
+
+
+def _run(path: Path) -> dict[str, Any]:
+    project_modules.make_importable()
     try:
         values: dict[str, Any] = {"__file__": str(path)}
         module = ast.parse(decoded(path.read_bytes(), str(path)), str(path))
@@ -64,6 +76,10 @@ def values_in(path: Path) -> dict[str, Any]:
         frames = traceback.extract_tb(error.__traceback__)
         line = next((frame.lineno for frame in reversed(frames) if frame.filename == str(path)), 1)
         raise UsageError(f"{path}:{line}: {type(error).__name__}: {error}", hint=_LIKE) from None
+    return {name: value for name, value in values.items() if not name.startswith("__")}
+
+
+def _public(values: Mapping[str, Any]) -> dict[str, Any]:
     return {
         name: value for name, value in values.items() if not name.startswith("_") and not isinstance(value, ModuleType)
     }

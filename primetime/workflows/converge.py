@@ -69,6 +69,7 @@ def converge(
             use_cache=use_cache,
             limit=limit,
             progress=reporter.progress,
+            output=reporter.print,
             plan=plan or "",
             purge=purge,
         )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -52,10 +53,15 @@ def planned_operations(state: State, foreseen: Sequence[Prediction], masks: Mask
 
 def performed_changes(state: State) -> list[tuple[str, str]]:
     """(host, operation name) of operations that changed something, in execution order."""
+    nested = defaultdict[tuple[Host, str | None], list[str]](list)
+    for host, operations in state.ops.items():
+        for op_hash, data in operations.items():
+            nested[host, data.parent_op_hash].append(op_hash)
     return [
         (host.name, operation_name(state, op_hash))
-        for op_hash in state.get_op_order()
+        for outer in state.get_op_order()
         for host in state.inventory
+        for op_hash in (outer, *nested[host, outer])
         if _changed(state, host, op_hash)
     ]
 

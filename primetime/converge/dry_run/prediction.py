@@ -8,7 +8,7 @@ change can affect.
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal
@@ -54,7 +54,7 @@ class _Earlier:
 
 
 @dataclass(frozen=True)
-class _Evaluated:
+class Evaluated:
     """The commands of an operation. `deciding`: an uncertain operation on which its `_if` depends."""
 
     commands: tuple[PyinfraCommand, ...]
@@ -66,6 +66,7 @@ class _Assumptions(threading.local):
     """For the `_if` that is being evaluated. With gevent, each greenlet has its own."""
 
     def __init__(self) -> None:
+        self.were_used = False  # it has asked whether an operation changed something
         self.is_still = False  # nothing has changed
         self.outcomes: dict[str, bool] = {}  # of uncertain operations
 
@@ -87,33 +88,34 @@ class Predictor:
         self._earlier: list[_Earlier] = []
         self._planned = set[tuple[str, str]]()  # (host, command) of earlier operations
         self._assumptions = _Assumptions()
+        self._pretended: list[OperationMeta] = []
 
     def predict(self) -> list[Prediction]:
-        """Predict every operation on every active host."""
-        found, pretended = [], []
+        """Predict the operations of `parts` on every active host."""
         try:
-            for op_hash in self._state.get_op_order():
-                hosts = [host for host in self._state.inventory.get_active_hosts() if op_hash in self._state.ops[host]]
-                for host, evaluated in on_each(hosts, partial(self._evaluate, op_hash)).items():
-                    meta = self._state.ops[host][op_hash].operation_meta
-                    found.append(self._predict(host, op_hash, evaluated))
-                    pretended.append(meta)
-                    self._pretend(meta, f"{host.name}: {op_hash}", found[-1])
+            return list(self._predict_all(list(self._parts)))
         finally:
-            for meta in pretended:
+            for meta in self._pretended:
                 pyinfra_patches.undo_pretend_done(meta)
-        return found
 
-    def _evaluate(self, op_hash: str, host: Host) -> _Evaluated | None:
+    def _predict_all(self, order: Sequence[str]) -> Iterator[Prediction]:
+        for op_hash in order:
+            hosts = [host for host in self._state.inventory.get_active_hosts() if op_hash in self._state.ops[host]]
+            for host, evaluated in on_each(hosts, partial(self._evaluate, op_hash)).items():
+                foreseen = self._predict(host, op_hash, evaluated)
+                self._pretend(self._state.ops[host][op_hash].operation_meta, f"{host.name}: {op_hash}", foreseen)
+                yield foreseen
+
+    def _evaluate(self, op_hash: str, host: Host) -> Evaluated | None:
         """Run the code of an operation, which may read facts. None if its `_if` cannot hold."""
         data = self._state.ops[host][op_hash]
         gates, deciding = self._outcomes(gates_of(data))
         if gates == {False}:
             return None
         commands = tuple(data.command_generator()) if data.operation_meta.will_change else ()
-        return _Evaluated(commands, deciding if len(gates) == 2 else "", self._alone(gates_of(data)))
+        return Evaluated(commands, deciding if len(gates) == 2 else "", self._alone(gates_of(data)))
 
-    def _predict(self, host: Host, op_hash: str, evaluated: _Evaluated | None) -> Prediction:
+    def _predict(self, host: Host, op_hash: str, evaluated: Evaluated | None) -> Prediction:
         name, part = operation_name(self._state, op_hash), self._parts[op_hash]
         if evaluated is None:
             return Prediction(host.name, name, "same")
@@ -171,6 +173,7 @@ class Predictor:
 
     def _pretend(self, meta: OperationMeta, key: str, foreseen: Prediction) -> None:
         def changed() -> bool:
+            self._assumptions.were_used = True
             if self._assumptions.is_still:
                 return False
             if foreseen.outcome != "depends":
@@ -179,11 +182,12 @@ class Predictor:
                 raise _Unknown(key, foreseen.operation)
             return self._assumptions.outcomes[key]
 
-        pyinfra_patches.pretend_done(meta, changed)
+        self._pretended.append(meta)
+        pyinfra_patches.pretend_done(meta, changed, "" if foreseen.outcome == "same" else foreseen.operation)
 
 
-def fact_commands(host: Host, op_hash: str) -> tuple[Footprint, ...]:
-    """The facts that an operation has read from its host."""
+def fact_commands(host: Host, op_hash: str | None) -> tuple[Footprint, ...]:
+    """The facts that an operation has read from its host. None stands for all code outside of operations."""
     connector: Any = host.connector
     return tuple(map(Footprint.of, connector.asked.get(op_hash, ())))
 

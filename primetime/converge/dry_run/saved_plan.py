@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from primetime.core import files, program
+from primetime.core import files, program, project_modules
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import source_files
-from primetime.core.paths import PACKAGE, search_path
+from primetime.core.paths import PACKAGE, project, search_path
 from primetime.core.text_files import read_text
 from primetime.topology import inheritance
 
@@ -39,8 +39,8 @@ def folders() -> tuple[Path, ...]:
 
 
 def sources() -> Iterator[Path]:
-    """All source files in them."""
-    for top in folders():
+    """All source files in them, and the project's other code."""
+    for top in (*folders(), *(project() / name for name in project_modules.used())):
         yield from source_files(top)
 
 

@@ -7,7 +7,7 @@ one host before another host has finished a role that it needs.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from graphlib import TopologicalSorter
 from itertools import pairwise
 
@@ -43,5 +43,13 @@ class OrderedState(State):
     """pyinfra's state, with operations ordered by role."""
 
     def get_op_order(self) -> list[str]:
-        chains = [host.op_hash_order for host in self.inventory]
+        return self.order_without(())
+
+    def order_without(self, left_out: Container[str]) -> list[str]:
+        """The order of all other operations, except for nested ones."""
+        nested = {name for operations in self.ops.values() for name, data in operations.items() if data.parent_op_hash}
+        chains = [
+            [name for name in host.op_hash_order if name not in left_out and name not in nested]
+            for host in self.inventory
+        ]
         return in_start_order(chains, lambda operation: self.op_meta[operation].op_order)

@@ -6,13 +6,15 @@ import logging
 import re
 import sys
 from collections import defaultdict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from pyinfra.api.host import Host
 from pyinfra.api.state import BaseStateCallback, State
 
 from primetime.converge.engine import eta
+from primetime.converge.engine.skip_dependents import fails_host
+from primetime.converge.project_code.mistakes import describe
 from primetime.core.errors import PrimetimeError
 
 LINES = 8  # of a failed operation's output
@@ -32,9 +34,9 @@ class Watch(BaseStateCallback):
         self._failing: list[tuple[Host, str]] = []
         self._words = LastErrors()
 
-    def expect(self, state: State, possible: frozenset[str]) -> None:
+    def expect(self, state: State, order: Iterable[str], possible: frozenset[str]) -> None:
         """Announce the operations of a run. `possible` has the names of those that may change something."""
-        names = [_name(state, op_hash) for op_hash in state.get_op_order()]
+        names = [_name(state, op_hash) for op_hash in order]
         self._expected = len(names)
         self._pace.expect(names, possible)
 
@@ -50,14 +52,19 @@ class Watch(BaseStateCallback):
 
     def _print_step(self, name: str) -> None:
         seconds = self._pace.remaining_s()
-        left = f", about {seconds:.0f} s left" if seconds is not None else ""
+        left = f", about {seconds:.0f} s left" if seconds is not None and seconds >= 1 else ""
         self._report({"progress": f"[{self._done + 1}/{self._expected}{left}] {name}"})
+
+    def operation_host_start(self, state: State, host: Host, op_hash: str) -> None:  # type: ignore[override]
+        if host not in state.failed_hosts:
+            self._words.forget(str(host.name))  # ignored errors of earlier operations
 
     def operation_host_error(  # type: ignore[override]
         self, state: State, host: Host, op_hash: str, retry_count: int = 0, max_retries: int = 0
     ) -> None:
         # pyinfra calls this before it attaches the output, which is read when the operation has ended on all hosts.
-        self._failing.append((host, op_hash))
+        if fails_host(state, host, op_hash):
+            self._failing.append((host, op_hash))
 
     def operation_end(self, state: State, op_hash: str) -> None:  # type: ignore[override]
         name = _name(state, op_hash)
@@ -80,16 +87,17 @@ class Watch(BaseStateCallback):
             data = state.ops[host].get(op_hash)
             meta = data.operation_meta if data else None
             said = (meta.stderr_lines or meta.stdout_lines) if meta and meta.is_complete() else []
-            self._note(host, _name(state, op_hash), said)
+            self.note_failure(host, _name(state, op_hash), said)
 
     def note_lost(self, state: State, during: str, op_hash: str = "") -> None:
         """Record hosts that failed outside of an operation, because they were unreachable."""
         told = {failure["host"] for failure in self.failures}
         for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
             if host.name not in told and (not op_hash or op_hash in state.ops[host]):
-                self._note(host, during, [])
+                self.note_failure(host, during, [])
 
-    def _note(self, host: Host, operation: str, said: list[str]) -> None:
+    def note_failure(self, host: Host, operation: str, said: list[str]) -> None:
+        """Record a failure with the end of its output, or else with the host's last errors in the log."""
         lines = [line for line in said if line.strip()][-LINES:] or self._words.lines_of(str(host.name))
         self.failures.append({"host": str(host.name), "operation": operation, "said": "\n".join(lines)})
 
@@ -105,8 +113,13 @@ class LastErrors(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         found = re.match(r"\[([^]]+)\]\s*(.*)", _STYLE.sub("", record.getMessage()), re.DOTALL)
         if found and found[2].strip() and not found[2].startswith("Error: executed "):
-            error = sys.exception()  # pyinfra calls every error of a function unexpected
-            self._said[found[1]].append(str(error) if isinstance(error, PrimetimeError) else found[2].strip())
+            error, text = sys.exception(), found[2].strip()  # pyinfra calls every error of a function unexpected
+            if error and (isinstance(error, PrimetimeError) or text.startswith("Unexpected error in Python callback")):
+                text = describe(error)
+            self._said[found[1]].append(text)
+
+    def forget(self, host: str) -> None:
+        self._said.pop(host, None)
 
     def lines_of(self, host: str) -> list[str]:
         return list(self._said[host])

@@ -20,7 +20,7 @@ from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory import host_differences
 from primetime.inventory.model import FORWARD
-from primetime.topology import absolute, load
+from primetime.topology import Topology, absolute, handover, load
 from primetime.topology.abilities import Ability
 
 
@@ -49,7 +49,7 @@ def started() -> Iterator[Runner]:
 
 
 def converge(
-    topology: str,
+    topology: Topology | str,
     *,
     dry: bool = False,
     limit: Sequence[str] = (),
@@ -60,8 +60,9 @@ def converge(
     progress: Progress = lambda _: None,
     runner: Runner | None = None,
     use_cache: bool = True,
+    output: Progress | None = None,
 ) -> ConvergeReport:
-    """Run deploy.py on the live hosts of a topology (name or path).
+    """Run deploy.py on the live hosts of a topology (loaded, or its name or path).
 
     `dry` changes nothing; `listed` asks for its plan. `limit` names hosts; empty means all. With `here`, the node on
     which this process runs, only that node is converged, without ssh. `plan` is a file from saved_plan.save; raises
@@ -71,8 +72,9 @@ def converge(
     `purge` deletes the data of removed roles. A change that cannot be applied raises NotAsDeclared; a dry run that is
     not `listed` reports it among the changes.
     Without `use_cache`, nothing that this or an earlier converge has read from a host is reused.
+    `output` gets the lines that roles print or log; by default `progress` does.
     """
-    declared = load(topology)
+    declared = load(topology) if isinstance(topology, str) else topology
     is_local, refused = declared.can(Ability.RUN_HERE), []
     if is_local:
         refused = [*host_differences.unchangeable(declared, limit), *host_differences.too_small(declared, limit)]
@@ -80,11 +82,13 @@ def converge(
         raise NotAsDeclared(refusal(refused))
     is_near = is_local and os.environ.get(FORWARD) != "1"
     whole = use_cache and is_near and not (limit or here or plan or purge or refused)
+    whole = whole and unchanged.knows_inputs(declared)
     sources = unchanged.stamp_sources(declared) if whole else ""
     if whole and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
         progress("nothing has changed since the last converge")
         return ConvergeReport(0, operations, (), ())
-    words = [absolute(topology), *(["--dry"] if dry else []), *(["--purge"] if purge else [])]
+    words = [absolute(declared.given), handover.encode(declared)]
+    words += [*(["--dry"] if dry else []), *(["--purge"] if purge else [])]
     words += ["--limit", ",".join(limit)] if limit else []
     words += [] if use_cache else ["--no-cache"]
     words += ["--remember"] if whole else []
@@ -94,10 +98,12 @@ def converge(
         assert process.stdin is not None and process.stdout is not None
         with suppress(BrokenPipeError), process.stdin:  # if it has ended, its log has the reason
             json.dump(words, process.stdin)
-        result = _follow(process.stdout, progress)
+        result = _follow(process.stdout, progress, output or progress)
         process.wait()
         if result is None:
-            raise PrimetimeError(f"converge of {topology} was aborted (exit code {process.returncode}):\n{_tail(log)}")
+            raise PrimetimeError(
+                f"converge of {declared.given} was aborted (exit code {process.returncode}):\n{_tail(log)}"
+            )
     if "error" in result:
         kinds: dict[int, type[PrimetimeError]] = {
             cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
@@ -122,12 +128,15 @@ def converge(
     )
 
 
-def _follow(lines: IO[str], progress: Progress) -> dict[str, Any] | None:
+def _follow(lines: IO[str], progress: Progress, output: Progress) -> dict[str, Any] | None:
     result = None
     for line in lines:
         message = json.loads(line)
         if "progress" in message:
             progress(message["progress"])
+        elif "output" in message:
+            for text in message["output"].splitlines():
+                output(text)
         else:
             result = message
     return result

@@ -1,7 +1,4 @@
-"""Runs pyinfra. Standard input has the arguments as a JSON list, as in `_arguments`.
-
-Prints JSON lines: {"progress": "..."} while it works, then the result. pyinfra's log goes to standard error.
-"""
+"""Runs pyinfra. Standard input has the arguments as a JSON list, as in `_arguments`. messages.py has the output."""
 
 import gc
 
@@ -17,20 +14,20 @@ sys.modules["invoke"] = None  # type: ignore[assignment]  # paramiko can do with
 
 import argparse  # noqa: E402
 import json  # noqa: E402
-import logging  # noqa: E402
 import os  # noqa: E402
-from collections.abc import Callable, Sequence  # noqa: E402
-from contextlib import suppress  # noqa: E402
-from functools import partial  # noqa: E402
+from collections.abc import Sequence  # noqa: E402
+from contextlib import ExitStack, suppress  # noqa: E402
+from itertools import groupby  # noqa: E402
 from pathlib import Path  # noqa: E402
 from typing import Any  # noqa: E402
 
 import pyinfra  # noqa: E402
+from pyinfra.api.arguments import all_global_arguments  # noqa: E402
 from pyinfra.api.config import Config  # noqa: E402
 from pyinfra.api.connect import disconnect_all  # noqa: E402
 from pyinfra.api.exceptions import PyinfraError  # noqa: E402
-from pyinfra.api.inventory import Inventory as Hosts  # noqa: E402
 from pyinfra.api.state import StateStage  # noqa: E402
+from pyinfra.api.util import raise_if_bad_type  # noqa: E402
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state  # noqa: E402
 from pyinfra_cli.exceptions import CliError, UnexpectedExternalError  # noqa: E402
 from pyinfra_cli.util import exec_file, load_func  # noqa: E402
@@ -40,11 +37,11 @@ from primetime.converge import pyinfra_patches  # noqa: E402
 from primetime.converge.dry_run import saved_plan  # noqa: E402
 from primetime.converge.dry_run.differences import Masks  # noqa: E402
 from primetime.converge.dry_run.plan import changes, performed_changes, planned_operations  # noqa: E402
-from primetime.converge.dry_run.prediction import Predictor  # noqa: E402
+from primetime.converge.dry_run.prediction import Prediction, operation_name  # noqa: E402
 from primetime.converge.engine import scheduler  # noqa: E402
 from primetime.converge.engine.connect import connect  # noqa: E402
+from primetime.converge.engine.messages import Messages  # noqa: E402
 from primetime.converge.engine.progress import Watch  # noqa: E402
-from primetime.converge.engine.project_roles import ProjectState, remaining  # noqa: E402
 from primetime.converge.engine.report import refusal  # noqa: E402
 from primetime.converge.engine.skip_dependents import Dependants, parts_of  # noqa: E402
 from primetime.converge.engine.working_folder import working_folder  # noqa: E402
@@ -53,52 +50,50 @@ from primetime.converge.facts.prefetch import Prefetcher  # noqa: E402
 from primetime.converge.facts.server_ssh import ServerSSH, UncachedServerSSH  # noqa: E402
 from primetime.converge.facts.uncached import UncachedSSH  # noqa: E402
 from primetime.converge.guest import Guard  # noqa: E402
+from primetime.converge.project_code import loading, running  # noqa: E402
+from primetime.converge.project_code.prediction import ProjectPredictor  # noqa: E402
+from primetime.converge.project_code.state import Hosts, ProjectState  # noqa: E402
 from primetime.converge.removal.operations import Removals  # noqa: E402
 from primetime.core import program  # noqa: E402
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError  # noqa: E402
-from primetime.core.masking import masked  # noqa: E402
-from primetime.core.paths import search_path  # noqa: E402
+from primetime.core.paths import REPO  # noqa: E402
 from primetime.core.plurals import plural  # noqa: E402
 from primetime.inventory.host_data import check_host_data, groups_of  # noqa: E402
 from primetime.inventory.live import live  # noqa: E402
 from primetime.inventory.locator import locator_of  # noqa: E402
 from primetime.inventory.model import Inventory  # noqa: E402
-from primetime.rolespec.group_data import group_data  # noqa: E402
-from primetime.topology import Topology, load  # noqa: E402
+from primetime.rolespec.group_data import group_data, underscored  # noqa: E402
+from primetime.topology import Topology, handover  # noqa: E402
 from primetime.topology.secrets import topology as secrets  # noqa: E402
 
 
-def print_message(message: dict[str, Any]) -> None:
-    print(masked(json.dumps(message)), flush=True)
-
-
 def main() -> None:
-    arguments = _arguments()
+    del sys.modules["invoke"]  # a role may import it
+    arguments, messages = _arguments(), Messages()
     program.work_on(arguments.topology)
-    logging.basicConfig(stream=sys.stderr, level=logging.WARNING, format="%(message)s")
     pyinfra_patches.install()
     pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
     try:
-        reads = unchanged.Reads()
-        if arguments.remember:
-            reads.begin()
-        inventory = live(load(arguments.topology), here=bool(arguments.here))
-        limit = arguments.limit.split(",") if arguments.limit else []
-        inventory.topology.require_nodes(limit)
-        state = _state(inventory, limit, arguments.here, use_cache=not arguments.no_cache)
-        try:
-            masks = Masks(lambda: _secrets(inventory.topology))
-            saved = partial(saved_plan.require_same, Path(arguments.plan), inventory.topology.file)
+        with ExitStack() as stack:
+            reads = unchanged.Reads()
+            if arguments.remember:
+                reads.begin()
+            topology = stack.enter_context(handover.pinned(handover.decode(arguments.loaded)))
+            inventory = live(topology, here=bool(arguments.here))
+            limit = arguments.limit.split(",") if arguments.limit else []
+            inventory.topology.require_nodes(limit)
+            state = _state(inventory, limit, arguments.here, use_cache=not arguments.no_cache)
+            stack.callback(disconnect_all, state)
+            if loading.has_deploys(state):
+                stack.enter_context(messages.showing_log(lambda: state.is_plain))
             depends = unchanged.Dependencies(inventory, reads)
-            print_message(_converge(state, inventory, depends, arguments, masks, saved if arguments.plan else None))
-        finally:
-            disconnect_all(state)
+            messages.send(_converge(state, inventory, depends, arguments, messages))
     except (PrimetimeError, PyinfraError, CliError, UnexpectedExternalError) as error:
         cause = error.exception if isinstance(error, UnexpectedExternalError) else error
         if isinstance(cause, PrimetimeError):
-            print_message({"error": cause.message, "hint": cause.hint, "exit_code": cause.exit_code})
+            messages.send({"error": cause.message, "hint": cause.hint, "exit_code": cause.exit_code})
         else:
-            print_message({"error": f"pyinfra: {_error_message(error)}", "exit_code": 1})
+            messages.send({"error": f"pyinfra: {_error_message(error)}", "exit_code": 1})
 
 
 def _secrets(topology: Topology) -> list[str]:
@@ -110,6 +105,7 @@ def _secrets(topology: Topology) -> list[str]:
 def _arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser()
     parser.add_argument("topology")
+    parser.add_argument("loaded")  # from handover.encode
     parser.add_argument("--dry", action="store_true")
     parser.add_argument("--purge", action="store_true")
     parser.add_argument("--limit", default="")
@@ -134,16 +130,15 @@ def _state(inventory: Inventory, limit: list[str], here: str, *, use_cache: bool
     state.cwd = str(working_folder())
     os.chdir(state.cwd)  # templates import files relative to the current folder
     ctx_state.set(state)
-    overrides = group_data()
-    named = {name: (hosts, dict(overrides.get(name, {}))) for name, hosts in groups.items() if name != "all"}
-    hosts = Hosts((groups["all"], dict(overrides.get("all", {}))), **named)
+    named = {name: (hosts, _data_of(name)) for name, hosts in groups.items() if name != "all"}
+    hosts = Hosts((groups["all"], _data_of("all")), **named)  # type: ignore[no-untyped-call]
     over_ssh = fast_ssh.FastSSH if use_cache else UncachedSSH
     if locator_of(inventory.topology).needs_openssh(bool(here)):
         over_ssh = ServerSSH if use_cache else UncachedServerSSH
     for host in hosts:
         check_host_data(pyinfra_patches.merge_data(host), host.name)
         host.connector_cls = fast_ssh.NamedLocalConnector if here else over_ssh
-    config = Config(DIFF=True)
+    config = Config()
     ctx_config.set(config)
     ctx_inventory.set(hosts)
     config.lock_current_state()
@@ -151,51 +146,51 @@ def _state(inventory: Inventory, limit: list[str], here: str, *, use_cache: bool
     return state
 
 
+def _data_of(group: str) -> dict[str, Any]:
+    """A group's data, with global arguments such as `_env`. A value of another type is a file's private variable."""
+    data, given = dict(group_data().get(group, {})), underscored(group)
+    for name, kind in all_global_arguments() if given else ():
+        with suppress(KeyError, TypeError):
+            raise_if_bad_type(given[name], kind, TypeError, name)
+            data[name] = given[name]
+    return data
+
+
 def _converge(
     state: ProjectState,
     inventory: Inventory,
     depends: unchanged.Dependencies,
     arguments: argparse.Namespace,
-    masks: Masks,
-    check: Callable[[Sequence[dict[str, Any]]], None] | None,
+    messages: Messages,
 ) -> dict[str, Any]:
-    dry, watch, dependants = arguments.dry, Watch(print_message), Dependants()
+    dry, watch, dependants = arguments.dry, Watch(messages.send), Dependants()
     for handler in (watch, dependants):
         state.add_callback_handler(handler)  # type: ignore[no-untyped-call]
     state.set_stage(StateStage.Connect)
     down = connect(state, inventory)
     watch.note_lost(state, "connect")
     state.set_stage(StateStage.Prepare)
-    print_message({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
+    messages.send({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
     questions = Prefetcher(depends.topology, state.active_hosts, arguments.remember)
     questions.prefetch()
     _prepare(state)
     removals = Removals(state, inventory, arguments.purge, record_only=bool(arguments.here))
     if removals.refused and not dry:
         raise NotAsDeclared(refusal(removals.refused))
-    watch.note_lost(state, "read its state")
     number = sum(len(ops) for ops in state.ops.values())
-    foreseen = Predictor(state, parts_of(state)).predict()
+    needs_plan = dry or bool(arguments.plan)  # otherwise the project's operations are evaluated only in their turn
+    parts = {name: part for name, part in parts_of(state).items() if needs_plan or name not in state.declared_at}
+    foreseen = ProjectPredictor(state, parts).predict()
+    watch.note_lost(state, "read its state")
     questions.remember()
     wanted = changes(foreseen)
-    plan = planned_operations(state, foreseen, masks) if dry or check else []
-    if check:
-        check(plan)
-    print_message({"progress": f"{len(wanted)} of {number} operations will change something"})
-    # Without any change, no operation can depend on an earlier one, so the plan is exact.
-    undone = []
-    if not dry and wanted:
-        guard = Guard(state, foreseen)
-        guard.begin()
-        removals.record_beginning()
-        state.set_stage(StateStage.Execute)
-        watch.expect(state, frozenset(each.operation for each in foreseen if each.outcome != "same"))
-        dependants.begin(state)
-        with suppress(PyinfraError):
-            scheduler.run_ops(state, dependants.parts, removals.first_phases())
-        watch.settle(state)
-        watch.save_durations()
-        undone = guard.end()
+    plan = planned_operations(state, foreseen, Masks(lambda: _secrets(inventory.topology))) if needs_plan else []
+    if arguments.plan:
+        saved_plan.require_same(Path(arguments.plan), inventory.topology.file, plan)
+    others = f"; the project has {number - len(foreseen)} more" if state.project_order and not needs_plan else ""
+    messages.send({"progress": f"{len(wanted)} of {len(foreseen)} operations will change something{others}"})
+    is_due = not dry and (wanted or state.project_order)
+    undone = _execute(state, foreseen, removals, watch, dependants) if is_due else []
     failures = [*watch.failures, *undone, *([] if dry else removals.record_end())]
     failures += [{"host": name, "operation": "connect", "said": f"it {why}"} for name, why in down.items()]
     is_settled = not (wanted or failures or removals.refused or removals.has_written or removals.left())
@@ -212,15 +207,44 @@ def _converge(
     }
 
 
+def _execute(
+    state: ProjectState, foreseen: Sequence[Prediction], removals: Removals, watch: Watch, dependants: Dependants
+) -> list[dict[str, str]]:
+    """Run the operations. Returns a failure for each change that had to be undone."""
+    guard = Guard(state, foreseen)
+    guard.begin()
+    state.before_command = guard.before_command
+    removals.record_beginning()
+    state.set_stage(StateStage.Execute)
+    state.is_executing = True
+    # Without any change, no built-in operation can depend on an earlier one, so their plan is exact.
+    order = state.get_op_order() if changes(foreseen) else state.project_order
+    possible = {each.operation for each in foreseen if each.outcome != "same"}
+    watch.expect(state, order, frozenset(possible | {operation_name(state, name) for name in state.project_order}))
+    dependants.begin(state)
+    with suppress(PyinfraError):  # no host remains
+        for is_own, names in groupby(order, state.declared_at.__contains__):
+            if is_own:
+                goes_on = running.run(state, watch, dependants)
+            else:
+                parts = {name: dependants.parts[name] for name in names}
+                goes_on = scheduler.run_ops(state, parts, removals.first_phases())
+            if not goes_on:
+                break
+    watch.settle(state)
+    watch.save_durations()
+    return guard.end()
+
+
 def _prepare(state: ProjectState) -> None:
-    """Load primetime's deploy.py for every host, then the user's own, then the roles that it leaves out.
+    """Load primetime's deploy.py for every host, then the project's code.
 
     Exceptions are ignored on a host that became unreachable, since they are a consequence.
     """
 
-    def load(apply: Callable[[], object]) -> None:
+    def load() -> None:
         try:
-            apply()
+            exec_file(str(REPO / "deploy.py"))
         except SyntaxError as error:
             raise UsageError(f"{error.filename}:{error.lineno}: syntax error: {error.msg}") from None
         except Exception:
@@ -228,12 +252,11 @@ def _prepare(state: ProjectState) -> None:
                 raise
 
     role_packages.activate()
-    for number, place in enumerate(search_path()):
-        if (place / "deploy.py").is_file():
-            state.current_deploy_filename, state.current_op_file_number = str(place / "deploy.py"), number
-            load_func(state, load, partial(exec_file, state.current_deploy_filename))
-    for apply in remaining(state, len(search_path())):
-        load_func(state, load, apply)
+    state.current_deploy_filename = str(REPO / "deploy.py")
+    load_func(state, load)
+    if loading.has_deploys(state):
+        loading.load(state)
+        running.set_order(state)
 
 
 if __name__ == "__main__":

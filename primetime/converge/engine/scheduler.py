@@ -1,4 +1,4 @@
-"""Runs each operation as soon as its dependencies are done, so that hosts of different roles work in parallel.
+"""Runs each built-in operation as soon as its dependencies are done, so that different roles work in parallel.
 
 pyinfra itself makes all hosts wait for each operation: Prometheus would wait for HBase's tables. Here an operation
 waits for the previous one on each of its hosts, and for earlier operations of parts that its own part needs, on any
@@ -14,6 +14,7 @@ from typing import Any
 
 import gevent
 import pyinfra
+from gevent.pool import Pool
 from pyinfra.api.host import Host
 from pyinfra.api.operations import run_host_op
 from pyinfra.api.state import State
@@ -24,21 +25,24 @@ from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.rolespec.dependencies import needing
 
 
-def run_ops(state: State, parts: Mapping[str, str], first: Sequence[Collection[str]] = ()) -> None:
-    """Run all operations. `parts` maps each to its part. Raises PyinfraError if all hosts have failed.
+def run_ops(state: State, parts: Mapping[str, str], first: Sequence[Collection[str]] = ()) -> bool:
+    """Run operations. `parts` maps each to its part, in order. Raises PyinfraError if all hosts have failed.
 
-    `first` are phases of operations that run before the others. After a failure in one of them, nothing else runs.
+    `first` are phases of operations that run before the others. After a failure in one of them, nothing else runs, and
+    the result is False.
     """
-    order = state.get_op_order()
+    order = list(parts)
     hosts = {name: [host for host in state.inventory if name in state.ops[host]] for name in order}
-    waits = waits_for({host.name: host.op_hash_order for host in state.inventory}, order, parts)
+    chains = {host.name: [name for name in host.op_hash_order if name in parts] for host in state.inventory}
+    waits = waits_for(chains, order, parts)
     state.is_executing = True
     done: set[str] = set()
     for phase in (*first, order):
         failed_before = len(state.failed_hosts)
         _run_phase(state, [name for name in order if name in phase and name not in done], hosts, waits, done)
-        if len(state.failed_hosts) > failed_before:
-            return
+        if phase is not order and len(state.failed_hosts) > failed_before:
+            return False
+    return True
 
 
 def _run_phase(
@@ -81,11 +85,11 @@ def waits_for(
 def _run_op(state: State, op_hash: str, hosts: Collection[Host]) -> None:
     state.trigger_callbacks("operation_start", op_hash)
     active = [host for host in hosts if host in state.active_hosts]
-    if state.get_op_meta(op_hash).global_arguments["_serial"]:
-        failed = {host for host in active if not _run_on(state, host, op_hash)}
-    else:
-        runs = {host: gevent.spawn(_run_on, state, host, op_hash) for host in active}
-        failed = {host for host, run in runs.items() if not run.get()}
+    given = state.get_op_meta(op_hash).global_arguments
+    is_limited = given["_parallel"] != state.config.PARALLEL  # the default is for pyinfra's slower connector
+    pool = Pool(1 if given["_serial"] else (is_limited and given["_parallel"]) or None)
+    runs = {host: pool.spawn(_run_on, state, host, op_hash) for host in active}
+    failed = {host for host, run in runs.items() if not run.get()}
     state.fail_hosts(failed)
     state.trigger_callbacks("operation_end", op_hash)
 

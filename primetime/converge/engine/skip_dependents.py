@@ -9,16 +9,17 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from pyinfra.api.host import Host
-from pyinfra.api.state import BaseStateCallback, State, StateOperationHostData
+from pyinfra.api.state import BaseStateCallback, State
 from pyinfra.context import ctx_host
 
 from primetime.converge.dry_run.prediction import gates_of
 from primetime.converge.engine.report import NotTried
-from primetime.rolespec.dependencies import daemons, label, needing
+from primetime.converge.project_code.state import is_of_project
+from primetime.rolespec.dependencies import daemons, has_no_service, label, needing, role
 from primetime.rolespec.settings import settings_classes
 
 
@@ -46,7 +47,14 @@ class Dependants(BaseStateCallback):
     def operation_host_error(  # type: ignore[override]
         self, state: State, host: Host, op_hash: str, retry_count: int = 0, max_retries: int = 0
     ) -> None:
-        self._fail(state, host, op_hash)
+        if fails_host(state, host, op_hash):
+            self._fail(state, host, op_hash)
+
+    def note_stop(self, state: State, operations: Sequence[str], because: str) -> None:
+        """List the roles of `operations` that a stopped run leaves unfinished."""
+        for host in state.inventory.get_active_hosts():
+            own = {name: state.ops[host][name].operation_meta for name in operations if name in state.ops[host]}
+            self._note(host, {self.parts[name] for name, meta in own.items() if not meta.is_complete()}, because)
 
     def operation_end(self, state: State, op_hash: str) -> None:  # type: ignore[override]
         for host in state.failed_hosts - self._failed:  # an unreachable host fails without a callback
@@ -67,8 +75,13 @@ class Dependants(BaseStateCallback):
         self._leave_dependants(state, host, {failed} | after, because)
 
     def _skip_members(self, state: State, failed: Host, parts: set[str], because: str) -> None:
-        """Stop operations that run on one host at a time, since a quorum may not survive a second failure."""
+        """Stop operations that run on one host at a time, since a quorum may not survive a second failure.
+
+        A project's deploy that declares no service goes on, as in pyinfra.
+        """
         for op_hash, part in self.parts.items():
+            if is_of_project(state, op_hash) and (has_no_service(part) or not daemons(role(part))):
+                continue
             if part in parts and state.get_op_meta(op_hash).global_arguments["_serial"]:
                 for host in self._skip(state, failed, {op_hash}):
                     name = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[2]
@@ -88,17 +101,29 @@ class Dependants(BaseStateCallback):
         """Remove operations from all other hosts. Returns the hosts that had any."""
         hosts = []
         for host in sorted(state.active_hosts - {failed}, key=lambda host: str(host.name)):
-            ours = [name for name, data in state.ops[host].items() if name in operations and _to_come(host, data)]
+            ours = [name for name in state.ops[host] if name in operations and _to_come(state, host, name)]
             for op_hash in ours:
                 del state.ops[host][op_hash]
             hosts += [host] if ours else []
         return hosts
 
 
-def _to_come(host: Host, data: StateOperationHostData) -> bool:
+def fails_host(state: State, host: Host, op_hash: str) -> bool:
+    """Whether an error of an operation counts. That of a nested one is raised in the outer one, which may catch it."""
+    data = state.ops[host].get(op_hash)
+    if data is None:
+        return True
+    is_ignored = data.global_arguments["_ignore_errors"] and sys.exception() is None  # an exception always counts
+    return not (is_ignored or data.parent_op_hash)
+
+
+def _to_come(state: State, host: Host, op_hash: str) -> bool:
     """Whether an operation is still to run, and its `_if` does not rule it out."""
+    data = state.ops[host][op_hash]
     if data.operation_meta.is_complete():
         return False
+    if is_of_project(state, op_hash):  # its `_if` may not be called before its turn
+        return True
     try:
         with ctx_host.use(host):
             return all(gate() for gate in gates_of(data))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import shutil
 from pathlib import Path
 
@@ -10,14 +11,31 @@ from primetime.core.build_once import build_once
 from primetime.core.paths import INSTALLED, PACKAGE, REPO, cache, project, search_path
 
 
-def working_folder(*more: Path) -> Path:
+def base_of(path: str, role: Path | None) -> Path:
+    """The folder in which a project's code finds a path: its role's, the project's, or else primetime's.
+
+    A path that is empty or exists nowhere belongs to the project.
+    """
+    if not path:
+        return project()
+    if Path(path).is_absolute():  # an included file is named relative to the base
+        return role if role and Path(path).is_relative_to(role) else project()
+    if role and os.path.exists(role / path):  # noqa: PTH110  (a public key is too long for Path.exists)
+        return role
+    is_ours = os.path.exists(REPO / path) or path.startswith("primetime/")  # noqa: PTH110
+    if is_ours and (path.startswith("templates/") or not (project() / path).exists()):
+        return working_folder()
+    return project()
+
+
+def working_folder() -> Path:
     """The checkout itself, or a cached folder with links to primetime's files and the user's.
 
-    A user's file replaces primetime's file of the same name, and a file in one of the folders `more` replaces both.
+    A user's file replaces primetime's file of the same name.
     """
     if project() == REPO and not INSTALLED:
         return REPO
-    places, left_out = (*search_path(), *more), ("templates", "__pycache__")
+    places, left_out = search_path(), ("templates", "__pycache__")
     links = {path.name: path for place in places for path in place.glob("[!.]*") if path.name not in left_out}
     links["primetime"] = PACKAGE
     copies: dict[str, Path] = {}

@@ -1,4 +1,4 @@
-"""A faster version of pyinfra's ssh connector, with the same behaviour.
+"""A faster version of pyinfra's ssh connector, for the built-in roles. Within `plain`, it is pyinfra's own.
 
 28 operations without changes take 0.5 s instead of 3.4 s on 2 cores:
 
@@ -21,8 +21,8 @@ import socket
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from itertools import dropwhile
 from typing import Any, NamedTuple
 
@@ -41,6 +41,7 @@ from primetime.converge.facts.batching import Combined, about_folders, combine, 
 from primetime.converge.facts.commands import SHOW_UNITS, select_properties, unit_of
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
+from primetime.core.ssh import SUDO_ENDING
 from primetime.core.ssh_proxy import ProxyProcess
 from primetime.core.waiting import stretch
 
@@ -156,6 +157,7 @@ class FastSSH(SSHConnector):
 
     _shell: RemoteShell | None = None
     _proxy: ProxyProcess | None = None
+    _is_plain = False
     _enabled = False  # whether a unit was enabled, and systemd has not read that yet
     reading = Reading()
 
@@ -214,8 +216,18 @@ class FastSSH(SSHConnector):
         channel.exec_command("exec sh")
         self._shell = RemoteShell(channel.sendall, lambda: bytes(channel.recv(65536)))
 
+    @contextmanager
+    def plain(self) -> Iterator[None]:
+        """Leave commands, facts and files to pyinfra's connector, on the same connection."""
+        self.finish()
+        self._is_plain = True
+        try:
+            yield
+        finally:
+            self._is_plain = False
+
     def finish(self) -> None:
-        """After the host's last operation: have systemd read which units are enabled."""
+        """After the host's last built-in operation: have systemd read which units are enabled."""
         if self._shell and self._enabled:
             self._enabled = False
             with suppress(OSError, SSHException, EOFError):  # the next converge would enable the units again
@@ -256,7 +268,7 @@ class FastSSH(SSHConnector):
             self.asked[self.host.current_op_hash].append(_text(command))
         else:
             self._keep(after_command(_text(command)))
-        if any(arguments.get(name) for name in OWN_CHANNEL):
+        if self._is_plain or any(arguments.get(name) for name in OWN_CHANNEL):
             return super().run_shell_command(command, print_output, print_input, **arguments)
         accepted = arguments.pop("_success_exit_codes", None) or [0]
         for name in OWN_CHANNEL:
@@ -283,7 +295,7 @@ class FastSSH(SSHConnector):
             raise OSError("the connection was lost during a file transfer") from error
 
     def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
-        if not (line := small_upload(filename_or_io, remote_location)):
+        if self._is_plain or not (line := small_upload(filename_or_io, remote_location)):
             super()._put_file(filename_or_io, remote_location)  # type: ignore[no-untyped-call]
             return
         assert self._shell is not None
@@ -291,6 +303,17 @@ class FastSSH(SSHConnector):
             code, _, error = self._shell.run(line)
         if code:
             raise OSError(error.decode(errors="replace").strip() or f"{remote_location} could not be written")
+
+    def rsync(self, *args: Any, **arguments: Any) -> Any:
+        """rsync starts its own ssh, which finds a proxy or a server's login only in the ssh configuration."""
+        self._keep(lambda request, lines: False)
+        direct: Any = SSHConnector(self.state, self.host)
+        if self._proxy:
+            config = self.host.data.ssh_config
+            unset = ("ssh_hostname", "ssh_user", "ssh_key", "ssh_known_hosts_file", "ssh_strict_host_key_checking")
+            direct.data |= dict.fromkeys(unset) | {"ssh_config_file": config}
+            arguments["_sudo"] = arguments.get("_sudo") or config.endswith(SUDO_ENDING)
+        return direct.rsync(*args, **arguments)
 
     def _answer(self, line: str) -> CommandResult:
         """Run a command, or return a cached fact if nothing has changed since."""

@@ -8,13 +8,16 @@ from __future__ import annotations
 import shlex
 import subprocess
 import threading
+from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
+import gevent
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.api.util import get_file_io
 from pyinfra.connectors.ssh import SSHConnector
-from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
+from pyinfra.connectors.util import CommandOutput, make_unix_command_for_host, read_output_buffers, write_stdin
 
 from primetime.converge.facts.fast_ssh import FastSSH, read_upload
 from primetime.converge.facts.uncached import UncachedSSH
@@ -28,6 +31,15 @@ from primetime.drivers.ssh.on_server import APT_CONFIG
 _ENVIRONMENT = f"export APT_CONFIG={APT_CONFIG} NEEDRESTART_SUSPEND=1 LANGUAGE=C; "
 
 
+def _feed(given: Any, stdin: Any) -> None:
+    with suppress(BrokenPipeError), stdin:  # the command need not read it
+        write_stdin(given, stdin)
+
+
+def _decoded(stream: Any) -> Iterator[str]:
+    return (line.decode(errors="replace") for line in stream)
+
+
 class _OwnSessions(SSHConnector):
     """Replaces paramiko's channels by ssh processes, for what the open shell cannot do."""
 
@@ -39,23 +51,17 @@ class _OwnSessions(SSHConnector):
     ) -> tuple[bool, CommandOutput]:
         given, within_s = arguments.pop("_stdin", None) or [], arguments.pop("_timeout", None)
         accepted, has_terminal = arguments.pop("_success_exit_codes", None) or [0], arguments.pop("_get_pty", False)
-        lines = given.readlines() if hasattr(given, "readlines") else [given] if isinstance(given, str) else given
-        content = "".join(line if line.endswith("\n") else f"{line}\n" for line in lines)
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
-        try:
-            done = subprocess.run(
-                self.ssh_command(line, *(["-tt"] if has_terminal else [])),
-                input=content.encode(),
-                capture_output=True,
-                timeout=within_s,
-            )
-        except subprocess.TimeoutExpired:
-            raise TimeoutError from None
-        streams = {"stdout": done.stdout, "stderr": done.stderr}
-        output = [
-            OutputLine(name, text) for name in streams for text in streams[name].decode(errors="replace").splitlines()
-        ]
-        return done.returncode in accepted, CommandOutput(output)
+        words, pipe = self.ssh_command(line, *(["-tt"] if has_terminal else [])), subprocess.PIPE
+        with subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe) as process:
+            writer = gevent.spawn(_feed, given, process.stdin)
+            try:
+                out, err = _decoded(process.stdout), _decoded(process.stderr)
+                output = read_output_buffers(out, err, within_s, print_output, self.host.print_prefix)
+                return process.wait() in accepted, output
+            finally:
+                process.kill()
+                writer.kill()
 
     def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
         self._transfer(f"cat >{shlex.quote(remote_location)}", read_upload(filename_or_io))

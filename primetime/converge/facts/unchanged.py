@@ -3,6 +3,8 @@
 The result of a converge depends on files on this machine, on facts about the hosts, and on the tables of HBase. A
 converge without changes saves a record of all three. The next converge compares this record first, which takes a fifth
 of the time of a full converge. It does a full one if anything differs, or if the record is missing or too old.
+
+A project's code may read anything, so no record is used if any of it takes part.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
 from typing import Any
@@ -23,9 +26,11 @@ from typing import Any
 from primetime.converge.dry_run import saved_plan
 from primetime.core import connections, files, program, ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.paths import cache, home
+from primetime.core.paths import REPO, cache, home, project
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.rolespec.dependencies import role
+from primetime.rolespec.group_data import group_data
 from primetime.topology import Topology, inheritance
 
 FORMAT = 1
@@ -93,8 +98,17 @@ class Dependencies:
         return {"files": self._reads.files, "hosts": hosts, "gateway": self._gateway, "tables": self._tables}
 
 
+def knows_inputs(topology: Topology) -> bool:
+    """Whether only built-in roles take part in a converge."""
+    has_deploy = project() != REPO and (project() / "deploy.py").exists()
+    used = {role(group) for group in topology.all_groups()}
+    return not has_deploy and not any(
+        (project() / "roles" / name).is_dir() and not (REPO / "roles" / name).is_dir() for name in used
+    )
+
+
 def stamp_sources(topology: Topology) -> str:
-    """A hash of the source, the topology file, and the environment variables of primetime."""
+    """A hash of the source, the topology, primetime's environment variables, and what group_data has computed."""
     stamps = sorted(each for top in (topology.file, *saved_plan.folders()) for each in _stamps(str(top)))
     inherited = inheritance.text_of(Path(topology.file))
     settings = sorted(
@@ -102,7 +116,9 @@ def stamp_sources(topology: Topology) -> str:
         for name, value in os.environ.items()
         if name.startswith("PRIMETIME_") and name != program.NAME_VARIABLE
     )
-    return sha256(repr((sys.version, settings, stamps, inherited)).encode()).hexdigest()
+    return sha256(
+        repr((sys.version, settings, stamps, inherited, replace(topology, given=""), group_data())).encode()
+    ).hexdigest()
 
 
 def remember(topology: Topology, sources: str, operations: int, depends_on: Mapping[str, Any] | None) -> None:

@@ -15,7 +15,7 @@ from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
-from primetime.converge.engine.project_roles import ProjectState
+from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal.record import UNITS, Placed, Record, unit_name
 from primetime.rolespec.dependencies import has_no_service, role
 from primetime.rolespec.settings import settings_classes

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.artifacts import KINDS, bundle, role_packages
-from primetime.core import distributions
+from primetime.core import distributions, project_modules
 from primetime.core.files import is_litter
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project
 from primetime.core.paths import cache as cache_folder
@@ -78,7 +78,9 @@ def _digests(contents: Iterable[tuple[str, bytes]]) -> bytes:
 def _tops() -> dict[str, Path]:
     """{name in the bundle: file or folder here}."""
     tops = {top: PACKAGE if top == "primetime" else REPO / top for top in TREE}
-    return tops | ({f"project/{top}": project() / top for top in OWN} if project() != REPO else {})
+    return tops | (
+        {f"project/{top}": project() / top for top in (*OWN, *project_modules.used())} if project() != REPO else {}
+    )
 
 
 def _tree(topology: Topology) -> Iterator[tuple[str, bytes]]:

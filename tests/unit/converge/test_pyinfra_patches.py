@@ -25,6 +25,10 @@ KNOWN = {
     "api.util:get_caller_frameinfo": "cc4ab439fbe1",
     "api.util:get_operation_order_from_stack": "af13fe995eb5",
     "api.arguments:all_global_arguments": "e2f365132720",
+    "api.util:get_file_path": "fb213d0e70c9",
+    "api.operations:_run_single_op": "a72dd0911a86",
+    "api.operations:run_ops": "75f64cfecd91",
+    "api.operation:_wrap_operation": "ab90364ac758",
     "api.operation:OperationMeta": "c4a8b13f529a",
 }
 
@@ -46,7 +50,7 @@ def test_the_patched_functions_are_unchanged(name: str) -> None:
     digest = hashlib.sha256(str(ast.get_source_segment(source, found[0])).encode()).hexdigest()[:12]
     assert digest == KNOWN[name], (
         f"pyinfra {pyinfra.__version__} has changed {name}: read it, adapt primetime/converge/pyinfra_patches.py, run "
-        f"tests/machine/test_failures.py, then write {digest} here"
+        f"the tests that docs/design.md names, then write {digest} here"
     )
 
 

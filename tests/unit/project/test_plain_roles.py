@@ -15,7 +15,8 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 import roles
 from primetime.artifacts import role_packages
 from primetime.converge.dry_run import saved_plan
-from primetime.converge.engine.project_roles import ProjectState, remaining
+from primetime.converge.project_code.loading import remaining
+from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import replaced
 from primetime.converge.removal.declared import declared
 from primetime.converge.removal.record import Record
@@ -110,10 +111,16 @@ def test_each_role_has_its_own_files_and_comes_after_those_that_it_needs(project
     [host] = hosts
     host.connector_cls = RecordingConnector
     state.init(hosts, Config())
-    with ctx_state.use(state), ctx_config.use(state.config), ctx_inventory.use(hosts), ctx_host.use(host):
+    with (
+        ctx_state.use(state),
+        ctx_config.use(state.config),
+        ctx_inventory.use(hosts),
+        ctx_host.use(host),
+        state.plain(),
+    ):
         connect_all(state)
         state.set_stage(StateStage.Prepare)
-        for apply in remaining(state, 2):
+        for apply in remaining(state):
             apply()
         state.set_stage(StateStage.Execute)
         run_ops(state)

@@ -1,0 +1,87 @@
+"""Loads a project's config.py, its deploy.py, and then the roles that this file leaves out."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable, Iterator
+from functools import cache, partial
+from operator import call
+from pathlib import Path
+from types import CodeType
+from typing import Any
+
+from pyinfra.context import ctx_host
+
+from primetime.converge.project_code.mistakes import cause_of, describe
+from primetime.converge.project_code.state import ProjectState
+from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.paths import REPO, project
+from primetime.rolespec import role_folders
+from primetime.rolespec.dependencies import needing, needs_no_line
+
+DEPLOY_NUMBER = 1  # pyinfra orders files by number, and primetime's deploy.py has 0
+
+
+def has_deploys(state: ProjectState) -> bool:
+    """Whether the project has code for any host."""
+    groups = {group for host in state.inventory for group in host.groups}
+    return project() != REPO and ((project() / "deploy.py").is_file() or any(map(needs_no_line, groups)))
+
+
+def load(state: ProjectState) -> None:
+    """Add the project's operations, without evaluating them. Raises PrimetimeError with file and line."""
+    from pyinfra_cli.util import exec_file, load_func  # imported late: it lets gevent patch the process
+
+    config, deploy = project() / "config.py", project() / "deploy.py"
+    if config.is_file():
+        with state.plain():
+            _run(state, config, partial(exec_file, str(config)))
+    with state.plain():  # again, for the PARALLEL of that file
+        if deploy.is_file():
+            state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
+            load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
+        for apply in remaining(state):
+            load_func(state, call, apply)
+
+
+def remaining(state: ProjectState) -> Iterator[Callable[[], None]]:
+    """A function for each such role, to call for every host. Roles come after those that they need, then by name."""
+    groups = {group for host in state.active_hosts for group in host.groups} - role_folders.named_in_deploy()
+    roles = sorted(filter(needs_no_line, groups))
+    for number, role in enumerate(sorted(roles, key=lambda role: -len(needing(role, roles))), DEPLOY_NUMBER + 1):
+        file = role_folders.deploy_file(role)
+        state.folders[number] = file.parent
+        state.current_deploy_filename, state.current_op_file_number = __file__, number
+        yield partial(_run, state, file, partial(_apply, state, role, cache(partial(_read, role))))
+
+
+def _run(state: ProjectState, file: Path, code: Callable[[], object]) -> None:
+    """Errors on a host that has failed are ignored, since they are a consequence."""
+    try:
+        code()
+    except (Exception, SystemExit) as error:
+        cause = cause_of(error)
+        if isinstance(cause, SyntaxError):
+            raise UsageError(f"{cause.filename}:{cause.lineno}: syntax error: {cause.msg}") from None
+        if ctx_host.get() not in state.failed_hosts:
+            raise (cause if isinstance(cause, PrimetimeError) else PrimetimeError(describe(cause, str(file)))) from None
+
+
+def _read(role: str) -> tuple[CodeType, str]:
+    file = role_folders.deploy_file(role)
+    return compile(file.read_bytes(), str(file), "exec", dont_inherit=True), role_folders.entry_point(role)
+
+
+def _apply(state: ProjectState, role: str, read: Callable[[], tuple[CodeType, str]]) -> None:
+    host = ctx_host.get()
+    if role not in host.groups or role in state.role_of[host.name].values():
+        return
+    (code, entry_point), package = read(), f"roles.{role}"
+    names: dict[str, Any] = {"__file__": code.co_filename, "__name__": package, "__package__": package}
+    importlib.import_module(package)
+    with host.deploy(role.capitalize(), None, None):
+        exec(code, names)  # an import runs only once
+    if entry_point:
+        function = getattr(names[entry_point], "_inner", names[entry_point])  # without a second title
+        with host.deploy(role.capitalize(), None, getattr(function, "deploy_data", None)):
+            function()

@@ -1,0 +1,39 @@
+"""Names the line of a project that has caused an error."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from collections.abc import Iterable
+from types import FrameType
+
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import PACKAGE, project
+
+
+def calling_lines() -> list[str]:
+    """The project's part of the call stack as `file:line`, the outermost call first."""
+    return _own_lines(traceback.walk_stack(sys._getframe()))[::-1]
+
+
+def cause_of(error: BaseException) -> BaseException:
+    """The error without the wrapper that pyinfra adds for each included file."""
+    while isinstance(inner := getattr(error, "exception", None), BaseException):
+        error = inner
+    return error
+
+
+def describe(error: BaseException, otherwise: str = "") -> str:
+    """`file:line: KeyError: 'port'`. `otherwise` is the place if the traceback has no line of the project."""
+    cause = cause_of(error)
+    if isinstance(cause, PrimetimeError):
+        return str(cause)
+    lines = _own_lines(traceback.walk_tb(cause.__traceback__))
+    return ": ".join(filter(None, (lines[-1] if lines else otherwise, type(cause).__name__, str(cause))))
+
+
+def _own_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
+    """A virtual environment or a checkout of primetime may be inside the project."""
+    top, ours = f"{project()}/", f"{PACKAGE}/"
+    lines = (f"{frame.f_code.co_filename}:{number}" for frame, number in frames)
+    return [line for line in lines if line.startswith(top) and not line.startswith(ours) and "-packages/" not in line]

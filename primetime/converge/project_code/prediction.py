@@ -1,0 +1,89 @@
+"""Predicts a project's operations. Their code may need anything that an earlier operation does."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+
+from pyinfra import logger
+from pyinfra.api import FileUploadCommand, StringCommand
+from pyinfra.api.host import Host
+
+from primetime.converge import pyinfra_patches
+from primetime.converge.dry_run.prediction import (
+    Evaluated,
+    Prediction,
+    Predictor,
+    fact_commands,
+    gates_of,
+    operation_name,
+)
+from primetime.converge.project_code.mistakes import describe
+from primetime.converge.project_code.state import ProjectState
+from primetime.core.errors import PrimetimeError
+
+
+class ProjectPredictor(Predictor):
+    """An operation that cannot be evaluated depends on the last earlier change. Without one, that is an error."""
+
+    _state: ProjectState
+
+    def __init__(self, state: ProjectState, parts: Mapping[str, str]) -> None:
+        super().__init__(state, parts)
+        self._opaque = ""  # the project's last operation whose commands do not show its effects, such as a script
+
+    def _predict_all(self, order: Sequence[str]) -> Iterator[Prediction]:
+        for is_own, operations in groupby(order, self._state.declared_at.__contains__):
+            if not is_own:
+                yield from super()._predict_all(list(operations))
+                continue
+            with self._state.plain():
+                for op_hash in operations:
+                    yield from self._predict_own(op_hash)
+
+    def _predict_own(self, op_hash: str) -> list[Prediction]:
+        self._state.spares_hosts = bool(self._earlier)
+        found = list(super()._predict_all([op_hash]))
+        self._state.spares_hosts = False
+        for each in found:
+            data = self._state.ops[self._state.inventory.get_host(each.host)][op_hash]
+            is_remote = all(isinstance(command, StringCommand | FileUploadCommand) for command in each.commands)
+            if each.outcome != "same" and not (is_remote and pyinfra_patches.has_known_effects(data)):
+                self._opaque = each.operation
+        return found
+
+    def _evaluate(self, op_hash: str, host: Host) -> Evaluated | None:
+        if not self._state.is_plain:
+            return super()._evaluate(op_hash, host)
+        try:
+            return self._evaluate_own(op_hash, host)
+        except Exception as error:
+            reason = describe(error, self._state.declared_at[op_hash])
+            if host in self._state.failed_hosts:
+                return None
+            if isinstance(error, PrimetimeError):
+                raise
+            if not self._earlier:
+                raise PrimetimeError(reason) from error
+            logger.warning(
+                f"{host.print_prefix}{operation_name(self._state, op_hash)} cannot be evaluated yet: {reason}"
+            )
+            return Evaluated((), self._earlier[-1].name, runs_alone=True)
+
+    def _evaluate_own(self, op_hash: str, host: Host) -> Evaluated | None:
+        data, facts_before = self._state.ops[host][op_hash], len(fact_commands(host, None))
+        gates = gates_of(data)
+        try:
+            outcomes, deciding = self._outcomes(gates)
+            runs_alone = True in outcomes and self._alone(gates)
+        except pyinfra_patches.NotRunYet as unknown:
+            outcomes, deciding, runs_alone = {False, True}, str(unknown), False
+        deciding = deciding if len(outcomes) == 2 else ""
+        if self._earlier and len(fact_commands(host, None)) > facts_before:
+            deciding = deciding or self._earlier[-1].name
+        elif gates and not self._assumptions.were_used:  # it may read any variable or file
+            deciding = deciding or self._opaque
+        if outcomes == {False} and not deciding:
+            return None
+        commands = tuple(data.command_generator())
+        return Evaluated(commands, deciding or ("" if commands else self._opaque), runs_alone)

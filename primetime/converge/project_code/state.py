@@ -1,0 +1,135 @@
+"""pyinfra's state with two modes: shortcuts for the built-in roles, and plain pyinfra for a project's code."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, chdir, contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from gevent.pool import Pool
+from pyinfra.api.command import PyinfraCommand
+from pyinfra.api.config import Config
+from pyinfra.api.exceptions import PyinfraError
+from pyinfra.api.host import Host
+from pyinfra.api.inventory import Inventory
+from pyinfra.api.state import State, StateOperationHostData
+from pyinfra.context import ctx_config, ctx_host
+
+from primetime.converge import pyinfra_patches
+from primetime.converge.engine.operation_order import OrderedState
+from primetime.converge.engine.working_folder import base_of
+from primetime.converge.facts.fast_ssh import FastSSH
+from primetime.converge.project_code.mistakes import calling_lines
+from primetime.core.paths import project
+
+Commands = Callable[[], Iterator[PyinfraCommand]]
+
+
+class Hosts(Inventory):
+    """Lists hosts in the topology's order. pyinfra's order, and so the host of `_run_once`, differs between runs."""
+
+    def get_active_hosts(self) -> list[Host]:
+        return [host for host in self if host in self.state.active_hosts]
+
+
+class UnreadableFact(PyinfraError):
+    """A fact has failed while `ProjectState.spares_hosts` was set."""
+
+
+class ProjectState(OrderedState):
+    """An operation that is added within `plain` belongs to the project, whichever module defines it."""
+
+    def __init__(self, **options: Any) -> None:
+        self.is_plain = False
+        self.spares_hosts = False  # a failed fact raises UnreadableFact, and its host stays active
+        self.project_config = Config()
+        self.declared_at: dict[str, str] = {}  # the project's operations → file:line
+        self.role_of: dict[str, dict[str, str]] = defaultdict(dict)  # host's name → operation → the project's role
+        self.folders: dict[int, Path] = {}  # number of a deploy file → folder of its role
+        self.project_order: list[str] = []  # without nested operations
+        self.before_command: Callable[[Host, PyinfraCommand], None] = lambda host, command: None
+        self._cwd: str | None = None
+        self._loading = threading.local()  # with gevent, of each greenlet
+        super().__init__(**options)
+
+    @contextmanager
+    def plain(self) -> Iterator[None]:
+        """Behave like `pyinfra -y` in the project's folder. No built-in operation may run meanwhile."""
+        config = self.project_config
+        config.PARALLEL = config.PARALLEL or self.config.PARALLEL
+        own = {"config": config, "pool": Pool(config.PARALLEL), "check_for_changes": False, "is_plain": True}
+        with ExitStack() as stack:
+            stack.enter_context(chdir(project()))
+            stack.enter_context(pyinfra_patches.suspended(self.inventory))
+            stack.callback(ctx_config.set, ctx_config.get())
+            ctx_config.set(config)
+            for name, value in own.items():
+                stack.callback(setattr, self, name, getattr(self, name))
+                setattr(self, name, value)
+            for host in self.inventory:
+                if isinstance(host.connector, FastSSH):
+                    stack.enter_context(host.connector.plain())
+            yield
+
+    @property
+    def cwd(self) -> str | None:
+        """The base of relative paths. pyinfra has only one, so the answer depends on the file that it looks for."""
+        if not self.is_plain:
+            return self._cwd
+        host = ctx_host.get()
+        operation = host and (host.executing_op_hash or host.current_op_hash)
+        number = self.op_meta[operation].op_order[0] if operation else self.current_op_file_number
+        return str(base_of(pyinfra_patches.path_to_read(sys._getframe(1)), self.folders.get(number)))
+
+    @cwd.setter
+    def cwd(self, folder: str | None) -> None:
+        self._cwd = folder
+
+    @property
+    def current_exec_filename(self) -> str | None:
+        """The base of `local.include("./...")`. Hosts load at once, so a shared one would outlast its file."""
+        return getattr(self._loading, "file", None)
+
+    @current_exec_filename.setter
+    def current_exec_filename(self, file: str | None) -> None:
+        self._loading.file = file
+
+    def set_op_data_for_host(self, host: Host, op_hash: str, op_data: StateOperationHostData) -> None:
+        super().set_op_data_for_host(host, op_hash, op_data)
+        if not self.is_plain:
+            return
+        lines, top = calling_lines(), f"{project()}/roles/"
+        self.declared_at[op_hash] = lines[-1] if lines else ""
+        roles = [line.removeprefix(top).partition("/")[0] for line in lines if line.startswith(top)]
+        if role := next((name for name in roles if name in host.groups), ""):
+            self.role_of[host.name][op_hash] = role
+        itself = self.inventory.get_host(host.name)  # pyinfra passes one proxy for all hosts
+        op_data.command_generator = partial(self._announce, op_data.command_generator, itself)
+
+    def _announce(self, commands: Commands, host: Host) -> Iterator[PyinfraCommand]:
+        for command in commands():
+            self.before_command(host, command)
+            yield command
+
+    def get_op_order(self) -> list[str]:
+        """Built-in operations, the project's, then the removals that follow. Nested operations are left out."""
+        if not self.project_order:
+            return super().get_op_order()
+        ours, first = self.order_without(self.declared_at), self.op_meta[self.project_order[0]].op_order
+        before = sum(self.op_meta[operation].op_order < first for operation in ours)
+        return [*ours[:before], *self.project_order, *ours[before:]]
+
+    def fail_hosts(self, hosts_to_fail: set[Host], activated_count: int | None = None) -> None:
+        if self.spares_hosts:
+            raise UnreadableFact("a fact cannot be read")
+        super().fail_hosts(hosts_to_fail, activated_count)  # type: ignore[no-untyped-call]
+
+
+def is_of_project(state: State, op_hash: str) -> bool:
+    """Whether a project's code has added an operation."""
+    return isinstance(state, ProjectState) and op_hash in state.declared_at

@@ -1,0 +1,48 @@
+"""The Python code of a project outside of roles/: config.py, and the modules that its deploys import."""
+
+from __future__ import annotations
+
+import ast
+import sys
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from primetime.core.files import source_files
+from primetime.core.paths import REPO, project
+
+_ENTRIES = ("deploy.py", "group_data", "roles")
+
+
+def make_importable() -> None:
+    """Let this process import from the project's folder, after all installed packages, as pyinfra does."""
+    if project() != REPO and str(project()) not in sys.path:
+        sys.path.append(str(project()))
+
+
+def used() -> list[str]:
+    """Names of the files and folders at the project's top level that are such code. Computed imports are not found."""
+    if project() == REPO:
+        return []
+    has_deploys = (project() / "deploy.py").exists() or any(project().glob("roles/*/deploy.py"))
+    waiting, found = [*_ENTRIES, *(["config.py"] if has_deploys else [])], set[str]()
+    while waiting:
+        name = waiting.pop()
+        if name not in found and (files := source_files(project() / name, "**/*.py")):
+            found.add(name)
+            modules = {module for file in files for module in _imports(file)} - {
+                "primetime",
+                "pyinfra",
+                *sys.stdlib_module_names,
+            }
+            waiting += [*modules, *(f"{module}.py" for module in modules)]
+    return sorted(found - {*_ENTRIES})
+
+
+def _imports(file: Path) -> Iterator[str]:
+    with suppress(SyntaxError, ValueError):  # reported when the file is run
+        for node in ast.walk(ast.parse(file.read_bytes())):
+            if isinstance(node, ast.Import):
+                yield from (alias.name.partition(".")[0] for alias in node.names)
+            elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
+                yield node.module.partition(".")[0]

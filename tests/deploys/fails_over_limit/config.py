@@ -1,0 +1,3 @@
+from pyinfra import config
+
+config.FAIL_PERCENT = 0

@@ -1,0 +1,221 @@
+"""A project's deploys on two hosts that are this machine. tests/machine/test_beside_pyinfra.py compares real runs."""
+
+import ast
+import json
+import subprocess
+import sys
+
+import pyinfra
+import pytest
+from pyinfra.api import Config
+from pyinfra.api.arguments import all_global_arguments
+from pyinfra.api.connect import connect_all
+from pyinfra.api.state import StateStage
+from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+
+import roles
+from primetime.converge import pyinfra_patches
+from primetime.converge.engine.progress import Watch
+from primetime.converge.engine.skip_dependents import Dependants, parts_of
+from primetime.converge.facts import unchanged
+from primetime.converge.facts.fast_ssh import NamedLocalConnector
+from primetime.converge.project_code import loading, running
+from primetime.converge.project_code.prediction import ProjectPredictor
+from primetime.converge.project_code.state import Hosts, ProjectState
+from primetime.core import paths, project_modules
+from primetime.core.errors import PrimetimeError
+from primetime.machines.ec2 import config_bundle
+from primetime.rolespec import group_data
+from primetime.topology import load
+from tests.support.projects import Project
+
+HEAD = "from pyinfra import host; from pyinfra.operations import files, python, server\n"
+TOPOLOGY = (
+    "name: t\nprovider: nspawn\nimage: bookworm\nshows: [a]\ngroups: {a: {roles: [%s], count: 1, memory_mb: 128}}"
+)
+SERVICE = """from dataclasses import dataclass
+from primetime.rolespec import RoleSettings
+@dataclass(frozen=True)
+class Trial(RoleSettings):
+    group = "trial"
+    services = ("primetime-trial",)
+SETTINGS = (Trial,)
+"""
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    pyinfra_patches.install()
+    monkeypatch.setenv(paths.PROJECT_VARIABLE, str(tmp_path / "show"))
+    monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setattr(roles, "__path__", paths.role_folders())
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setattr(pyinfra, "is_cli", True)
+    yield Project(tmp_path / "show", tmp_path)
+    for name in ("roles.trial", "roles.trial.settings", "trial_names"):
+        sys.modules.pop(name, None)
+    for context in (ctx_state, ctx_config, ctx_inventory, ctx_host):
+        context.reset()
+
+
+def prepared(project, *lines):
+    project.write("roles/trial/deploy.py", HEAD + "\n".join(lines))
+    state, hosts = ProjectState(), Hosts((["a", "b"], {}), trial=(["a", "b"], {}))
+    for host in hosts:
+        host.connector_cls = NamedLocalConnector
+    state.init(hosts, Config())
+    ctx_state.set(state)
+    ctx_inventory.set(hosts)
+    connect_all(state)
+    state.set_stage(StateStage.Prepare)
+    with state.plain():
+        for apply in loading.remaining(state):
+            for host in hosts:
+                with ctx_host.use(host):
+                    apply()
+    running.set_order(state)
+    return state
+
+
+def run(state):
+    """(failures, skipped roles)."""
+    watch, dependants = Watch(lambda message: None), Dependants()
+    state.callback_handlers += [watch, dependants]
+    state.is_executing = True
+    dependants.begin(state)
+    running.run(state, watch, dependants)
+    return watch.failures, list(map(str, dependants.not_tried))
+
+
+def outcomes(state):
+    return [each.outcome for each in ProjectPredictor(state, parts_of(state)).predict() if each.host == "a"]
+
+
+def test_each_global_argument_of_pyinfra_is_in_a_compared_deploy():
+    modules = [ast.parse(file.read_text()) for file in (paths.REPO / "tests/deploys").glob("*.py")]
+    used = {node.arg for module in modules for node in ast.walk(module) if isinstance(node, ast.keyword)}
+    assert [name for name, _ in all_global_arguments() if name not in used] == []
+
+
+def test_hosts_wait_for_each_other_and_go_on_after_an_ignored_error(project):
+    state = prepared(
+        project,
+        'if host.name == "a": server.shell("sleep 0.1; echo slow >>log; false", _ignore_errors=True)',
+        'else: server.shell("echo quick >>log")',
+        'server.shell([f"echo {host.name} >>log"] * 2, _parallel=1)',
+    )
+    assert run(state) == ([], [])
+    assert (project.folder / "log").read_text().split() == ["slow", "quick", "a", "a", "b", "b"]
+
+
+@pytest.mark.parametrize("has_service", [False, True])
+def test_only_a_role_with_services_stops_a_serial_operation_at_a_failure(project, has_service):
+    if has_service:
+        project.write("roles/trial/settings.py", SERVICE)
+    run(prepared(project, 'server.shell(f"test {host.name} = b && touch reached", _serial=True)'))
+    assert (project.folder / "reached").exists() != has_service
+
+
+def test_fail_percent_counts_a_host_that_has_failed_before(project):
+    state = prepared(project, 'server.shell("touch reached")')
+    state.project_config.FAIL_PERCENT = 0
+    state.fail_hosts({state.inventory.get_host("a")})
+    assert run(state)[1] == ["skipped trial on b, because over 0% of the hosts failed (FAIL_PERCENT in config.py)"]
+    assert not (project.folder / "reached").exists()
+
+
+def test_each_file_is_found_in_the_role_then_in_the_project_then_in_primetime(project):
+    for name in ("roles/trial/files/a", "files/a", "files/b"):
+        project.write(name, name)
+    sources = ["files/a", "files/b", "templates/redis/redis.conf.j2"]
+    lines = [f'files.put("{name}", "{project.folder}/{n}", _run_once=True)' for n, name in enumerate(sources)]
+    assert run(prepared(project, *lines, f'files.get("{project.folder}/1", "files/a", _run_once=True)')) == ([], [])
+    found = [(project.folder / name).read_text() for name in ("0", "1", "2", "files/a")]
+    assert found == ["roles/trial/files/a", "files/b", (paths.REPO / sources[2]).read_text(), "files/b"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'files.put("built", "copy")',
+        'files.file("inner", _chdir="built")',
+        'files.file("built", present=False)',
+        'server.shell("true", _if=lambda: "x" in first.stdout)',
+        'server.shell("true", _if=first.did_error)',
+    ],
+)
+def test_a_dry_run_leaves_open_what_a_script_may_decide(project, line):
+    state = prepared(project, 'first = server.shell("./build")', line)
+    assert (outcomes(state), state.failed_hosts) == (["changes", "depends"], set())
+
+
+def test_a_dry_run_without_changes_is_certain(project):
+    lines = 'first = files.directory("roles")', 'server.shell("true", _if=lambda: "x" in first.stdout)'
+    assert outcomes(prepared(project, *lines)) == ["same", "same"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "dict()[1]",
+        "raise SystemExit('no')",
+        "files.file(wrong=1)",
+        'files.put("absent", "copy")',
+        'server.shell("true", _if=lambda: 1 / 0)',
+        'for is_a in (host.name == "a", host.name == "b"): server.shell("a") if is_a else (\nserver.shell("b"))',
+    ],
+)
+def test_a_dry_run_names_the_line_of_a_mistake(project, line):
+    with pytest.raises(PrimetimeError, match=r"roles/trial/deploy\.py:2\b"):
+        outcomes(prepared(project, line))
+
+
+@pytest.mark.parametrize("line", ['files.put("absent", "copy")', "python.call(lambda: 1 / 0)"])
+def test_a_converge_names_the_line_of_a_mistake_for_each_host(project, line):
+    failures, _ = run(prepared(project, line))
+    assert sorted(each["host"] for each in failures if "roles/trial/deploy.py:2: " in each["said"]) == ["a", "b"]
+
+
+def test_any_output_becomes_messages_without_secrets():
+    program = """import os
+from primetime.converge.engine.messages import Messages
+from primetime.core.masking import conceal
+messages = Messages()
+conceal("key", "hunter22")
+print("x" * 200_000, "hunter22")
+os.system(r"printf '\\377 no end'")
+messages.send({"changes": []})"""
+    *output, result = map(json.loads, subprocess.check_output([sys.executable, "-c", program]).splitlines())
+    assert "\n".join(each["output"] for each in output) == "x" * 200_000 + " <secret key>\n\ufffd no end"
+    assert result == {"changes": []}
+
+
+def test_no_converge_with_code_of_the_project_is_skipped(project):
+    def knows_inputs(role):
+        project.write("t.yml", TOPOLOGY % role)
+        return unchanged.knows_inputs(load(str(project.folder / "t.yml")))
+
+    project.write("roles/trial/deploy.py", "")
+    assert (knows_inputs("base"), knows_inputs("trial")) == (True, False)
+    project.write("deploy.py", "")
+    assert not knows_inputs("base")
+
+
+def test_a_value_that_group_data_computes_outdates_the_last_converge(project, monkeypatch):
+    project.write("trial_names.py", "import os\ndef size(): return int(os.environ['SIZE'])")
+    project.write("group_data/redis.py", "import trial_names\nredis_maxmemory_mb = trial_names.size()")
+    stamps = []
+    for size in ("32", "32", "48"):
+        monkeypatch.setenv("SIZE", size)
+        group_data._variables.cache_clear()
+        group_data._group_data.cache_clear()
+        stamps.append(unchanged.stamp_sources(load("demo")))
+    assert stamps[0] == stamps[1] != stamps[2]
+
+
+def test_instances_get_the_modules_that_roles_import(project):
+    texts = {"roles/trial/deploy.py": "from lib.a import b", "lib/a.py": "import names, json", "names.py": ""}
+    for name, text in (texts | {"config.py": "", "private.py": ""}).items():
+        project.write(name, text)
+    assert project_modules.used() == ["config.py", "lib", "names.py"]
+    assert "project/lib" in config_bundle._tops()
