@@ -1,6 +1,7 @@
 """Measures a poll: the time to its final result, reading it from a collector, and what polls cost accepting.
 
-`result` needs a running topology. `read` and `accept` run nginx on 127.0.0.1, on one core, with wrk on another.
+`result` and `evening` need a running topology, `evening` a new one.
+`read` and `accept` run nginx on 127.0.0.1, on one core, with wrk on another.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from threading import Event, Thread
-from typing import Any
+from typing import Any, NamedTuple
 
 from bench import servers, wrk
 from bench.accept import GENERATOR_CORE, SERVER_CORE, ready
@@ -30,7 +31,10 @@ from primetime.core.files import write_text
 from primetime.core.paths import child_environment
 from primetime.core.quantities import count, seconds
 from primetime.core.texts import ENGLISH
+from primetime.core.waiting import wait_for
 from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
+from primetime.ledger import spool_survey
 from primetime.rehearsal import worker_pool
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
@@ -40,11 +44,21 @@ from primetime.shows.vote_results import room_spec
 from primetime.storage.polls.records import Mark, Poll
 from primetime.topology import load, series
 
-PARTS = ("result", "read", "accept")
+PARTS = ("result", "evening", "read", "accept")
+FEW_VOTERS, EARLIER_AT_ONCE = 1000, 250_000
 PATH = f"/polls/{wrk.SHOW}/room"
 SPEC = room_spec(ENGLISH)
 Row = tuple[str, str, str]
 Rates = tuple[float, float]  # requests per second, and per CPU second of the server
+
+
+class Timing(NamedTuple):
+    """Of one poll. CPU and memory are those of `poll result`."""
+
+    accept_s: float
+    final_s: float
+    cpu_s: float
+    memory_mb: float
 
 
 def main() -> None:
@@ -53,6 +67,7 @@ def main() -> None:
     parser.add_argument("--only", choices=PARTS, action="append", help="a part; can be repeated (default: all)")
     parser.add_argument("--voters", default="1e6", help="each votes once (default: 1e6)")
     parser.add_argument("--in", dest="within", default="5s", help="duration of the vote (default: 5s)")
+    parser.add_argument("--earlier", default="1e7", help="events of the evening before its poll (default: 1e7)")
     parser.add_argument("--since", default="d1d28467", help="the revision to accept beside (default: d1d28467)")
     parser.add_argument("--rounds", default="5", help="of read and accept (default: 5)")
     parser.add_argument("--for", dest="lasting", default="3s", help="duration of a round's run (default: 3s)")
@@ -63,35 +78,70 @@ def main() -> None:
         rows += read(rounds, lasting_s)
     if "accept" in parts:
         rows += accept(arguments.since, rounds, lasting_s)
+    on_empty_show = _small_poll(arguments.topology) if "evening" in parts else None
     if "result" in parts:  # last, since the cluster stays busy afterwards
         rows += result(arguments.topology, count(arguments.voters), seconds(arguments.within))
+    if on_empty_show:
+        rows += evening(arguments.topology, count(arguments.earlier), on_empty_show)
     print(table(rows, ("measurement", "value", "goal")))
 
 
 def result(topology: str, voters: int, within_s: float) -> list[Row]:
+    timing = _time_poll(topology, voters, within_s)
+    return [
+        (f"{voters:,} votes accepted in", f"{timing.accept_s:.2f} s", ""),
+        ("last 204 to final result", f"{timing.final_s:.2f} s", ""),
+        ("  as a multiple of accepting", f"{timing.final_s / timing.accept_s:.2f}", "at most 2"),
+        ("poll result: CPU", f"{timing.cpu_s:.2f} s", ""),
+        ("poll result: memory", f"{timing.memory_mb:.0f} MB", "under 300 MB"),
+    ]
+
+
+def evening(topology: str, earlier: int, empty: Timing) -> list[Row]:
+    """A small poll after a show's usual events, which include the votes of other polls."""
+    inventory = live(load(topology))
+    for sent in range(0, earlier, EARLIER_AT_ONCE):
+        _send(inventory, Plan(series.rehearsal_show(inventory.topology), min(EARLIER_AT_ONCE, earlier - sent), 2.5))
+    if not wait_for(lambda: not any(spool.segments for spool in spool_survey.survey(inventory, {})), 1800, 10):
+        raise PrimetimeError("the earlier events have not left the spools", hint="check whether Redis is full")
+    full = _small_poll(topology)
+    return [
+        (f"final result of {FEW_VOTERS:,} votes", f"{empty.final_s:.2f} s, {empty.cpu_s:.2f} s CPU", ""),
+        (f"  after {earlier:,} events", f"{full.final_s:.2f} s, {full.cpu_s:.2f} s CPU", ""),
+        ("  as a multiple", f"{full.final_s / empty.final_s:.2f}", "at most 1.5"),
+        ("  the same by the command's CPU", f"{full.cpu_s / empty.cpu_s:.2f}", ""),
+    ]
+
+
+def _small_poll(topology: str) -> Timing:
+    """The median of three."""
+    return sorted((_time_poll(topology, FEW_VOTERS, 1) for _ in range(3)), key=lambda timing: timing.final_s)[1]
+
+
+def _time_poll(topology: str, voters: int, within_s: float) -> Timing:
     """Time `poll close` and `poll result --wait` as an operator runs them, from the last 204 on."""
     inventory = live(load(topology))
     show, poll = series.rehearsal_show(inventory.topology), f"vote-{time.strftime('%H%M%S')}"
-    burst = Burst(new_run(time.time_ns() // 1_000_000), Plan(show, voters, within_s, poll=poll))
-    entrances, names = entrances_of(inventory, show), (show, poll, "-t", topology)
-    addresses = [(entrance.host, entrance.port) for entrance in entrances]
+    names = show, poll, "-t", topology
     _command("open", *names)
-    sent = worker_pool.send(burst, addresses, lambda _: None, entrances[0].trust, entrances[0].token)
-    if sent.outcomes.count(ACKED) != burst.plan.requests or sent.first_sent is None or sent.last_acked is None:
-        raise PrimetimeError("some votes were not acknowledged, so there is no result")
+    burst, first_sent, last_acked = _send(inventory, Plan(show, voters, within_s, poll=poll))
     _command("close", *names)
     final, usage = _command("result", *names, "--timeout", "10m")
-    accept_s, final_s = sent.last_acked - sent.first_sent, time.monotonic() - sent.last_acked
+    accept_s, final_s = last_acked - first_sent, time.monotonic() - last_acked
     expected = Counter(json.loads(burst.event(number))["data"]["choice"] for number in range(voters))
     if Counter(final["votes"]) != expected:
         raise PrimetimeError(f"the result is {final['votes']}, but the votes were {dict(expected)}")
-    return [
-        (f"{voters:,} votes accepted in", f"{accept_s:.2f} s", ""),
-        ("last 204 to final result", f"{final_s:.2f} s", ""),
-        ("  as a multiple of accepting", f"{final_s / accept_s:.2f}", "at most 2"),
-        ("poll result: CPU", f"{usage.ru_utime + usage.ru_stime:.2f} s", ""),
-        ("poll result: memory", f"{usage.ru_maxrss * 1024 / 1e6:.0f} MB", "under 300 MB"),
-    ]
+    return Timing(accept_s, final_s, usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024 / 1e6)
+
+
+def _send(inventory: Inventory, plan: Plan) -> tuple[Burst, float, float]:
+    """Returns the burst, and the monotonic times of its first request and its last 204."""
+    burst, entrances = Burst(new_run(time.time_ns() // 1_000_000), plan), entrances_of(inventory, plan.show)
+    addresses = [(entrance.host, entrance.port) for entrance in entrances]
+    sent = worker_pool.send(burst, addresses, lambda _: None, entrances[0].trust, entrances[0].token)
+    if sent.outcomes.count(ACKED) != plan.requests or sent.first_sent is None or sent.last_acked is None:
+        raise PrimetimeError("some events were not acknowledged, so there is no result")
+    return burst, sent.first_sent, sent.last_acked
 
 
 def _command(*words: str) -> tuple[dict[str, Any], Any]:

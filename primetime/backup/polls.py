@@ -32,7 +32,7 @@ def states(hbase: Hbase, of_shows: dict[str, str]) -> dict[str, str]:
     for key, text in sorted(records.items()):
         name = f"polls:{split_key(key)[0]}"
         parts[name] = sha256(f"{parts.get(name)}{key}{text}".encode()).hexdigest()
-    unfinished = {poll.show for poll in parse_polls(records).values() if not poll.result}
+    unfinished = {poll.show for latest in parse_polls(records).values() for poll in latest.rounds if not poll.result}
     for show in unfinished:
         if erased := in_hbase.count_erased(hbase, show):
             parts[f"polls:{show}"] = sha256(f"{parts[f'polls:{show}']}{erased}".encode()).hexdigest()

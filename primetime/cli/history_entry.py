@@ -34,18 +34,17 @@ class Recorder:
             return
         try:
             with suppress(KeyboardInterrupt):
-                self._store(exit_code)
+                self._store(exit_code, console.history_note)
         except Exception as error:
             if console.log:
                 console.log.write(f"history: not stored yet: {error}")
 
-    def _store(self, exit_code: int) -> None:
+    def _store(self, exit_code: int, note: str) -> None:
         try:
             topology = as_running(self._loaded[0]) if self._loaded else load(self._arguments.topology)
         except Exception:  # the file is being edited
             self._entry.queue(name_in(self._arguments.topology), self._arguments.verb, exit_code)
             raise
-        note = getattr(self._arguments, "history_note", "")
         with pinned(topology):
             line = command_line(topology, self._arguments, self._words)
             self._entry.store(topology, f"{line}  # {note}" if note else line, exit_code)

@@ -15,16 +15,18 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.shows.polls.lifecycle import Standing, times_as_json, utc
+from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.results import Standing, times_as_json
 from primetime.shows.polls.stores import HBASE
+from primetime.shows.polls.times import occasion
 from primetime.storage.polls.records import Poll
-from primetime.topology import load
+from primetime.topology import Topology, load
 from primetime.workflows import polls
 
-MAX_GRACE_S = 3600  # a closing cannot be corrected
+MAX_GRACE_S = 3600
 _ACTIONS = {
     "open": "count the votes that collectors receive from now on",
-    "close": "end the vote, for good",
+    "close": "end the vote",
     "result": "count the votes; exit code 3 while the result is provisional",
     "token": "print a new token with which graphics read secret counts",
 }
@@ -39,6 +41,17 @@ def add(parser: argparse.ArgumentParser) -> None:
         action.add_argument("show", help="show, for example quiz-20261121")
         if name != "token":
             action.add_argument("poll", help="a poll of the topology, for example final")
+            rounds = action.add_mutually_exclusive_group()
+            rounds.add_argument(
+                "--round", type=reading(quantities.count), metavar="N", help="a round (default: the latest)"
+            )
+        if name == "open":
+            rounds.add_argument("--again", action="store_true", help="begin a new round, with the declared choices")
+        if name in ("open", "close"):
+            action.add_argument(
+                "--at", metavar="TIME", help="set or move the time: 20:35:10 in the show's zone, now, 30s (ago) or +5m"
+            )
+            action.add_argument("--yes", action="store_true", help="warn of a doubtful name instead of asking")
     actions["close"].add_argument(
         "--grace", type=reading(_grace_s), default=0.0, metavar="TIME", help="let votes count so much longer, as in 10s"
     )
@@ -59,40 +72,51 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.action == "token":
         return _token(live(topology), arguments, console)
-    control = polls.PollControl(partial(live, topology), arguments.show, arguments.poll)
+    asks = arguments.action != "result" and not arguments.yes
+    control = polls.PollControl(
+        partial(live, topology), arguments.show, arguments.poll, number=arguments.round, asks=asks
+    )
     if arguments.action == "result":
-        return _result(control, arguments, console)
-    poll = control.open() if arguments.action == "open" else control.close(arguments.grace)
-    arguments.history_note = _period(poll)
+        return _result(topology, control, arguments, console)
+    if arguments.action == "open":
+        poll = control.open(arguments.at, again=arguments.again, given_s=console.began_s)
+    else:
+        poll = control.close(arguments.grace, arguments.at, given_s=console.began_s)
+    console.history_note = _period(poll)
     console.print(_period(poll))
+    if arguments.action == "open":
+        console.print(f"choices: {', '.join(_named(poll, choice) for choice in poll.spec.choices)}")
+    _print_conditions(poll, console)
     mark = poll.closed or poll.opened
     assert mark
     _print_clocks(mark.clocks, console)
     words = ("result", poll.show, poll.name, "--wait") if poll.closed else ("close", poll.show, poll.name)
-    console.print(f"next: {topology.command('poll', *words)}")
+    options = ("--round", str(poll.round)) if arguments.round else ()
+    console.print(f"next: {topology.command('poll', *words, *options)}")
     console.result({**times_as_json(poll), "clocks_off_ms": mark.clocks})
     return 0
 
 
-def _result(control: polls.PollControl, arguments: argparse.Namespace, console: Console) -> int:
+def _result(topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console) -> int:
     standing = control.result(arguments.timeout or (math.inf if arguments.wait else 0), console.progress)
     _print_votes(standing, console)
     _print_clocks(standing.clocks, console)
     page, poll = None, standing.poll
+    _print_conditions(poll, console)
     if poll.result:
-        arguments.history_note = f"{_period(poll)}; ballots {poll.result.ballots_sha256}"
+        console.history_note = f"{_period(poll)}; ballots {poll.result.ballots_sha256}"
         console.print(f"compared: {poll.result.compared[0]}")
         for reservation in poll.result.reservations:
             console.print(f"warning: votes may be missing: {reservation}")
         if arguments.output:
             page = control.export(standing, arguments.output)
             console.print(f"wrote {page}, and the ballots beside it")
-        console.print(f"final: {_outcome(standing)}")
+        console.print(f"final: {_outcome(standing)} ({occasion(topology, poll)})")
     else:
         if arguments.output:
             console.print(f"nothing was written to {arguments.output}")
         for reason in standing.verdict.reasons:
-            console.print(f"provisional: {reason}")
+            console.print(f"provisional: {reason} ({occasion(topology, poll)})")
     console.result({**standing.as_json(), "output": page and str(page)})
     return standing.verdict.exit_code()
 
@@ -107,12 +131,20 @@ def _print_votes(standing: Standing, console: Console) -> None:
     ]
     console.print("\n".join(filter(None, (_period(standing.poll), spec.question))))
     console.print(table(rows, ("votes".rjust(width), "  share", "choice")))
-    for tie in tally.ties if total else ():
-        console.print(f"tie with {plural(tally.votes[tie[0]], 'vote')} each: {', '.join(tie)}")
+    for place, tie in tally.shared_places.items():
+        console.print(f"tie with {plural(tally.votes[tie[0]], 'vote')} each: {', '.join(tie)} (place {place})")
     if standing.source == HBASE:
         console.print(f"not counted: {', '.join(f'{number:,} {name}' for name, number in tally.uncounted.items())}")
     else:
         console.print("these are the live counts of Redis")
+
+
+def _print_conditions(poll: Poll, console: Console) -> None:
+    for mark, from_ms, to_ms, by, given_ms in poll.corrections:
+        instead = f" instead of {utc(from_ms)}" if from_ms else ""
+        console.print(f"set by {by} at {utc(given_ms)}: {mark} {utc(to_ms)}{instead}")
+    if poll.is_authenticated is False:
+        console.print("voters are not authenticated: that needs collector_tokens: required, or marked")
 
 
 def _print_clocks(off_ms: dict[str, int], console: Console) -> None:
@@ -137,7 +169,8 @@ def _named(poll: Poll, choice: str) -> str:
 
 def _period(poll: Poll) -> str:
     start = f"from {utc(poll.opened_ms)}" if poll.opened_ms else "from the start"
-    return f"poll {poll.name} of {poll.show}: votes count {start}" + (
+    number = f", round {poll.round}" if poll.round > 1 else ""
+    return f"poll {poll.name} of {poll.show}{number}: votes count {start}" + (
         f" until {utc(poll.closed_ms)}" if poll.closed_ms else ""
     )
 

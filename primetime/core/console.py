@@ -43,6 +43,8 @@ class Console:
         self.stages: list[dict[str, Any]] = []
         self.log: RunLog | None = None
         self.has_result = False
+        self.began_s = time.monotonic()
+        self.history_note = ""  # follows the command line in the cluster's history
         self._live = sys.stderr.isatty() and not verbose
         self._is_structured = os.environ.pop(PROGRESS_FORMAT, "") == "json"  # not for the commands that this one runs
         self._complained = ""

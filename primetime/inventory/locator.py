@@ -83,6 +83,14 @@ class Locator(ABC):
         """The address at which a browser on this machine reaches a host."""
         return access.address
 
+    def launching_members(self) -> set[str]:
+        """The hosts that exist, but that no phone can have reached yet."""
+        return set()
+
+    def unshipped_volumes(self) -> list[str]:
+        """The spools that have outlived their hosts, and whose events another host will store."""
+        return []
+
     def managed_balancer(self, role: str) -> str:
         """The host name of the provider's own load balancer for a role; empty if there is none."""
         return ""

@@ -12,11 +12,12 @@ from primetime.backup.cells import scanned
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.loops import cut
-from primetime.ledger.segment_status import LOSSES, POSSIBLY_LOST, UNREAD, Problem
+from primetime.ledger.segment_status import LEFT_BEHIND, LOSSES, POSSIBLY_LOST, UNREAD, Problem
+from primetime.ledger.spool_survey import Surveyed
 from primetime.ledger.stored_events import Comparison
 from primetime.storage.hbase import Hbase
 from primetime.storage.tables import digests, spool_records
-from primetime.storage.tables.ledger import ACCEPTED, LOST, Ledger, Row
+from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, LOST, TABLE, Ledger, Row
 from primetime.storage.tables.spool_records import SpoolState
 
 
@@ -24,11 +25,19 @@ def select(problems: Sequence[Problem], name: str | None) -> list[Problem]:
     """The losses among the problems: all, or that of this segment, spool or show."""
     if unread := [problem for problem in problems if problem.what == UNREAD]:
         raise PrimetimeError(f"the spool of {unread[0].name} was not read, and may have these events", unread[0].why)
-    losses = [problem for problem in problems if problem.what in LOSSES]
+    losses = [problem for problem in problems if problem.what in LOSSES or problem.segment]
     chosen = [loss for loss in losses if name in (None, str(loss.segment or loss.name))]
     if name is not None and not chosen:
-        raise UsageError(f"{name!r} is neither lost nor left behind", hint="leave out the name to list those that are")
+        raise UsageError(
+            f"{name!r} is neither lost nor left behind nor corrupt", hint="leave out the name to list those that are"
+        )
     return chosen
+
+
+def require_no_adoption(losses: Sequence[Problem], volumes: Sequence[Surveyed]) -> None:
+    """Refuse to give up events that one of these volumes may have."""
+    if volumes and any(loss.what in (LOST, LEFT_BEHIND, POSSIBLY_LOST) for loss in losses):
+        raise PrimetimeError(f"{volumes[0].node} may have these events", volumes[0].trouble)
 
 
 def accept(hbase: Hbase, losses: Sequence[Problem], date: str, comparisons: Sequence[Comparison] = ()) -> None:
@@ -37,8 +46,14 @@ def accept(hbase: Hbase, losses: Sequence[Problem], date: str, comparisons: Sequ
     for loss in losses:
         if loss.segment:
             source, number = loss.segment
-            row = replace(ledger.load(source, number, number).get(number, Row()), state=LOST)
-            ledger.write({loss.segment: row.noted(last=str(loss.last), **{ACCEPTED: date})})
+            row = ledger.load(source, number, number).get(number, Row())
+            if row.state in (LOST, CORRUPT):  # the time of the other cells tells a poll how old the loss is
+                hbase.put(
+                    TABLE,
+                    {str(loss.segment).encode(): [(ACCEPTED.encode(), date.encode(), time.time_ns() // 1_000_000)]},
+                )
+            else:
+                ledger.write({loss.segment: replace(row, state=LOST).noted(last=str(loss.last), **{ACCEPTED: date})})
             unlisted.update(row.stored_by_show)
         elif loss.what == POSSIBLY_LOST:
             record, now_ms = spool_records.read(hbase, loss.name), time.time_ns() // 1_000_000

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
@@ -11,32 +11,28 @@ from typing import Any
 
 import redis
 
-from primetime.core.event import DIGEST_LENGTH, ID_LENGTH
+from primetime.core.event import DIGEST_LENGTH
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.core.waiting import deadline
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
-from primetime.ledger import redis_progress, rehearsal_check, spool_survey, vanished_spools
+from primetime.ledger import redis_progress, rehearsal_check, spool_survey
+from primetime.ledger.accounts import Survey, read_accounts
 from primetime.ledger.redis_progress import RedisProgress
 from primetime.ledger.report import Report
-from primetime.ledger.segment_status import LOSSES, UNCERTAIN, Accounts, Problem, reconcile_segments
+from primetime.ledger.segment_status import LOSSES, UNCERTAIN, Accounts, Problem
 from primetime.ledger.spool_survey import Surveyed
 from primetime.ledger.stored_events import StoredEvents
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.record import runs
 from primetime.storage.hbase import Hbase
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import digests, evidence, ledger, spool_records
+from primetime.storage.tables import digests, evidence
 from primetime.storage.tables.events import with_retries
-from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, LOST, RESTORED
-from primetime.storage.tables.spool_records import SpoolState
+from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, RESTORED
 
 TIMEOUT_S = 30.0
-MANY_POSITIONS = 1000
-
-Survey = Callable[[dict[str, Any]], list[Surveyed]]
 
 
 def of_cluster(
@@ -50,9 +46,11 @@ def of_cluster(
 ) -> Report:
     """Check a cluster with its spools and its Redis. See `report`."""
     topology, client, survey = inventory.topology, client_of(inventory), partial(spool_survey.survey, inventory)
-    return report(
+    checked = report(
         topology.name, hbase, client, survey, runs(topology), most_runs, progress, every_id=every_id, show=show
     )
+    volumes = spool_survey.awaiting_adoption(inventory) if checked.problems else []
+    return replace(checked, notes=[*checked.notes, *(f"{volume.node}: {volume.trouble}" for volume in volumes)])
 
 
 def report(
@@ -132,53 +130,6 @@ def report(
     )
 
 
-def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[Accounts, list[Surveyed]]:
-    """Account for every segment and every spool that the records, Redis, the hosts or the ledger know."""
-    records = spool_records.read_all(hbase)
-    removed = spool_records.removed(records)
-    positions = {
-        str(segment): (row.bytes, row.records, row.read)
-        for segment, row, _ in ledger.scan_rows(hbase, stop=ledger.MERGED.encode())
-        if segment.number > removed.get(segment.source, 0)
-    }
-    known, of_redis = counts.counted, counts.positions
-    if len(of_redis) > MANY_POSITIONS:  # every host gets them, so those of past spools are left out
-        current = {*removed, *(SegmentId.parse(name).source for name in positions)}
-        of_redis = {source: of_redis[source] for source in current & of_redis.keys()}
-    spools = survey({"hbase": positions, "redis": of_redis})
-    rows, highest = ledger.everything(hbase), dict(known)
-    for source, number in rows:
-        highest[source] = max(number, highest.get(source, 0))
-    # A host that was not read may have any spool.
-    unseen = {} if any(spool.trouble for spool in spools) else vanished_spools.unseen(records, spools, highest)
-    if changed := vanished_spools.changed_since(hbase, unseen):
-        records, rows = records | changed, ledger.everything(hbase)
-    elsewhere = {name: record for name, record in changed.items() if record.state is SpoolState.OPEN}
-    recorded = dict(
-        sorted(last for kind in (records, counts.spools) for record in kind.values() for last in record.last.items())
-    )
-    accounts = reconcile_segments(rows, spools, known, recorded, elsewhere.keys())
-    vanished = {name: unseen[name] for name in unseen.keys() - changed}
-    with_losses = {problem.name[:ID_LENGTH] for problem in accounts.problems if problem.what == LOST}
-    for name, record in vanished_spools.unseen(counts.spools, spools, {}).items():
-        if record.at_ms > vanished[name].at_ms if name in vanished else name in with_losses - records.keys():
-            vanished[name] = record
-    accounts.problems.extend(vanished_spools.problem(name, vanished[name]) for name in sorted(vanished))
-    witnessed = {*records, *(source[:ID_LENGTH] for spool in spools for source in spool.last)}
-    backups = [
-        row.notes[RESTORED]
-        for (source, _), row in rows.items()
-        if RESTORED in row.notes and source not in known and source[:ID_LENGTH] not in witnessed
-    ]
-    return replace(
-        accounts,
-        records=len(records),
-        elsewhere=[record.node for record in elsewhere.values()],
-        given_up={name: record for name, record in records.items() if record.state is SpoolState.GIVEN_UP},
-        only_witness=max(backups, default=""),
-    ), spools
-
-
 def _silent_witnesses(hbase: Hbase, accounts: Accounts, spools: list[Surveyed], counts: RedisProgress) -> Iterator[str]:
     yield from (f"the spool of {node} is in use, but that host is not in the topology" for node in accounts.elsewhere)
     if counts.error:
@@ -208,13 +159,11 @@ def _is_written_off(hbase: Hbase, stored: StoredEvents, run: Certificate) -> boo
 
 
 def _accepted_segments(accounts: Accounts) -> int:
-    return sum(
-        account.width for account in accounts.segments if account.row.state == LOST and ACCEPTED in account.row.notes
-    )
+    return sum(account.width for account in accounts.segments if account.row.is_given_up)
 
 
 def _days_of_acceptance(accounts: Accounts) -> Iterator[str]:
-    yield from (account.row.notes.get(ACCEPTED, "") for account in accounts.segments if account.row.state == LOST)
+    yield from (account.row.notes[ACCEPTED] for account in accounts.segments if account.row.is_given_up)
     yield from (str(datetime.fromtimestamp(record.at_ms / 1000, UTC).date()) for record in accounts.given_up.values())
 
 

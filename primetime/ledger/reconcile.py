@@ -133,7 +133,7 @@ def reconcile(
         spools = collectors.survey({})
         found.positions = _corrected_positions(positions, spools)
         positions |= found.positions
-        _wait_for_hbase(hbase, {source: positions.get(source, "") for source in _last(spools)}, progress)
+        wait_for_hbase(hbase, {source: positions.get(source, "") for source in _last(spools)}, progress, BEHIND_S)
         since_ms = min((spool.at_ms for spool in spools), default=NEVER_MS)
         pending = Pending(collectors.pending(positions))
         counted = {}
@@ -214,8 +214,11 @@ def _last(spools: Iterable[Surveyed]) -> dict[str, int]:
     return {source: number for spool in spools for source, number in spool.last.items()}
 
 
-def _wait_for_hbase(hbase: Hbase, positions: Mapping[str, str], progress: Callable[[str], None]) -> None:
-    for _ in attempts(BEHIND_S, 0.5):
+def wait_for_hbase(
+    hbase: Hbase, positions: Mapping[str, str], progress: Callable[[str], None], within_s: float
+) -> None:
+    """Wait until HBase has stored all events before these positions of Redis. Raises PrimetimeError."""
+    for _ in attempts(within_s, 0.5):
         behind = _behind(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
         if not behind:
             return

@@ -32,7 +32,7 @@ from primetime.storage.tables.spool_records import SpoolRecord
 # Kinds of problems, besides the states LOST, CORRUPT and GATED. They are the values of `what` in JSON.
 LEFT_BEHIND, POSSIBLY_LOST, DISAPPEARED, UNCERTAIN = "left behind", "possibly lost", "disappeared", "uncertain"
 MISPLACED, NOT_COUNTED, UNREAD = "position", "not counted", "not looked at"
-LOSSES = (LOST, LEFT_BEHIND, POSSIBLY_LOST, DISAPPEARED, UNCERTAIN)  # these can be given up
+LOSSES = (LOST, LEFT_BEHIND, POSSIBLY_LOST, DISAPPEARED, UNCERTAIN)  # can be given up, like a corrupt segment
 _NO_ROW = Row()
 
 
@@ -151,7 +151,11 @@ def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str,
             yield Problem.of_range(LOST, account.segment, account.last, why)
     elif row.state == CORRUPT:
         at = f" at byte {row.notes['offset']}" if "offset" in row.notes else ""
-        yield Problem(CORRUPT, name, f"{row.notes.get('reason', 'unreadable')}{at}; everything before it is stored")
+        why = f"{row.notes.get('reason', 'unreadable')}{at}; everything before it is stored"
+        if "unreadable" in row.notes:  # only the row is damaged, so there is nothing to give up
+            yield Problem(CORRUPT, name, why)
+        elif not row.is_given_up:
+            yield Problem.of_range(CORRUPT, account.segment, account.last, why)
     elif row.state == GATED:
         yield Problem(
             GATED,

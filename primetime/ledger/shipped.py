@@ -1,11 +1,11 @@
-"""Tells whether HBase has every event of a show that any collector has acknowledged before a time."""
+"""Tells whether the collectors have shipped every event that they have acknowledged in a period."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
-from functools import partial
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
 
 import redis
 
@@ -15,17 +15,18 @@ from primetime.core.waiting import pause
 from primetime.inventory import phones
 from primetime.inventory.model import Inventory
 from primetime.ledger import redis_progress, spool_survey
-from primetime.ledger.check import Survey, read_accounts
-from primetime.ledger.segment_status import LEFT_BEHIND, UNCERTAIN, UNREAD, Accounts
-from primetime.ledger.spool_survey import Surveyed
-from primetime.ledger.stored_events import ReadDigests, StoredEvents
+from primetime.ledger.accounts import Survey, read_accounts
+from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD, Account, Accounts
+from primetime.ledger.spool_survey import Surveyed, SurveyedSegment
 from primetime.rehearsal.read_back import events_read
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import ACCEPTED, GATED, LOST, is_merged, scan_rows
+from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, RESTORED, TABLE, is_merged
 
 LEDGER_EVERY_S = 0.2
 STALLED_LOOKS = 8  # a shipper that works updates the ledger more often
+FILE_CLOCK_MS = 10  # the time of a file is up to one tick of the kernel behind
+_CORRUPT_HINT = ": replace it with a good copy, or give up its rest with `ledger accept`"
 
 
 @dataclass(frozen=True)
@@ -37,6 +38,10 @@ class Shipped:
     waiting: tuple[str, ...]
     backlog: int = 0  # events in the spools that are waited for
     read: int = 0  # events of the show in the ledger, without merged rows
+    table: str = ""  # the identity of the table `events` before all else was read
+    accounts: Sequence[Account] = ()
+    files: Mapping[str, SurveyedSegment] = field(default_factory=dict)  # the segments in the spools
+    totals: Mapping[str, int] = field(default_factory=dict)  # Redis' counts by show
 
     @property
     def verdict(self) -> Verdict:
@@ -49,21 +54,14 @@ def longest_commit_ms(inventory: Inventory) -> int:
 
 
 def shipped_beyond(
-    inventory: Inventory,
-    hbase: Hbase,
-    show: str,
-    until_ms: int,
-    since_ms: int = 0,
-    *,
-    every_id: bool = False,
-    scan: ReadDigests | None = None,
-    client: redis.Redis | None = None,
+    inventory: Inventory, hbase: Hbase, show: str, until_ms: int, since_ms: int = 0, client: redis.Redis | None = None
 ) -> Shipped:
     """Look once at a cluster. See `check_shipped`."""
-    survey, commit_ms = partial(spool_survey.survey, inventory), longest_commit_ms(inventory)
-    return check_shipped(
-        hbase, survey, show, until_ms, since_ms, every_id=every_id, scan=scan, client=client, commit_ms=commit_ms
-    )
+
+    def survey(positions: dict[str, Any]) -> list[Surveyed]:
+        return [*spool_survey.awaiting_adoption(inventory), *spool_survey.survey(inventory, positions)]
+
+    return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=longest_commit_ms(inventory))
 
 
 def check_shipped(
@@ -73,56 +71,40 @@ def check_shipped(
     until_ms: int,
     since_ms: int = 0,
     *,
-    every_id: bool = False,
-    scan: ReadDigests | None = None,
     client: redis.Redis | None = None,
     commit_ms: int = 0,
 ) -> Shipped:
     """Check the events that were received from `since_ms` to `until_ms`, by their collectors' clocks.
 
-    A loss counts unless it was recorded before `since_ms`. `every_id` also finds single deleted events. Redis is
-    a further witness if it answers, and the only one of a lost spool on hosts of version 0.3.0.
+    A loss counts unless it is known to lie outside of that period. Redis is a further witness if it answers, and the
+    only one of a lost spool on hosts of version 0.3.0. This does not show that HBase still has the events.
     """
-    counts = redis_progress.read(client)
+    table, counts = hbase.identity(), redis_progress.read(client)
     # A wrong position in Redis says nothing about HBase, so the hosts do not check it.
     accounts, spools = read_accounts(hbase, lambda positions: survey(positions | {"redis": {}}), counts)
+    files = {name: file for spool in spools for name, file in spool.segments.items()}
+    period = _Period(hbase, files, since_ms, until_ms)
     waiting, lost = list(_waiting(accounts, spools, until_ms, commit_ms)), list[str]()
+    waiting += [
+        f"{account.node}: {account.segment} must be shipped again, because the table events was replaced"
+        for account in accounts.segments
+        if account.node and account.row.state in (OPEN, DONE) and not account.row.is_of(table)
+    ]
     is_any_unread = any(spool.trouble for spool in spools)
     for problem in accounts.problems:
+        segment = problem.segment or (SegmentId.parse(problem.name) if problem.name in files else None)
         if problem.what == UNREAD or (is_any_unread and problem.what == LEFT_BEHIND):
             waiting.append(str(problem))
-        elif problem.what != GATED and not (problem.segment and _was_lost_before(hbase, problem.segment, since_ms)):
-            lost.append(str(problem))
-    accepted = [
-        f"the spool of {record.node or 'a new host'} was given up"
-        for record in accounts.given_up.values()
-        if record.at_ms >= since_ms
-    ]
-    accepted += [
-        f"the loss of {account.segment} was accepted"
-        for account in accounts.segments
-        if account.row.state == LOST
-        and ACCEPTED in account.row.notes
-        and not _was_lost_before(hbase, account.segment, since_ms)
-    ]
-    if not waiting:
-        stored = StoredEvents(hbase, accounts.segments, counts.totals, scan)
-        for comparison in stored.check(show, every_id, lambda text: None):
-            if of_show := comparison.problem:
-                (waiting if of_show.what == UNCERTAIN else lost).append(str(of_show))
-        if events := stored.notes[show].accepted:
-            accepted.append(f"the loss of {plural(events, 'stored event')} was accepted")
-        if stored.erased.shows.get(show, -1) >= since_ms:
-            accepted.append("earlier events of the show were deleted")
-    if accounts.only_witness:
-        accepted.append(f"lost hosts only up to backup {accounts.only_witness}")
+        elif problem.what != GATED and not (segment and period.excludes(segment, problem.last or segment.number)):
+            lost.append(f"{problem}{_CORRUPT_HINT if problem.what == CORRUPT and problem.segment else ''}")
     witnesses = {"the ledger": True, "the record of spools": accounts.records, "Redis": client and not counts.error}
     spools_read = plural(sum(not spool.trouble for spool in spools), "spool")
     compared = f"{spools_read} with {', '.join(filter(witnesses.get, witnesses))}"
     backlog = sum(_backlog(accounts, spool, until_ms) for spool in spools)
     rows = (account.row for account in accounts.segments if not is_merged(account.segment))
     read = sum(row.read_by_show.get(show, 0) for row in rows)
-    return Shipped((compared, *accepted), tuple(lost), tuple(waiting), backlog, read)
+    sentences = (compared, *period.reservations(accounts)), tuple(lost), tuple(waiting)
+    return Shipped(*sentences, backlog, read, table, accounts.segments, files, counts.totals)
 
 
 def wait_for_backlog(hbase: Hbase, show: str, shipped: Shipped, until: float) -> None:
@@ -150,6 +132,48 @@ def _waiting(accounts: Accounts, spools: Sequence[Surveyed], until_ms: int, comm
             yield f"{spool.node}: by its clock, events may arrive for {until_ms + commit_ms - spool.at_ms:,} ms"
 
 
-def _was_lost_before(hbase: Hbase, segment: SegmentId, time_ms: int) -> bool:
-    key = str(segment).encode()
-    return any(row.state == LOST and written_ms < time_ms for _, row, written_ms in scan_rows(hbase, key, key + b"\0"))
+@dataclass(frozen=True)
+class _Period:
+    """Tells which losses can have had events of a period."""
+
+    hbase: Hbase
+    files: Mapping[str, SurveyedSegment]
+    since_ms: int
+    until_ms: int
+
+    def excludes(self, first: SegmentId, last: int) -> bool:
+        """Whether these segments had ended before the period, or began after it."""
+        if file := self.files.get(str(first)):
+            if file.seconds and min(file.seconds)[0] >= self.until_ms:
+                return True
+            if file.kind != "open" and file.modified_ms and file.modified_ms + FILE_CLOCK_MS < self.since_ms:
+                return True
+        if self._early_state(SegmentId(first.source, last + 1)):  # a worker writes one segment at a time
+            return True
+        state = self._early_state(first)
+        # Damage is judged after a segment's end, but a file that cannot be read may still have grown.
+        return state == LOST or (
+            state == CORRUPT and not self._cells(first).get("reason", ("",))[0].startswith("cannot")
+        )
+
+    def reservations(self, accounts: Accounts) -> Iterator[str]:
+        """The losses that were given up, and a restore that may hide others."""
+        for record in accounts.given_up.values():
+            if record.at_ms >= self.since_ms:
+                yield f"the spool of {record.node or 'a new host'} was given up"
+        for account in accounts.segments:
+            if account.row.is_given_up and not self.excludes(account.segment, account.last):
+                yield f"the loss of {account.segment} was accepted"
+        if accounts.only_witness:
+            marks = self.hbase.scan(TABLE, b"", b"", prefix=RESTORED.encode())
+            if any(restored_ms >= self.since_ms for *_, restored_ms in marks):
+                yield f"lost hosts only up to backup {accounts.only_witness}"
+
+    def _early_state(self, segment: SegmentId) -> str:
+        """The segment's state if it was written before the period, otherwise empty."""
+        state, written_ms = self._cells(segment).get("state", ("", 0))
+        return state if written_ms < self.since_ms else ""
+
+    def _cells(self, segment: SegmentId) -> dict[str, tuple[str, int]]:
+        cells = self.hbase.scan(TABLE, str(segment).encode(), f"{segment}\0".encode())
+        return {name.decode(): (value.decode(errors="replace"), at_ms) for _, name, value, at_ms in cells}

@@ -15,6 +15,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.waiting import stretch
 from primetime.drivers.processes.node import SHIPPER_CONFIG
+from primetime.inventory.locator import locator_of
 from primetime.inventory.model import HostsDown, Inventory
 
 # This module name works with every released shipper (primetime/released_names.py). The unit's environment has the path
@@ -24,6 +25,7 @@ _SURVEY = (
     "nice -n 19 /usr/bin/python3 -B -m primetime.shipper.survey --config /etc/primetime/shipper/shipper.toml"
 )
 TIMEOUT_S = 300  # a full spool takes a minute
+LAUNCHING_S = 3  # for a member that has not served yet, whose spool is empty
 
 
 class SurveyedFault(msgspec.Struct, frozen=True):
@@ -41,6 +43,7 @@ class SurveyedSegment(msgspec.Struct, frozen=True):
     misplaced: list[str]  # the sinks whose position does not fit it
     seconds: list[tuple[int, int]]  # (received_ms, preceding events) for each second with events
     fault: SurveyedFault | None = None
+    modified_ms: int | None = None  # shippers up to version 0.4.0 do not report it
 
 
 @dataclass(frozen=True)
@@ -72,22 +75,43 @@ class Surveyed:
 
 
 def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[Surveyed]:
-    """Read the spools of all collectors in parallel. `trouble` is set for collectors that cannot be queried."""
+    """Read the spools of all collectors in parallel. `trouble` is set for collectors that cannot be queried.
 
-    def one(node: str) -> Surveyed:
+    A launching member that cannot be queried is left out. If its spool has a record, the ledger still misses it.
+    """
+    launching = _launching(inventory)
+
+    def read_spool(node: str) -> Surveyed:
         try:
-            return Surveyed.parse(node, _survey(inventory, node, positions))
+            return Surveyed.parse(node, _survey(inventory, node, positions, is_launching=node in launching))
         except PrimetimeError as error:
             return Surveyed(node, trouble=str(error))
 
-    nodes = [node.name for node in inventory.topology.in_group("shipper")]
-    return in_parallel(one, nodes)
+    spools = in_parallel(read_spool, [node.name for node in inventory.topology.in_group("shipper")])
+    return [spool for spool in spools if not (spool.trouble and spool.node in launching)]
+
+
+def awaiting_adoption(inventory: Inventory) -> list[Surveyed]:
+    """The volumes of lost members that are not shipped yet, as spools that cannot be read."""
+    topology = inventory.topology
+    why = f"the spool of a lost member awaits its adoption: wait, or see {topology.command('spool', 'list')}"
+    try:
+        return [Surveyed(volume, trouble=why) for volume in locator_of(topology).unshipped_volumes()]
+    except PrimetimeError as error:
+        return [Surveyed("a lost member's volume", trouble=f"the volumes cannot be listed: {error}")]
+
+
+def _launching(inventory: Inventory) -> set[str]:
+    try:
+        return locator_of(inventory.topology).launching_members() if inventory.members else set()
+    except PrimetimeError:  # then every member must be read
+        return set()
 
 
 def pending(inventory: Inventory, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:
     """(digest, received_ms) of the events that Redis has yet to count after these positions. Raises PrimetimeError."""
-    for node in inventory.topology.in_group("shipper"):
-        for line in _survey(inventory, node.name, positions, "--pending").splitlines():
+    for node in sorted({node.name for node in inventory.topology.in_group("shipper")} - _launching(inventory)):
+        for line in _survey(inventory, node, positions, "--pending").splitlines():
             identity, received_ms = line.split()
             yield bytes.fromhex(identity), int(received_ms)
 
@@ -97,24 +121,27 @@ def restart(inventory: Inventory, node: str) -> None:
     if node not in inventory.down and (local := inventory.processes(node)):
         local.restart("shipper")
     else:
-        _run_on_node(inventory, node, "systemctl restart primetime-shipper", "")
+        _run_on_node(inventory, node, "systemctl restart primetime-shipper", "", TIMEOUT_S)
 
 
-def _survey(inventory: Inventory, node: str, positions: Mapping[str, Any], *options: str) -> str:
+def _survey(
+    inventory: Inventory, node: str, positions: Mapping[str, Any], *options: str, is_launching: bool = False
+) -> str:
     if node not in inventory.down and (local := inventory.processes(node)):
         words = ("primetime.agents.shipper.spool_survey", "--config", SHIPPER_CONFIG, *options)
         return local.run_module(*words, within_s=TIMEOUT_S, stdin=json.dumps(positions))
-    return _run_on_node(inventory, node, " ".join([_SURVEY, *options]), json.dumps(positions))
+    within_s = LAUNCHING_S if is_launching else TIMEOUT_S
+    return _run_on_node(inventory, node, " ".join([_SURVEY, *options]), json.dumps(positions), within_s)
 
 
-def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str) -> str:
+def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str, within_s: float) -> str:
     if node in inventory.down:
         raise HostsDown(inventory.topology, {node: inventory.down[node]}, "its spool cannot be read")
     words = ssh.command(inventory.located[node].ssh_config, node, command)
     try:
-        done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=stretch(TIMEOUT_S))
+        done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=stretch(within_s))
     except subprocess.TimeoutExpired as error:
-        raise PrimetimeError(f"{node}: reading its spool took longer than {TIMEOUT_S} s") from error
+        raise PrimetimeError(f"{node}: reading its spool took longer than {within_s} s") from error
     if done.returncode:
         output = done.stderr.strip().splitlines()
         raise PrimetimeError(

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from array import array
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from zlib import crc32
@@ -24,8 +24,6 @@ from primetime.storage.tables.ledger import DONE, is_merged
 PROBED_SHOWS = 5  # the latest ones; looking at every show would take longer with each week
 PARTS = 256  # only one part of the digests is a Python set at a time
 _DROPPED = "dropped"  # in place of the identity of a table that does not exist
-
-ReadDigests = Callable[[], bytearray]  # scans a show, and returns the digest of each event
 
 
 @dataclass(frozen=True)
@@ -60,15 +58,9 @@ class Comparison:
 
 
 class StoredEvents:
-    """`totals`: Redis' counts by show, read before the `accounts`.
+    """Compares shows with their digests and the ledger. `totals`: Redis' counts by show, read before `accounts`."""
 
-    With `scan`, a caller that reads one show anyway saves a second scan of it.
-    """
-
-    def __init__(
-        self, hbase: Hbase, accounts: Sequence[Account], totals: Mapping[str, int], scan: ReadDigests | None = None
-    ) -> None:
-        self._scan = scan
+    def __init__(self, hbase: Hbase, accounts: Sequence[Account], totals: Mapping[str, int]) -> None:
         self._hbase, self._totals = hbase, totals
         self.erased, self.notes, self._table = erasures.Erasures(), digests.read_notes(hbase), _DROPPED
         with evidence.if_table_exists(hbase, forgotten.TABLE):  # version 0.1.0 has none
@@ -106,10 +98,10 @@ class StoredEvents:
                 comparison = self.compare(show)
                 if every_id or is_due or not comparison.doubtful:
                     comparisons.append(comparison)
-                    self._remember(comparison)
+                    self.remember(comparison)
         return comparisons
 
-    def _remember(self, comparison: Comparison) -> None:
+    def remember(self, comparison: Comparison) -> None:
         """A complete show is not read again, and one with a loss is, until the loss is repaired or given up."""
         show, problem = comparison.show, comparison.problem
         value = -1 if problem else self._history(show)
@@ -125,15 +117,21 @@ class StoredEvents:
 
     def compare(self, show: str) -> Comparison:
         # In this order: an event is stored before it is listed, and written off before it is deleted.
-        listed, present, covered = _Digests(), _Digests(), self.notes[show].listed
+        listed, present = self.read_listed(show), Digests()
+        present.add_keys(self._keys(show))
+        return self.compare_with(show, listed, present)
+
+    def read_listed(self, show: str) -> tuple[Digests, int]:
+        """The digests of all events that were stored, and the part of the ledger's count that they cover."""
+        listed, covered = Digests(), self.notes[show].listed
         for part, stored in digests.read(self._hbase, show, self.erased.shows.get(show, -1)):
             listed.add(part)
             covered += stored
-        if self._scan:
-            present.add(self._scan())
-        else:
-            present.add_keys(self._keys(show))
-        events = len(present)
+        return listed, covered
+
+    def compare_with(self, show: str, expected: tuple[Digests, int], present: Digests) -> Comparison:
+        """Compare the result of `read_listed` with that of a later scan of the whole show."""
+        (listed, covered), events = expected, len(present)
         present.add(digests.written_off(self._hbase, show))
         missing = listed.without(present)
         if show in self.erased.shows:  # the ledger's counts include the deleted events
@@ -172,11 +170,12 @@ class StoredEvents:
                 yield cell[1]
 
 
-class _Digests:
+class Digests:
     """A multiset of digests with 8 bytes for each."""
 
-    def __init__(self) -> None:
+    def __init__(self, joined: bytes | bytearray = b"") -> None:
         self._parts = [array("Q") for _ in range(PARTS)]
+        self.add(joined)
 
     def __len__(self) -> int:
         return sum(map(len, self._parts))
@@ -195,6 +194,6 @@ class _Digests:
                 joined.clear()
         self.add(joined)
 
-    def without(self, other: _Digests) -> bytes:
+    def without(self, other: Digests) -> bytes:
         pairs = zip(self._parts, other._parts, strict=True)
         return b"".join(array("Q", set(own).difference(others)).tobytes() for own, others in pairs)

@@ -60,11 +60,13 @@ def accept_losses(
     """Give up all losses, or that of one segment, spool or show. Returns them."""
     with changing(topology, "ledger accept", dry=dry), _connected(topology, "shipper", "redis") as (inventory, hbase):
         with reporter.stage("ledger"):
+            volumes = spool_survey.awaiting_adoption(inventory)  # first: an adoption may end during the check
             report = check.of_cluster(inventory, hbase, reporter.progress, every_id=every_id)
         of_shows = (comparison.problem for comparison in report.comparisons)
         doubts = [problem for problem in of_shows if problem and problem.what == UNCERTAIN]
         losses = accepted_losses.select([*report.problems, *doubts], name)
         if losses and not dry:
+            accepted_losses.require_no_adoption(losses, volumes)
             create_evidence(inventory, hbase)
             accepted_losses.accept(hbase, losses, datetime.now(UTC).date().isoformat(), report.comparisons)
     return losses

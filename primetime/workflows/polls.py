@@ -5,11 +5,14 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from dataclasses import replace
 from datetime import UTC, datetime
-from functools import cache, partial
 from pathlib import Path
 
+import redis
+
 from primetime.core import notices
+from primetime.core.confirmation import confirm
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.poll_spec import PollSpec
 from primetime.core.progress import SILENT, Progress
@@ -20,10 +23,10 @@ from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
 from primetime.inventory.warehouse_client import warehouse_of
-from primetime.ledger.shipped import longest_commit_ms, shipped_beyond, wait_for_backlog
-from primetime.ledger.stored_events import ReadDigests
-from primetime.shows.polls import clocks, lifecycle, notary, read_tokens
-from primetime.shows.polls.lifecycle import Standing
+from primetime.ledger.shipped import Shipped, longest_commit_ms, shipped_beyond, wait_for_backlog
+from primetime.shows.polls import clocks, lifecycle, live_counts, notary, read_tokens, results, times
+from primetime.shows.polls.lifecycle import Order
+from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
 from primetime.shows.vote_results import spec_of
 from primetime.storage.classify import MAX_POLL
@@ -41,44 +44,112 @@ RETRY_S = 0.3
 class PollControl:
     """One poll of a broadcast. `current` returns the inventory, which may change while a result is awaited.
 
-    `spec` describes a poll that the topology does not declare.
+    `spec` describes a poll that the topology does not declare. `number` chooses a round other than the latest. With
+    `asks`, a doubtful opening or closing needs the operator's consent on a terminal.
     """
 
-    def __init__(self, current: Callable[[], Inventory], show: str, name: str, spec: PollSpec | None = None) -> None:
+    def __init__(
+        self,
+        current: Callable[[], Inventory],
+        show: str,
+        name: str,
+        spec: PollSpec | None = None,
+        *,
+        number: int | None = None,
+        asks: bool = False,
+    ) -> None:
         if len(name) > MAX_POLL:
             raise UsageError(f"no vote can name poll {name}", hint=f"give it a name of up to {MAX_POLL} characters")
         self._current, self._show, self._name = current, show, name
+        self._number, self._asks = number, asks
         self._inventory = current()
         self._topology = self._inventory.topology
         self._spec = spec or spec_of(self._topology, name)
 
-    def open(self) -> Poll:
-        """Returns when votes count. UsageError if the poll was closed."""
-        return self._mark("poll open", lifecycle.open_poll)
+    def open(self, at: str | None = None, *, again: bool = False, given_s: float | None = None) -> Poll:
+        """Votes count from `at`, or from the monotonic time `given_s`, or from now. UsageError if it was closed."""
 
-    def close(self, grace_s: float = 0) -> Poll:
-        """Votes count for another `grace_s`. A second call changes nothing."""
-        return self._mark("poll close", lambda stores, poll, now: lifecycle.close_poll(stores, poll, now, grace_s))
+        def write(stores: Stores, poll: Poll, order: Order) -> Poll:
+            if again:
+                return lifecycle.open_again(stores, poll, self._spec or poll.spec, order)
+            return lifecycle.open_poll(stores, poll, order)
 
-    def _mark(self, action: str, write: Callable[[Stores, Poll, clocks.Clocks], Poll]) -> Poll:
-        def attempt(timeout_s: float) -> Poll:
-            with _stores(self._inventory, self._show, timeout_s) as stores:
-                poll, now = self._poll(stores), self._clocks(stores)
-                effective_s = time.monotonic() + lifecycle.LEAD_MS / 1000 + 0.01
-                poll = write(stores, poll, now)
-                pause(max(0.0, effective_s - time.monotonic()))
-                self._warn(stores)
-                return poll
+        before, poll, order = self._give_order("open", write, at, given_s)
+        new_round = self._command("open", "--again")
+        if (poll.round, poll.opened) == (before.round, before.opened):
+            state = lifecycle.describe(replace(poll, closed=None) if at is None else poll, order.clocks.now_ms())
+            notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
+        if self._spec and poll.spec != self._spec:
+            notices.send(f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}")
+        return poll
 
-        with changing(self._topology, action):
-            with suppress(NoStore):
-                return attempt(QUICK_S)
-            return attempt(PATIENT_S)
+    def close(self, grace_s: float = 0, at: str | None = None, *, given_s: float | None = None) -> Poll:
+        """Votes count until `grace_s` after the time that `open` would take."""
+
+        def write(stores: Stores, before: Poll, order: Order) -> Poll:
+            if not before.marks:
+                known = "was never opened" if stores.has_all_records else "has no opening in the store that answers"
+                others = [name for (_, name), other in parse_polls(stores.records).items() if not other.closed]
+                problem = f"poll {before.name} {known}{f', unlike {others[0]}' if others else ''}"
+                hint = (
+                    f"without an opening, all earlier votes count, and {self._command('open', '--again')} starts anew"
+                )
+                confirm(problem, hint, is_protected=False, yes=not self._asks)
+            return lifecycle.close_poll(stores, before, replace(order, at_ms=order.at_ms + round(grace_s * 1000)))
+
+        before, poll, order = self._give_order("close", write, at, given_s)
+        if poll.closed == before.closed:
+            wanted = self._command("close", "--at", lifecycle.utc(order.at_ms + round(grace_s * 1000)))
+            move = "" if poll.result or at else f": to move that, run {wanted}"
+            notices.send(
+                f"warning: poll {poll.name} is already {lifecycle.describe(poll, order.clocks.now_ms())}{move}"
+            )
+        return poll
+
+    def _give_order(
+        self, action: str, write: Callable[[Stores, Poll, Order], Poll], at: str | None, given_s: float | None
+    ) -> tuple[Poll, Poll, Order]:
+        """Return the poll before and after, and the order. Slow hosts and questions do not move its time."""
+        # Rounded up, so that a vote from just before the command is before it by its millisecond too.
+        local_ms = int((time.time() - (time.monotonic() - given_s if given_s else 0)) * 1000) + 1
+        zone, order = times.zone_of(self._topology, self._show), None
+        at_ms = local_ms if at is None else times.parse_time(at, zone, local_ms)
+        with changing(self._topology, f"poll {action}"):
+            self._check_on_air(asks=self._asks)
+            for timeout_s in (QUICK_S, PATIENT_S):
+                try:
+                    with _stores(self._inventory, self._show, timeout_s) as stores:
+                        before = self._poll(stores)
+                        if not order:
+                            now = self._clocks(stores)
+                            given_ms = local_ms + now.ahead_ms
+                            at_ms = given_ms if at is None else times.parse_time(at, zone, given_ms)
+                            order = Order(at_ms, given_ms, now, at is not None)
+                        poll = write(stores, before, order)
+                        self._warn_of_failures(stores, poll)
+                        self._refill(stores, poll, now)
+                        return before, poll, order
+                except NoStore as error:
+                    cause = error.message
+            raise NoStore(cause, f"start the store, then run the command again with --at '{lifecycle.utc(at_ms)}'")
+
+    def _refill(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> None:
+        if stores.needs_refill and stores.client and REDIS not in stores.failures:
+            try:
+                with closing(_connect(self._inventory, QUICK_S if stores.failures else PATIENT_S)) as hbase:
+                    live_counts.refill(hbase, stores.client, poll, now.now_ms() + clocks.TOLERANCE_MS)
+            except (PrimetimeError, redis.RedisError) as error:
+                cause = error.message if isinstance(error, PrimetimeError) else error
+                repair = self._topology.command("ledger", "reconcile", "--apply")
+                notices.send(
+                    f"warning: live counts may be too low until {repair} ({cause}). The result is not affected"
+                )
 
     def result(self, wait_s: float = 0, progress: Progress = SILENT.progress) -> Standing:
         """The final result, which the first call records, or after `wait_s` or a loss a provisional one."""
         began_s = time.monotonic()
         with changing(self._topology, "poll result"):
+            self._check_on_air(asks=False)
             while True:
                 is_last = time.monotonic() >= began_s + wait_s
                 try:
@@ -92,32 +163,45 @@ class PollControl:
                 self._inventory = self._current()
 
     def _look(self, until: float, progress: Progress) -> Standing | None:
+        """Try once to make the result final. None if it is worth trying again."""
         is_last = time.monotonic() >= until
         with _stores(self._inventory, self._show, PATIENT_S) as stores:
-            poll, read_clocks = self._poll(stores), cache(lambda: self._clocks(stores))
-
-            def is_shipped(until_ms: int, scan: ReadDigests) -> Verdict:
-                # A look during the last commits would only say "wait", and takes as long as waiting for them.
-                commit_ms = longest_commit_ms(self._inventory)
-                pause(min(max(0, until_ms + commit_ms - read_clocks().now_ms()), commit_ms) / 1000)
-                period, client = (until_ms, poll.window.opened_ms), stores.client if REDIS in stores.copies else None
-                look = partial(
-                    shipped_beyond, self._inventory, stores.hbase, self._show, *period, every_id=True, scan=scan
-                )
-                shipped = look(client=client)
-                if shipped.backlog and not (is_last or shipped.lost):
-                    progress(f"waiting: {shipped.waiting[0]}")
-                    wait_for_backlog(stores.hbase, self._show, shipped, min(until, time.monotonic() + PATIENT_S))
-                    shipped = look(client=client)
-                return shipped.verdict
-
-            verdict = lifecycle.finalize(stores, poll, read_clocks, is_shipped)
-            if verdict.is_proved:
+            poll = lifecycle.settle(stores, self._poll(stores))
+            if not poll.opened_ms and stores.has_all_records:
+                notices.send(f"warning: poll {poll.name} was never opened, so votes count from the start")
+            if not poll.result:
+                now = self._clocks(stores)
+                verdict, poll = self._finalize(stores, poll, now, until, progress), stores.refreshed(poll)
+            if poll.result:
+                if HBASE not in stores.copies and not self._number:
+                    notices.send(f"warning: HBase does not answer, and may have a later round than round {poll.round}")
                 _copy_to_warehouse(self._inventory, stores)
-            elif not (is_last or verdict.is_failed):
-                progress(f"waiting: {verdict.reasons[0]}")
-                return None
-            return lifecycle.standing(stores, poll, read_clocks, verdict)
+                return results.final_standing(poll)
+            if is_last or verdict.is_failed:
+                return results.provisional_standing(stores, poll, now, verdict)
+            progress(f"waiting: {verdict.reasons[0]}")
+            return None
+
+    def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress) -> Verdict:
+        if not (reason := results.why_not_due(stores, poll, now.now_ms())):
+            with stores.trying(HBASE):
+                return results.record_result(
+                    stores, poll, now, self._await_shipping(stores, poll, now, until, progress)
+                )
+        return Verdict.not_proved(reason or results.why_not_due(stores, poll, now.now_ms()))
+
+    def _await_shipping(
+        self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
+    ) -> Shipped:
+        (opened_ms, closed_ms, _), client = poll.window, stores.client if REDIS in stores.copies else None
+        # A look during the last commits would only say "wait", and takes as long as waiting for them.
+        pause(max(0, closed_ms + longest_commit_ms(self._inventory) - now.now_ms()) / 1000)
+        shipped = shipped_beyond(self._inventory, stores.hbase, self._show, closed_ms, opened_ms, client)
+        if not shipped.backlog or shipped.lost or time.monotonic() >= until:
+            return shipped
+        progress(f"waiting: {shipped.waiting[0]}")
+        wait_for_backlog(stores.hbase, self._show, shipped, min(until, time.monotonic() + PATIENT_S))
+        return shipped_beyond(self._inventory, stores.hbase, self._show, closed_ms, opened_ms, client)
 
     def export(self, standing: Standing, output: Path) -> Path:
         """Write the files for a notary, and return the page's path. The result must be final."""
@@ -127,6 +211,14 @@ class PollControl:
             return notary.write(standing, pieces, self._topology.brand, output)
 
     def _poll(self, stores: Stores) -> Poll:
+        latest = self._latest_round(stores)
+        for poll in latest.rounds:
+            if poll.round == (self._number or latest.round):
+                return poll
+        stores.require_hbase()
+        raise UsageError(f"poll {self._name} has no round {self._number}", hint=f"its latest is round {latest.round}")
+
+    def _latest_round(self, stores: Stores) -> Poll:
         """A recorded poll stays readable when its declaration is gone."""
         if recorded := parse_polls(stores.records).get((self._show, self._name)):
             return recorded
@@ -142,12 +234,18 @@ class PollControl:
         addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
         return clocks.read(addresses, stores.client if REDIS in stores.copies else None)
 
-    def _warn(self, stores: Stores) -> None:
-        command, upcoming = self._topology.command, series.next_broadcast(self._topology, self._show, datetime.now(UTC))
-        if upcoming and upcoming.name != self._show:
-            notices.send(f"warning: this applies to votes for the name {self._show}, and not for {upcoming.name}")
+    def _command(self, action: str, *options: str) -> str:
+        number = ("--round", str(self._number)) if self._number and "--again" not in options else ()
+        return self._topology.command("poll", action, self._show, self._name, *number, *options)
+
+    def _check_on_air(self, *, asks: bool) -> None:
+        if problem := times.why_not_on_air(self._topology, self._show, datetime.now(UTC)):
+            confirm(problem.message, problem.hint, is_protected=False, yes=not asks)
+
+    def _warn_of_failures(self, stores: Stores, poll: Poll) -> None:
+        command = self._topology.command
         effects = {
-            HBASE: f"Redis has it, and {command('poll', 'result', self._show, self._name)} copies it",
+            HBASE: f"Redis has it for round {poll.round}, and {self._command('result')} copies it",
             REDIS: f"HBase has it; live counts may be off until {command('ledger', 'reconcile', '--apply')}",
         }
         for store, cause in stores.failures.items():

@@ -8,6 +8,7 @@ import json
 import sqlite3
 from contextlib import closing
 
+from primetime.agents.shipper.forgotten_cache import ForgottenCache
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.poll_publisher import Publisher
 from primetime.agents.shipper.redis_sink import RedisSink
@@ -15,10 +16,13 @@ from primetime.agents.shipper.segment_cleanup import Awaited
 from primetime.core.event import ulid
 from primetime.core.poll_spec import PollSpec
 from primetime.core.verdict import Verdict
-from primetime.shows.polls import lifecycle
+from primetime.ledger.shipped import check_shipped
+from primetime.shows.polls import lifecycle, results
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import Stores
 from primetime.storage.spool.directory import Spool
+from primetime.storage.tables import forgotten
+from tests.support.ledger_checks import surveying
 from tests.support.shipping import RECEIVED_MS, SHOW, MemoryHbase
 
 SPEC = PollSpec({"a": "Anna <b>", "b": "Ben", "1989": "1989", "1.50": "1.50", 'x,"y"': "Other"}, "Who wins?")
@@ -26,8 +30,8 @@ OPENED_MS, CLOSED_MS = RECEIVED_MS + 1000, RECEIVED_MS + 5000
 _numbers = itertools.count()
 
 
-def ballot(user, choice, pos_ms=1000, poll="final"):
-    fields = {"id": ulid(RECEIVED_MS, next(_numbers)), "show": SHOW, "pos_ms": pos_ms, "user": user, "type": "vote"}
+def ballot(user, choice, pos_ms=1000, poll="final", show=SHOW):
+    fields = {"id": ulid(RECEIVED_MS, next(_numbers)), "show": show, "pos_ms": pos_ms, "user": user, "type": "vote"}
     if user is None:
         del fields["user"]
     return json.dumps({**fields, "data": {"poll": poll, "choice": choice}}).encode()
@@ -37,6 +41,10 @@ def clock_at(at_ms, **off_ms):
     clocks = Clocks(off_ms=off_ms)
     clocks.now_ms = lambda: at_ms
     return clocks
+
+
+def order(at_ms, is_stated=False, **off_ms):
+    return lifecycle.Order(at_ms, Clocks().now_ms() if is_stated else at_ms, clock_at(at_ms, **off_ms), is_stated)
 
 
 def recount(folder):
@@ -60,7 +68,8 @@ class Shipper:
         declared = spool / "declared.json"
         declared.write_text(json.dumps({"polls": {"final": vars(spec)}, "shows": [SHOW], "series": {}}))
         waits = {"redis": Awaited(lambda _: False, grace_s=3600)}
-        self.to_hbase = HbaseSink(Spool(spool), hbase, settle_s=0, others=waits)
+        erased = ForgottenCache(lambda: forgotten.read(hbase), 0)
+        self.to_hbase = HbaseSink(Spool(spool), hbase, settle_s=0, others=waits, forgotten=erased)
         self.to_redis = RedisSink(Spool(spool), server.client("shipper"), settle_s=0)
         self.publisher = Publisher(declared, spool, hbase, server.client("shipper"))
 
@@ -77,10 +86,11 @@ class Shipper:
 
 
 class Operator:
-    """Each call starts afresh, like a command."""
+    """Each call starts afresh, like a command. A result needs the `survey` of all spools with open segments."""
 
     def __init__(self, server, hbase=None, spec=SPEC):
         self.hbase, self.spec = hbase or MemoryHbase(), spec
+        self.survey = surveying()
         self.client = server and server.client("controller")
 
     def load(self):
@@ -88,15 +98,25 @@ class Operator:
         stores.load()
         return stores, stores.poll("final", self.spec)
 
-    def open(self, at_ms=OPENED_MS):
-        return lifecycle.open_poll(*self.load(), clock_at(at_ms - lifecycle.LEAD_MS))
+    def open(self, at_ms=OPENED_MS, is_stated=False):
+        return lifecycle.open_poll(*self.load(), order(at_ms, is_stated))
 
-    def close(self, at_ms=CLOSED_MS, **off_ms):
-        return lifecycle.close_poll(*self.load(), clock_at(at_ms - lifecycle.LEAD_MS, **off_ms))
+    def close(self, at_ms=CLOSED_MS, is_stated=False, **off_ms):
+        return lifecycle.close_poll(*self.load(), order(at_ms, is_stated, **off_ms))
 
-    def result(self, is_shipped=lambda *_: Verdict.proved("the test's spool"), clocks=Clocks):
+    def result(self, clocks=Clocks):
         stores, poll = self.load()
-        return lifecycle.standing(stores, poll, clocks, lifecycle.finalize(stores, poll, clocks, is_shipped))
+        poll = lifecycle.settle(stores, poll)
+        if reason := results.why_not_due(stores, poll, clocks().now_ms()):
+            verdict = Verdict.not_proved(reason)
+        elif not poll.result:
+            shipped = check_shipped(self.hbase, self.survey, SHOW, poll.closed_ms, poll.window.opened_ms)
+            verdict, poll = results.record_result(stores, poll, clocks(), shipped), stores.refreshed(poll)
+        return (
+            results.final_standing(poll)
+            if poll.result
+            else results.provisional_standing(stores, poll, clocks(), verdict)
+        )
 
     def live(self):
         return nonzero(self.client.hgetall(f"tally:{SHOW}:final"))

@@ -14,6 +14,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import os
 import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -73,6 +74,7 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
             "fault": reader.fault._asdict() if reader.fault else None,
             "misplaced": [sink for sink, is_valid in valid.items() if not is_valid],
             "seconds": seconds,
+            "modified_ms": os.fstat(fd).st_mtime_ns // 1_000_000,
         }
 
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from primetime.core.errors import UsageError
 from primetime.inventory.ec2 import live as ec2_live
+from primetime.inventory.ec2 import members as ec2_members
 from primetime.inventory.ec2 import own_keys
 from primetime.inventory.ec2.entrance import public_entrance
 from primetime.inventory.ec2.resources import aws, find_balancers
@@ -70,6 +71,12 @@ class Ec2Locator(Locator):
 
     def visitor_address(self, access: HostAccess) -> str:
         return access.reached_at or access.address
+
+    def launching_members(self) -> set[str]:
+        return ec2_members.launching(aws(self.topology.region), self.topology)
+
+    def unshipped_volumes(self) -> list[str]:
+        return ec2_members.unshipped_volumes(aws(self.topology.region), self.topology)
 
     def managed_balancer(self, role: str) -> str:
         groups = {group.name for group in self.topology.scaling_groups if role in group.roles}

@@ -6,7 +6,7 @@ import os
 import secrets
 from array import array
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from operator import eq
 from tempfile import TemporaryFile
@@ -19,6 +19,7 @@ from primetime.core.event import DIGEST_LENGTH, SALTS, rows_of_show
 from primetime.core.paths import home
 from primetime.storage.classify import MAX_USER, CountFields, Data, Rejected, kind, poll_and_choice, select, short
 from primetime.storage.hbase import Hbase, side_by_side
+from primetime.storage.hbase.encoding import Period
 from primetime.storage.hbase.key_values import KeyValues
 from primetime.storage.polls.records import Poll
 
@@ -38,15 +39,16 @@ _ARRAY = b"\xdd"  # MessagePack: four bytes with the number of items follow
 _decode_receipts = msgspec.msgpack.Decoder(list[Receipt]).decode
 
 
-def by_voter(hbase: Hbase, poll: Poll, identities: bytearray) -> Iterator[list[Receipt]]:
+def by_voter(hbase: Hbase, poll: Poll, periods: Sequence[Period], identities: bytearray) -> Iterator[list[Receipt]]:
     """All receipts, in parts. Voters have a random order. Each one's latest vote, and its best receipt, come first.
 
-    `identities` gets the digest of each event of the show.
+    `identities` gets the digest of each event of the show that was received in the `periods`.
     """
     home().mkdir(parents=True, exist_ok=True)
     with TemporaryFile(dir=home()) as file:
         partitions = _Partitions(file, poll, identities)
-        pages = (page for salt in range(SALTS) for page in hbase.versions("events", *rows_of_show(salt, poll.show)))
+        scans = ((*rows_of_show(salt, poll.show), *period) for period in periods for salt in range(SALTS))
+        pages = (page for scan in scans for page in hbase.versions("events", *scan))
         with side_by_side([hbase]) as reader:  # one thread, so the pages keep their order
             ahead = deque(reader.submit(next, pages, None) for _ in range(PAGES_AHEAD))
             while (page := ahead.popleft().result()) is not None:
@@ -108,6 +110,8 @@ class _Partitions:
     def __iter__(self) -> Iterator[list[Receipt]]:
         self._file.flush()
         for buffer, extents, written in zip(self._buffers, self._extents, self._written, strict=True):
+            if not (written or buffer):
+                continue
             on_disk = [os.pread(self._file.fileno(), *extent) for extent in extents]
             yield _decode_receipts(b"".join([_ARRAY, (written + len(buffer)).to_bytes(4), *on_disk, *buffer]))
 

@@ -3,21 +3,32 @@
 from __future__ import annotations
 
 import http.client
+import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from email.utils import parsedate_to_datetime
 from functools import partial
+from queue import Empty, SimpleQueue
 from typing import NamedTuple
 
 import redis
 
 from primetime.core import http_client
-from primetime.core.parallel import in_parallel
 
 TOLERANCE_MS = 500
 RESPONSE_S = 1.5
+FIRST_RESPONSE_S = 5.0  # through ssh, a question includes a login
+AT_ONCE = 16
 HEADER = "Primetime-Time"  # of a collector's GET /live, in epoch ms
+TOKENS_HEADER = "Primetime-Tokens"  # its `collector_tokens`
+
+
+class _Reading(NamedTuple):
+    at_ms: int
+    rounding_ms: int  # by how much it may be rounded down
+    tokens: str = ""
 
 
 class Offset(NamedTuple):
@@ -37,6 +48,7 @@ class Clocks:
 
     ahead_ms: int = 0
     off_ms: dict[str, int] = field(default_factory=dict)
+    tokens: tuple[str, ...] = ()  # the `collector_tokens` that collectors have reported with their time
 
     def now_ms(self) -> int:
         return time.time_ns() // 1_000_000 + self.ahead_ms
@@ -54,30 +66,55 @@ def agree(collectors: Mapping[str, Offset], others: Sequence[Offset] = ()) -> Cl
 
 
 def read(collectors: Mapping[str, tuple[str, int]], client: redis.Redis | None) -> Clocks:
-    """Ask the collectors at their HTTP addresses, and Redis. Those that do not answer are left out."""
-    questions = [partial(_collector_time, *address) for address in collectors.values()]
-    offsets = in_parallel(_measure, questions + ([partial(_redis_time, client)] if client else []), at_once=32)
-    named = {node: offset for node, offset in zip(collectors, offsets, strict=False) if offset}
-    return agree(named, [offset for offset in offsets[len(collectors) :] if offset])
+    """Ask the collectors at their HTTP addresses, and Redis. Those that do not answer in time are left out."""
+    questions = {"": partial(_redis_time, client)} if client else {}
+    questions |= {node: partial(_collector_time, *address) for node, address in collectors.items()}
+    answers = _ask_all(questions)
+    others = [answers.pop("")[0]] if "" in answers else []
+    clocks = agree({node: answers[node][0] for node in collectors if node in answers}, others)
+    return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
 
 
-def _measure(ask: Callable[[], tuple[int, int]]) -> Offset | None:
-    """`ask` returns a clock's time, and by how many ms that may be rounded down."""
+def _ask_all(questions: Mapping[str, Callable[[], _Reading]]) -> dict[str, tuple[Offset, str]]:
+    """The threads are not waited for, because no timeout of a socket limits a login."""
+    queue, turns, ended = (
+        SimpleQueue[tuple[str, tuple[Offset, str] | None]](),
+        threading.Semaphore(AT_ONCE),
+        threading.Event(),
+    )
+
+    def ask(name: str) -> None:
+        with turns:
+            queue.put((name, None if ended.is_set() else _measure(questions[name])))
+
+    began_s, answers = time.monotonic(), dict[str, tuple[Offset, str]]()
+    for name in questions:
+        threading.Thread(target=ask, args=(name,), daemon=True).start()
+    with suppress(Empty):
+        for _ in questions:
+            limit_s = RESPONSE_S if answers.keys() - {""} else FIRST_RESPONSE_S
+            name, answer = queue.get(timeout=max(0.0, began_s + limit_s - time.monotonic()))
+            answers |= {name: answer} if answer else {}
+    ended.set()
+    return answers
+
+
+def _measure(ask: Callable[[], _Reading]) -> tuple[Offset, str] | None:
     before_ms = Clocks().now_ms()
     try:
-        at_ms, rounding_ms = ask()
+        at_ms, rounding_ms, tokens = ask()
     except (OSError, ValueError, http.client.HTTPException, redis.RedisError):
         return None
-    return Offset(at_ms - Clocks().now_ms() - 1, at_ms + rounding_ms - before_ms)
+    return Offset(at_ms - Clocks().now_ms() - 1, at_ms + rounding_ms - before_ms), tokens
 
 
-def _collector_time(address: str, port: int) -> tuple[int, int]:
+def _collector_time(address: str, port: int) -> _Reading:
     with http_client.urlopen(f"http://{address}:{port}/live", RESPONSE_S) as response:
         if exact := response.headers.get(HEADER):
-            return int(exact), 1
-        return int(parsedate_to_datetime(response.headers["Date"]).timestamp()) * 1000, 1000  # version 0.3.0
+            return _Reading(int(exact), 1, response.headers.get(TOKENS_HEADER, ""))
+        return _Reading(int(parsedate_to_datetime(response.headers["Date"]).timestamp()) * 1000, 1000)  # version 0.3.0
 
 
-def _redis_time(client: redis.Redis) -> tuple[int, int]:
+def _redis_time(client: redis.Redis) -> _Reading:
     seconds, microseconds = client.time()
-    return seconds * 1000 + microseconds // 1000, 1
+    return _Reading(seconds * 1000 + microseconds // 1000, 1)

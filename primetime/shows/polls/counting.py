@@ -2,36 +2,60 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from array import array
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from hashlib import sha256
 
 from isal import isal_zlib
 
 from primetime.shows.polls.ballots import Receipt, by_voter
 from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import Poll, Tally
+from primetime.storage.hbase.encoding import Period
+from primetime.storage.polls import erased_votes
+from primetime.storage.polls.records import NEVER_MS, Poll, Tally
+from primetime.storage.tables import ledger
 
 HEADER = "voter,recency,choice,received_ms,verified\n"
 PIECE_BYTES = 1024 * 1024  # HBase refuses cells above 10 MiB
+ALL_TIME = ((0, NEVER_MS),)
+_DATE = re.compile(r"-[12]\d{7}$")
 
 
 class Count:
     """Counts when it is created. `pieces` are the compressed ballots.csv. Raises HbaseUnavailable."""
 
-    def __init__(self, hbase: Hbase, poll: Poll) -> None:
+    def __init__(self, hbase: Hbase, poll: Poll, periods: Sequence[Period] = ALL_TIME) -> None:
         self.tally = Tally(dict.fromkeys(poll.spec.choices, 0))
         self.identities = bytearray()  # the digests of all events that were read
         self._opened_ms, self._voters = poll.window.opened_ms, 0
         self._fields = {choice: csv_field(choice) for choice in ("", *poll.spec.choices)}
         digest, compressor = sha256(HEADER.encode()), isal_zlib.compressobj(1)
         packed = bytearray(compressor.compress(HEADER.encode()))
-        for receipts in by_voter(hbase, poll, self.identities):
+        for receipts in by_voter(hbase, poll, periods, self.identities):
             rows = self._add(receipts).encode()
             digest.update(rows)
             packed += compressor.compress(rows)
         packed += compressor.flush()
         self.sha256 = digest.hexdigest()
         self.pieces = [bytes(packed[at : at + PIECE_BYTES]) for at in range(0, len(packed), PIECE_BYTES)]
+        self._add_erased(hbase, poll)  # after the scan: a vote is noted before it is deleted
+        self.tally.misnamed = _count_misnamed(hbase, poll)
+
+    def _add_erased(self, hbase: Hbase, poll: Poll) -> None:
+        votes = {
+            array("Q", digest)[0]: times for digest, times in erased_votes.read(hbase, poll.show, poll.name).items()
+        }
+        tally, window = self.tally, poll.window
+        tally.erased = 0
+        for digest in set(votes).difference(array("Q", self.identities)) if votes else ():
+            if any(map(window.includes, votes[digest])):
+                tally.erased += 1
+            elif max(votes[digest]) < window.opened_ms:
+                tally.early += 1
+            else:
+                tally.late += 1
 
     def _add(self, receipts: Iterable[Receipt]) -> str:
         """Count the votes of some voters, and return their rows."""
@@ -60,6 +84,21 @@ class Count:
                 has_voted = True
         self._voters = voter
         return "".join(rows)
+
+
+def _count_misnamed(hbase: Hbase, poll: Poll) -> int:
+    """The distinct votes that came while the poll was open, for the series' bare name or another of its broadcasts."""
+    if not poll.opened_ms or poll.opened_ms >= poll.window.closed_ms:
+        return 0
+    series = _DATE.sub("", poll.show)
+    cells = hbase.scan(ledger.TABLE, b"", b"", prefix=f"stored:{series}".encode())
+    shows = {name.decode().removeprefix("stored:") for _, name, _, written_ms in cells if written_ms >= poll.opened_ms}
+    return sum(
+        len({receipt[5] for receipt in receipts})
+        for show in shows - {poll.show}
+        if _DATE.sub("", show) == series
+        for receipts in by_voter(hbase, replace(poll, show=show), [poll.window[:2]], bytearray())
+    )
 
 
 def csv_field(text: str) -> str:

@@ -1,161 +1,135 @@
-"""Opens and closes a poll, and decides whether its result is final."""
+"""Opens and closes a poll, corrects these times, and begins a new round."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import cache
-from typing import Any
 
-from primetime.core import identity
-from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.verdict import Verdict
-from primetime.ledger.stored_events import ReadDigests
+from primetime.core import identity, program
+from primetime.core.errors import UsageError
+from primetime.core.poll_spec import PollSpec
 from primetime.shows.polls.clocks import Clocks
-from primetime.shows.polls.counting import Count
-from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
+from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.storage.counts.encoding import vote_keys
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import CLOSED, OPENED, RESULT, FinalResult, Mark, Poll, Tally, record
-
-LEAD_MS = 200  # an opening or a closing takes effect this much later, so that Redis knows it before the first vote
-
-# Whether HBase has every event that was received before a time. It may scan only once the spools are shipped.
-IsShipped = Callable[[int, ReadDigests], Verdict]
+from primetime.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
 
 
 @dataclass(frozen=True)
-class Standing:
-    """A final or provisional result. Redis as the `source` knows no numbers of uncounted votes."""
+class Order:
+    """An order to open or close at `at_ms`, which was given at `given_ms`. `is_stated`: the operator named the time."""
 
-    poll: Poll
-    tally: Tally
-    verdict: Verdict
-    state: str
-    clocks: dict[str, int]
-    source: str = HBASE
-
-    @property
-    def is_final(self) -> bool:
-        return self.poll.result is not None
-
-    def as_json(self) -> dict[str, Any]:
-        poll, tally = self.poll, self.tally
-        return {
-            **times_as_json(poll),
-            "state": self.state,
-            "final": self.is_final,
-            "question": poll.spec.question,
-            "labels": poll.spec.choices,
-            "votes": tally.votes,
-            "leaders": tally.leaders,
-            "ties": tally.ties,
-            **(tally.uncounted if self.source == HBASE else dict.fromkeys(tally.uncounted)),
-            "source": self.source.lower(),
-            "clocks_off_ms": self.clocks,
-            "recorded_ms": poll.result.at_ms if poll.result else None,
-            "ballots_sha256": poll.result.ballots_sha256 if poll.result else None,
-            "verdict": self.verdict.as_json(),
-        }
-
-
-def times_as_json(poll: Poll) -> dict[str, Any]:
-    return {"show": poll.show, "poll": poll.name, "opened_ms": poll.opened_ms, "closed_ms": poll.closed_ms}
+    at_ms: int
+    given_ms: int
+    clocks: Clocks
+    is_stated: bool = False
 
 
 def utc(at_ms: int) -> str:
     return f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}.{at_ms % 1000:03d} UTC"
 
 
-def open_poll(stores: Stores, poll: Poll, clocks: Clocks) -> Poll:
-    """Record the opening, unless there is one, and remove the early votes from the live counts."""
+def describe(poll: Poll, now_ms: int) -> str:
+    """A poll's state and its time, as in "open since ..."."""
+    state = poll.state(now_ms)
     if poll.closed:
+        words = {"closing": "closing at", "closed": "closed since", "final": "final, and closed since"}
+        return f"{words.get(state, 'set to close at')} {utc(poll.closed.at_ms)}"
+    if poll.opened:
+        return f"{'open since' if state == 'open' else 'set to open at'} {utc(poll.opened.at_ms)}"
+    return "not opened"
+
+
+def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
+    """Record or move the opening. A repeated order changes nothing."""
+    is_decision = order.is_stated or _is_scheduled(poll.opened, order)
+    if poll.closed and not (is_decision or _is_scheduled(poll.closed, order)):
+        again = program.command("poll", "open", poll.show, poll.name, "--again")
         raise UsageError(
             f"poll {poll.name} of {poll.show} was closed at {utc(poll.closed.at_ms)}, and cannot open again",
-            hint="declare another poll for a new round",
+            hint=f"begin a new round with {again}{'' if poll.result else ', or move the closing with close --at TIME'}",
         )
-    if poll.opened:
-        stores.save({})
-    else:
-        mark = Mark(clocks.now_ms() + LEAD_MS, poll.spec, identity.operator(), clocks.off_ms)
-        early_votes = [key for verified in (True, False) for key in vote_keys(poll.show, poll.name, verified)]
-        stores.save(record(poll.show, poll.name, f"{OPENED}-{mark.at_ms}", mark), early_votes)
-    return stores.poll(poll.name, poll.spec)
+    if is_decision or (poll.closed and not poll.opened_ms):
+        _correct(stores, poll, OPENED, order)
+    elif not poll.opened:
+        stores.save(_mark(stores, poll, OPENED, order), _live_keys(poll))
+    stores.sync()
+    return stores.refreshed(poll)
 
 
-def close_poll(stores: Stores, poll: Poll, clocks: Clocks, grace_s: float = 0) -> Poll:
-    """Record the closing, unless there is one."""
-    mark = Mark(clocks.now_ms() + max(LEAD_MS, round(grace_s * 1000)), poll.spec, identity.operator(), clocks.off_ms)
-    stores.save({} if poll.closed else record(poll.show, poll.name, f"{CLOSED}-{mark.at_ms}", mark))
-    return _settle_opening(stores, poll)
+def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
+    """Record or move the closing. A repeated order changes nothing."""
+    if order.is_stated or _is_scheduled(poll.closed, order):
+        _correct(stores, poll, CLOSED, order)
+    elif not poll.closed:
+        _require_order(poll.window.opened_ms, order.at_ms)
+        stores.save(_mark(stores, poll, CLOSED, order))
+    return settle(stores, poll)
 
 
-def _settle_opening(stores: Stores, poll: Poll) -> Poll:
-    """Record that a closed poll was never opened, once every store has confirmed it."""
-    poll = stores.poll(poll.name, poll.spec)
+def open_again(stores: Stores, poll: Poll, spec: PollSpec, order: Order) -> Poll:
+    """Begin the next round with `spec`, and close the present one if it is open."""
+    stores.require_hbase()
+    if not poll.marks and stores.has_all_records:
+        return open_poll(stores, poll, order)
+    if poll.round > 1 and poll.opened_ms == order.at_ms and not poll.closed:  # only HBase's answer was lost
+        stores.save({}, _live_keys(poll))
+        return poll
+    following, revision = Poll(poll.show, poll.name, spec, round=poll.round + 1), stores.next_revision(poll)
+    records = _mark(stores, following, OPENED, order, revision)
+    end = replace(order, at_ms=max(poll.window.opened_ms, min(order.at_ms, order.given_ms)))
+    if poll.window.closed_ms > order.given_ms:
+        records |= _mark(stores, poll, CLOSED, end, revision if poll.closed else 0)
+    stores.decide(poll, records, _live_keys(poll))
+    return stores.refreshed(following)
+
+
+def settle(stores: Stores, poll: Poll) -> Poll:
+    """Give both stores all records. Once both are read, record that a closed poll was never opened."""
+    stores.sync()
+    poll = stores.refreshed(poll)
     if poll.closed and not poll.opened and stores.has_all_records:
-        stores.save(record(poll.show, poll.name, f"{OPENED}-0", Mark(0, poll.spec)))
-    return stores.poll(poll.name, poll.spec)
+        stores.save(poll.record(f"{OPENED}-0", Mark(0, poll.spec)))
+    return stores.refreshed(poll)
 
 
-def finalize(stores: Stores, poll: Poll, clocks: Callable[[], Clocks], is_shipped: IsShipped) -> Verdict:
-    """Count and record the final result if it is due. The verdict is proved if the stores have it afterwards."""
-    stores.save({})
-    poll = _settle_opening(stores, poll)
+def _is_scheduled(mark: Mark | None, order: Order) -> bool:
+    """Whether a stated time still lies ahead. A plain order brings it forward."""
+    return mark is not None and mark.revision > 0 and mark.at_ms > max(order.at_ms, mark.given_ms)
+
+
+def _correct(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
+    stores.require_hbase()
+    present = poll.opened if kind == OPENED else poll.closed
+    if present and present.at_ms == order.at_ms and (present.is_certain or poll.result):
+        return
     if poll.result:
-        return Verdict.proved(*poll.result.compared)
-    if HBASE not in stores.failures:
-        if not poll.closed:
-            return Verdict.not_proved("the poll is not closed")
-        if not poll.opened:
-            return Verdict.not_proved(f"Redis may have the time of the opening: {stores.failures[REDIS]}")
-        with stores.trying(HBASE):
-            return _record_result(stores, poll, clocks, is_shipped)
-    return Verdict.not_proved(f"HBase does not answer: {stores.failures[HBASE]}")
+        raise UsageError(
+            f"the result of poll {poll.name} of {poll.show} is final, so its times cannot change",
+            hint=f"begin a new round with {program.command('poll', 'open', poll.show, poll.name, '--again')}",
+        )
+    _require_order(*((order.at_ms, poll.window.closed_ms) if kind == OPENED else (poll.window.opened_ms, order.at_ms)))
+    is_live = poll.round == stores.poll(poll.name, poll.spec).round
+    moves_votes = kind == OPENED or min(poll.window.closed_ms, order.at_ms) < order.given_ms
+    records = _mark(stores, poll, kind, order, stores.next_revision(poll))
+    stores.decide(poll, records, _live_keys(poll) if is_live and moves_votes else ())
 
 
-def _record_result(stores: Stores, poll: Poll, read_clocks: Callable[[], Clocks], is_shipped: IsShipped) -> Verdict:
-    assert poll.opened and poll.closed
-    clocks, hbase = read_clocks(), stores.hbase
-    if clocks.now_ms() < poll.closed.at_ms:
-        return Verdict.not_proved(f"votes count until {utc(poll.closed.at_ms)}")
-    count_once = cache(lambda: Count(hbase, poll))
-    table, shipped = hbase.identity(), is_shipped(poll.closed.at_ms, lambda: count_once().identities)
-    if not shipped.is_proved:
-        return shipped
-    count = count_once()
-    if hbase.identity() != table:
-        return Verdict.not_proved("the table events was replaced during the count")
-    off_ms = _clocks_off(poll, clocks)
-    result = FinalResult(poll.opened, poll.closed, count.tally, clocks.now_ms(), count.sha256, shipped.compared, off_ms)
-    in_hbase.add_ballots(hbase, poll.show, count.sha256, count.pieces)
-    in_hbase.add(hbase, record(poll.show, poll.name, RESULT, result))  # of two commands at once, the first one wins
-    stores.copies[HBASE] = in_hbase.read(hbase, poll.show)
-    if not stores.poll(poll.name, poll.spec).result:
-        raise PrimetimeError("it has not kept the result")
-    stores.save({})
-    return shipped
+def _require_order(opened_ms: int, closed_ms: int) -> None:
+    if closed_ms <= opened_ms:
+        raise UsageError(
+            f"the closing at {utc(closed_ms)} would not be after the opening at {utc(opened_ms)}",
+            hint="check the time and its zone, or first move the other one with --at TIME",
+        )
 
 
-def standing(stores: Stores, poll: Poll, read_clocks: Callable[[], Clocks], verdict: Verdict) -> Standing:
-    """The recorded result, or else the votes so far. `verdict` is that of `finalize`."""
-    poll = stores.poll(poll.name, poll.spec)
-    if poll.result:
-        return Standing(poll, poll.result.tally, Verdict.proved(*poll.result.compared), "final", poll.result.clocks)
-    clocks = read_clocks()
-    state, off_ms = poll.state(clocks.now_ms()), _clocks_off(poll, clocks)
-    if HBASE not in stores.failures:
-        with stores.trying(HBASE):
-            return Standing(poll, Count(stores.hbase, poll).tally, verdict, state, off_ms)
-    if stores.client:
-        with stores.trying(REDIS):
-            counts = stores.client.hmget(vote_keys(poll.show, poll.name)[1], list(poll.spec.choices))
-            votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
-            return Standing(poll, Tally(votes), verdict, state, off_ms, REDIS)
-    raise NoStore(f"the votes cannot be counted: {stores.failures[HBASE]}")
+def _mark(stores: Stores, poll: Poll, kind: str, order: Order, revision: int = 0) -> Records:
+    unread = tuple(store for store in (HBASE, REDIS) if store in stores.failures and store not in stores.copies)
+    clocks = order.clocks
+    mark = Mark(
+        order.at_ms, poll.spec, identity.operator(), clocks.off_ms, order.given_ms, revision, unread, clocks.tokens
+    )
+    return poll.record(f"{kind}-{mark.at_ms}{f'-{revision}' if revision else ''}", mark)
 
 
-def _clocks_off(poll: Poll, clocks: Clocks) -> dict[str, int]:
-    marks = [mark for mark in (poll.opened, poll.closed) if mark]
-    return clocks.off_ms | {node: off_ms for mark in marks for node, off_ms in mark.clocks.items()}
+def _live_keys(poll: Poll) -> list[str]:
+    return [key for verified in (True, False) for key in vote_keys(poll.show, poll.name, verified)]

@@ -16,9 +16,11 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import read_json
 from primetime.core.texts import Texts
 from primetime.shows.polls.counting import csv_field
-from primetime.shows.polls.lifecycle import Standing, utc
+from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.results import Standing
 
 RECOUNT = "sqlite3 :memory: '.import --csv ballots.csv ballots' '.import --csv poll.csv poll' '.read recount.sql'"
+_IDENTITY = ("show", "poll", "recorded_ms", "ballots_sha256")  # of a result, in the files of every version
 
 
 def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Path) -> Path:
@@ -30,7 +32,8 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     digests = {name: sha256(text.encode()).hexdigest() for name, text in texts.items()}
     digests["ballots.csv"] = result.ballots_sha256
     texts["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sorted(digests.items()))
-    is_same = read_json(folder / "result.json") == json.loads(texts["result.json"])
+    present, own = read_json(folder / "result.json"), standing.as_json()
+    is_same = isinstance(present, dict) and all(present.get(key) == own[key] for key in _IDENTITY)
     if not is_same and (taken := [name for name in ("ballots.csv", *texts) if (folder / name).exists()]):
         raise UsageError(f"{folder / taken[0]} exists, and is not of this result", hint="choose a new folder")
     try:
@@ -57,7 +60,13 @@ def _texts(standing: Standing, brand: Brand, page: str) -> dict[str, str]:
         "result.json": json.dumps(standing.as_json(), indent=1) + "\n",
         "poll.csv": f"show_id,poll_id,opened_ms,closed_ms\n{times}\n",
         "recount.sql": query,
-        page: html.render(__package__, "notary.html.j2", {"utc": utc}, t=Texts(brand.language), **values),
+        page: html.render(
+            __package__,
+            "notary.html.j2",
+            {"utc": utc, "label": poll.spec.choices.__getitem__},
+            t=Texts(brand.language),
+            **values,
+        ),
     }
 
 

@@ -20,7 +20,7 @@ def create(stores: Stores) -> str:
 
 def revoke_all(stores: Stores) -> int:
     """Revoke the show's tokens, and return their number."""
-    stores.save({})  # copies an earlier revocation that one store has missed
+    stores.sync()  # copies an earlier revocation that one store has missed
     digests = parse_tokens(stores.records)
     for digest in digests:
         stores.save(record(stores.show, "", f"{REVOKED}-{digest}", {"by": identity.operator()}))

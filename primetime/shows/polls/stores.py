@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
@@ -12,13 +13,18 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.poll_spec import PollSpec
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.polls.records import Poll, Records, parse_polls
+from primetime.storage.polls.records import REVISION, Poll, Records, parse_polls, record, split_key
 
 HBASE, REDIS = "HBase", "Redis"
+_HIDDEN = "the record is hidden by a deletion: this machine's clock is behind"
 
 
 class NoStore(PrimetimeError):
-    """Neither store has answered."""
+    """The stores that a command needs have not answered."""
+
+
+class Conflict(PrimetimeError):
+    """Another command has decided first."""
 
 
 class Stores:
@@ -28,6 +34,7 @@ class Stores:
         self.show, self.client, self._connect = show, client, connect
         self.failures: dict[str, str] = {}
         self.copies: dict[str, Records] = {}  # of the stores that could be read
+        self.needs_refill = False  # live counts were deleted, or followed other times
 
     @cached_property
     def hbase(self) -> Hbase:
@@ -44,6 +51,38 @@ class Stores:
     def poll(self, name: str, declared: PollSpec) -> Poll:
         return parse_polls(self.records).get((self.show, name)) or Poll(self.show, name, declared)
 
+    def refreshed(self, poll: Poll) -> Poll:
+        """The same round, with the records that were saved or copied since."""
+        return next((new for new in self.poll(poll.name, poll.spec).rounds if new.round == poll.round), poll)
+
+    def next_revision(self, poll: Poll) -> int:
+        names = (name.partition("-") for _, of_poll, name in map(split_key, self.records) if of_poll == poll.name)
+        return 1 + max((int(number) for kind, _, number in names if kind == REVISION), default=0)
+
+    def require_hbase(self) -> None:
+        if HBASE in self.failures:
+            raise NoStore(f"a correction or a new round needs HBase ({self.failures[HBASE]})", hint="start it")
+
+    def decide(self, poll: Poll, new: Records, obsolete_keys: Sequence[str] = ()) -> None:
+        """Add records as the poll's next revision. Raises Conflict if that exists by now, and NoStore."""
+        claim = record(poll.show, poll.name, f"{REVISION}-{self.next_revision(poll)}", secrets.token_hex(8))
+        [(key, own)] = claim.items()
+        with self.trying(HBASE):
+            if not new.keys() & in_hbase.read(self.hbase, self.show).keys():  # version 0.4.0 claims no revision
+                in_hbase.add_unless(self.hbase, new | claim, key)
+            self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
+            if not (new | claim).keys() & self.copies[HBASE].keys():
+                raise PrimetimeError(_HIDDEN)
+        self.require_hbase()
+        if self.copies[HBASE].get(key) != own:
+            raise Conflict("another command has changed the poll meanwhile", hint="look at it with poll result")
+        self.save(new, obsolete_keys)
+        self.needs_refill |= bool(obsolete_keys)
+
+    def sync(self) -> None:
+        """Copy the records that only one store has."""
+        self.save({})
+
     def load(self) -> None:
         """Read both stores. Raises NoStore."""
         self.failures, self.copies = {}, {}
@@ -59,14 +98,14 @@ class Stores:
         records = new | self.records
         if self.client and (missing := self._missing(REDIS, records)):  # first: the live counts must know in time
             with self.trying(REDIS):
-                in_redis.add(self.client, missing, obsolete_keys)
+                self.needs_refill |= in_redis.add(self.client, missing, obsolete_keys)
                 self.copies[REDIS] |= missing
         if missing := self._missing(HBASE, records):
             with self.trying(HBASE):
                 in_hbase.add(self.hbase, missing)
                 self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
                 if self._missing(HBASE, records).keys() - self.copies[HBASE].keys():
-                    raise PrimetimeError("the record is hidden by a deletion: this machine's clock is behind")
+                    raise PrimetimeError(_HIDDEN)
         if new:
             self._require_one()
 
@@ -85,7 +124,10 @@ class Stores:
             self.client.close()
 
     def _missing(self, store: str, records: Records) -> Records:
-        return {} if store in self.failures else dict(records.items() - self.copies[store].items())
+        """Openings come before closings: a stored closing vouches for the openings that its command has read."""
+        return (
+            {} if store in self.failures else dict(sorted(records.items() - self.copies[store].items(), reverse=True))
+        )
 
     def _require_one(self) -> None:
         if not self.copies.keys() - self.failures.keys():

@@ -26,6 +26,7 @@ from primetime.shows.ready import calendar, services, trial
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.entrance import Way
 from primetime.shows.ready.gauges import Gauges, Latest
+from primetime.shows.ready.polls import list_polls
 from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Readiness, listed, run_checks, skipped
 from primetime.topology import Topology
 from primetime.verify import drift
@@ -83,6 +84,7 @@ class _Run:
             "quotas": self._quotas,
             "drift": self._drift,
             "ledger": lambda: services.check_ledger(self._inventory, self.progress),
+            "polls": lambda: list_polls(self._inventory, self.show),
             "counts": lambda: services.check_counts(self._inventory, self.wait_s),
             "alert": partial(trial.check, self.occasion, lambda: notifications.trial(self._inventory)),
         }

@@ -32,6 +32,7 @@ TITLES = {
     "firing": "Urgent alerts",
     "alert": "Trial alert",
     "name": "Name of the show",
+    "polls": "Polls",
     "burst": "Test burst",
     "counts": "Live counts",
 }

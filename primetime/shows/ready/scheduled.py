@@ -99,6 +99,7 @@ def _check(config: Config, folder: Path, occasion: Occasion, alertmanager: Alert
         "quotas": skipped("no host may read quotas" if config.declared.scaling else "no group follows the calendar"),
         "drift": skipped("only the control machine has the declaration and can log in to all hosts"),
         **dict.fromkeys(("ledger", "counts"), skipped("only the control machine can read the spools")),
+        "polls": skipped("only the control machine reads the polls"),
         "alert": partial(trial.check, occasion, send_trial),
     }
     checks |= {} if config.with_trial else {"alert": skipped("monitoring_ready_trial is off")}

@@ -67,6 +67,12 @@ def encode(
     return orjson.dumps(batch)
 
 
+def encode_votes(show: str, poll: str, votes: dict[bool, dict[str, str]]) -> bytes:
+    """Return an argument of apply.lua that counts no event. `votes`: whether verified → user → ballot."""
+    polls = [_ballots(show, poll, ballots, verified) for verified, ballots in votes.items()]
+    return orjson.dumps({"members": [], "fields": [], "polls": polls, "from": "", "to": ""})
+
+
 class _Fields(dict[tuple[str, int, Any], int]):
     """Maps (show, second, raw event type) to the number of its counter field, starting at 1."""
 

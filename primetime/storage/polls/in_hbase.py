@@ -32,6 +32,14 @@ def add(hbase: Hbase, records: Records) -> None:
     announce_change(hbase)
 
 
+def add_unless(hbase: Hbase, records: Records, key: str) -> None:
+    """Store records of one poll at once, unless it has the record `key`."""
+    row, _, absent = f"{_RECORD}{key}".encode().rpartition(b":")
+    cells = [(name.rpartition(":")[2].encode(), text.encode(), _now_ms()) for name, text in records.items()]
+    hbase.put_if(TABLE, [ConditionalPut(row, cells, absent, None)])
+    announce_change(hbase)
+
+
 def version(hbase: Hbase) -> bytes:
     """A value that changes after the records have changed."""
     return hbase.get(TABLE, _VERSION).get(_VERSION, b"") if hbase.has_table(TABLE) else b""

@@ -25,14 +25,14 @@ def version(client: redis.Redis) -> str:
     return str(client.hmget(KEY, [VERSION])[0] or "")
 
 
-def add(client: redis.Redis, records: Records, obsolete_keys: Sequence[str] = ()) -> None:
-    """Store records and delete other keys, in one transaction."""
+def add(client: redis.Redis, records: Records, obsolete_keys: Sequence[str] = ()) -> bool:
+    """Store records and delete other keys, in one transaction. Returns whether any of these keys existed."""
     with client.pipeline() as transaction:
         for key, text in {**records, VERSION: secrets.token_hex(8)}.items():
             transaction.hset(KEY, key, text)
         if obsolete_keys:
             transaction.unlink(*obsolete_keys)
-        transaction.execute()
+        return bool(transaction.execute()[-1] and obsolete_keys)
 
 
 def remove_show(client: redis.Redis, show: str) -> None:

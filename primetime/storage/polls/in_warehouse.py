@@ -15,11 +15,12 @@ ON CONFLICT DO NOTHING"""
 
 
 def copy_results(postgres: psycopg.Connection[Any], records: Records) -> bool:
-    """Store the final results among the records. False for a warehouse of version 0.3.0, which lacks the table."""
+    """Store each poll's latest final result. False for a warehouse of version 0.3.0, which lacks the table."""
     if not _has_table(postgres):
         return False
     with postgres.transaction():
-        for (show, name), poll in parse_polls(records).items():
+        for (show, name), latest in parse_polls(records).items():
+            poll = next((poll for poll in reversed(latest.rounds) if poll.result), latest)
             if poll.result:
                 postgres.execute("DELETE FROM poll_results WHERE show_id = %s AND poll = %s", [show, name])
                 common = poll.opened_ms, poll.closed_ms, poll.result.ballots_sha256

@@ -1,12 +1,13 @@
 """Records of polls: openings, closings, final results and read tokens.
 
-A record is never changed, and the earliest opening and closing count. So the copies in HBase and Redis are merged by
-their union, and a command needs only one of the two stores.
+A record is never changed, so the copies in HBase and Redis are merged by their union. Of plain openings and closings
+the earliest counts, so they need only one store. Corrections, new rounds and results are decisions: HBase gives each
+a revision, and the highest one counts.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -16,6 +17,9 @@ from primetime.core.poll_spec import AFTER_CLOSE, LIVE, PollSpec
 
 NEVER_MS = 1 << 62
 OPENED, CLOSED, RESULT, TOKEN, REVOKED = "opened", "closed", "result", "token", "revoked"
+REVISION = "revision"
+KINDS = ("early", "late", "replaced", "unverified", "invalid", "erased", "misnamed")  # of votes that do not count
+AUTHENTICATING = frozenset({"marked", "required"})  # values of `collector_tokens`
 
 Records = dict[str, str]  # `show:poll:name` → JSON
 
@@ -41,6 +45,28 @@ class Mark(msgspec.Struct, frozen=True):
     spec: PollSpec
     by: str = ""
     clocks: dict[str, int] = {}
+    given_ms: int = 0  # the time of the command
+    revision: int = 0  # of a decision
+    unread: tuple[str, ...] = ()  # the stores that did not answer
+    tokens: tuple[str, ...] = ()  # `collector_tokens` of the collectors that answered; "" for one of version 0.4.0
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether Redis cannot have a mark that overrides this one."""
+        return self.revision > 0 or "Redis" not in self.unread
+
+
+Marks = tuple[tuple[str, Mark], ...]  # (OPENED or CLOSED, mark). Each overrides the earlier ones of its kind
+
+
+class Correction(NamedTuple):
+    """A stated time. `mark` is OPENED or CLOSED, and `from_ms` is None if there was none."""
+
+    mark: str
+    from_ms: int | None
+    to_ms: int
+    by: str
+    given_ms: int
 
 
 class Tally(msgspec.Struct):
@@ -52,10 +78,12 @@ class Tally(msgspec.Struct):
     replaced: int = 0
     unverified: int = 0
     invalid: int = 0
+    erased: int | None = None  # results of version 0.4.0 lack these two
+    misnamed: int | None = None
 
     @property
     def uncounted(self) -> dict[str, int]:
-        return {name: getattr(self, name) for name in ("early", "late", "replaced", "unverified", "invalid")}
+        return {name: number for name in KINDS if (number := getattr(self, name)) is not None}
 
     @property
     def leaders(self) -> list[str]:
@@ -70,6 +98,12 @@ class Tally(msgspec.Struct):
         groups = ([choice for choice, votes in self.votes.items() if votes == number] for number in numbers)
         return [group for group in groups if len(group) > 1]
 
+    @property
+    def shared_places(self) -> dict[int, list[str]]:
+        """Place → the choices that share it. Choices without a vote have no place."""
+        numbers = sorted(self.votes.values(), reverse=True)
+        return {numbers.index(self.votes[tie[0]]) + 1: tie for tie in self.ties if self.votes[tie[0]]}
+
 
 class FinalResult(msgspec.Struct, frozen=True):
     """`compared` is the evidence that no vote was missing, followed by the losses that were accepted."""
@@ -81,6 +115,7 @@ class FinalResult(msgspec.Struct, frozen=True):
     ballots_sha256: str
     compared: tuple[str, ...]
     clocks: dict[str, int]
+    marks: Marks = ()
 
     @property
     def reservations(self) -> tuple[str, ...]:
@@ -89,7 +124,7 @@ class FinalResult(msgspec.Struct, frozen=True):
 
 @dataclass
 class Poll:
-    """A poll in one broadcast. An opening at time 0 states that it was closed without being opened."""
+    """A round of a poll in one broadcast. An opening at time 0 states that it was closed without being opened."""
 
     show: str
     name: str
@@ -97,6 +132,36 @@ class Poll:
     opened: Mark | None = None
     closed: Mark | None = None
     result: FinalResult | None = None
+    marks: Marks = ()
+    round: int = 1
+    earlier: tuple[Poll, ...] = ()  # rounds
+
+    @property
+    def rounds(self) -> tuple[Poll, ...]:
+        return (*self.earlier, self)
+
+    @property
+    def revision(self) -> int:
+        return max((mark.revision for _, mark in self.marks), default=0)
+
+    @property
+    def corrections(self) -> Iterator[Correction]:
+        times: dict[str, int] = {}
+        for kind, mark in self.marks:
+            if mark.revision and (kind in times or mark.at_ms != mark.given_ms):
+                yield Correction(kind, times.get(kind) or None, mark.at_ms, mark.by, mark.given_ms)
+            times[kind] = mark.at_ms
+
+    @property
+    def is_authenticated(self) -> bool | None:
+        """Whether votes needed a token each time that the poll was opened or closed. None if that is unknown."""
+        modes = {mode for _, mark in self.marks if mark.at_ms for mode in mark.tokens or ("",)}
+        if modes - AUTHENTICATING - {""}:
+            return False
+        return True if modes and "" not in modes else None
+
+    def record(self, name: str, value: object) -> Records:
+        return record(self.show, self.name, f"{self.round}.{name}" if self.round > 1 else name, value)
 
     @property
     def opened_ms(self) -> int | None:
@@ -113,8 +178,10 @@ class Poll:
     def state(self, now_ms: int) -> str:
         if self.result:
             return "final"
-        if self.closed:
-            return "closed" if now_ms >= self.closed.at_ms else "closing"
+        if self.closed and now_ms >= self.closed.at_ms:
+            return "closed"
+        if self.closed and not self.closed.revision:  # a stated closing has no grace period
+            return "closing"
         return "open" if self.opened and now_ms >= self.opened.at_ms else "unopened"
 
     def answer(self, now_ms: int, live_votes: Mapping[str, int] | None, *, has_token: bool) -> dict[str, Any]:
@@ -131,6 +198,8 @@ class Poll:
             "final": self.result is not None,
             "opened_ms": self.opened_ms,
             "closed_ms": self.closed_ms,
+            "round": self.round,
+            "revision": self.revision,
             "votes": (self.result.tally.votes if self.result else live_votes) if is_shown else None,
         }
 
@@ -147,23 +216,28 @@ def split_key(key: str) -> tuple[str, str, str]:
 
 
 def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
-    """The polls that have an opening, a closing or a result. Other kinds of records are skipped."""
-    marks: dict[tuple[str, str], dict[str, Mark]] = {}
-    final = {}
-    for key, text in records.items():
+    """The latest round of each poll that has an opening, a closing or a result. Other records are skipped."""
+    rounds: dict[tuple[str, str, int], list[tuple[str, str]]] = {}
+    for key, text in sorted(records.items()):
         show, poll, name = split_key(key)
-        kind = name.partition("-")[0]
-        if kind == RESULT:
-            result = msgspec.json.decode(text, type=FinalResult)
-            final[show, poll] = Poll(show, poll, result.opened.spec, result.opened, result.closed, result)
-        elif kind in (OPENED, CLOSED):
-            mark, earliest = msgspec.json.decode(text, type=Mark), marks.setdefault((show, poll), {})
-            if kind not in earliest or mark.at_ms < earliest[kind].at_ms:
-                earliest[kind] = mark
-    return {
-        key: Poll(*key, (kinds.get(OPENED) or kinds[CLOSED]).spec, kinds.get(OPENED), kinds.get(CLOSED))
-        for key, kinds in marks.items()
-    } | final
+        number, _, kind = name.partition("-")[0].rpartition(".")
+        if kind in (OPENED, CLOSED, RESULT) and (not number or number.isdecimal()):
+            rounds.setdefault((show, poll, int(number or 1)), []).append((kind, text))
+    polls: dict[tuple[str, str], Poll] = {}
+    for (show, poll, place), texts in sorted(rounds.items()):
+        (marks, result), earlier = _parse_round(texts), polls[show, poll].rounds if (show, poll) in polls else ()
+        valid = dict(marks)
+        spec = (valid.get(OPENED) or valid[CLOSED]).spec
+        polls[show, poll] = Poll(show, poll, spec, valid.get(OPENED), valid.get(CLOSED), result, marks, place, earlier)
+    return polls
+
+
+def _parse_round(texts: list[tuple[str, str]]) -> tuple[Marks, FinalResult | None]:
+    if final := dict(texts).get(RESULT):
+        result = msgspec.json.decode(final, type=FinalResult)
+        return result.marks or ((OPENED, result.opened), (CLOSED, result.closed)), result
+    marks = [(kind, msgspec.json.decode(text, type=Mark)) for kind, text in texts]
+    return tuple(sorted(marks, key=lambda pair: (pair[1].revision, -pair[1].at_ms))), None
 
 
 def parse_windows(records: Records) -> Windows:

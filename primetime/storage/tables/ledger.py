@@ -64,6 +64,10 @@ class Row:
         """Whether every event that was read is accounted for."""
         return self.read == self.stored + self.dead + self.forgotten + self.probes
 
+    @property
+    def is_given_up(self) -> bool:
+        return self.state in (LOST, CORRUPT) and ACCEPTED in self.notes
+
     def last_number(self, first: int) -> int:
         """Return the last number that the row of segment `first` covers."""
         return int(self.notes.get("last", first)) if self.state == LOST else first

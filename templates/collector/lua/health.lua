@@ -4,6 +4,7 @@
 local answer = require "collector.answer"
 local clock = require "collector.clock"
 local committer = require "collector.committer"
+local config = require "collector.config"
 
 local M = {}
 
@@ -15,6 +16,7 @@ end
 function M.live()
     if not is_read() then return answer.wrong_method("GET, HEAD") end
     ngx.header["Primetime-Time"] = clock.wall_ms() -- the clock that decides whether a vote is in time
+    ngx.header["Primetime-Tokens"] = config.tokens -- a result says whether voters were authenticated
     return answer.text(200, "live")
 end
 

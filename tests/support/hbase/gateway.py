@@ -135,6 +135,9 @@ class GatewayServer:
             cells = list(
                 self.hbase.scan(table.decode(), scan.startRow, scan.stopRow, prefix=prefix[1] if prefix else b"")
             )
+            if scan.timeRange:
+                pages = self.hbase.versions(table.decode(), scan.startRow, scan.stopRow, *vars(scan.timeRange).values())
+                cells = [cell for page in pages for cell in page.cells()]
         return [
             api.Row(row, [api.ColumnValue(b"e", qualifier, value, time_ms)]) for row, qualifier, value, time_ms in cells
         ]

@@ -151,11 +151,12 @@ class Server:
     spool: Path
     settings: Collector
     process: subprocess.Popen[bytes] | None = None
+    shows: tuple[str, ...] = (SHOW, "news")
     log: Path = field(init=False)
 
     def __post_init__(self) -> None:
         self.log = self.root / "error.log"
-        render(self.root, self.settings, [SHOW, "news"], modules_path=nginx_folder() / NGINX_MODULES)
+        render(self.root, self.settings, list(self.shows), modules_path=nginx_folder() / NGINX_MODULES)
         for path in (self.root, self.root / "run", self.spool) if AS_COLLECTOR else ():
             os.chown(path, NOBODY, NOBODY)
 
@@ -261,7 +262,7 @@ class Server:
 
 
 @contextlib.contextmanager
-def collector(spool: Path | None = None, **overrides: Any) -> Iterator[Server]:
+def collector(spool: Path | None = None, shows=Server.shows, **overrides: Any) -> Iterator[Server]:
     """A running collector, small unless `overrides` change that. It is stopped and removed afterwards."""
     root = Path(tempfile.mkdtemp(prefix="primetime-collector-"))
     root.chmod(0o755)
@@ -279,7 +280,7 @@ def collector(spool: Path | None = None, **overrides: Any) -> Iterator[Server]:
         "spool_path": str(spool),
     }
     settings = replace(Collector(), **small | overrides)
-    server = Server(root, spool, settings)
+    server = Server(root, spool, settings, shows=shows)
     try:
         server.start()
         yield server

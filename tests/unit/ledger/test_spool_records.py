@@ -11,7 +11,7 @@ from primetime.agents.shipper.spool_recorder import SpoolRecorder
 from primetime.converge.removal import drains
 from primetime.core.verdict import Outcome
 from primetime.ledger import accepted_losses, vanished_spools
-from primetime.ledger.check import read_accounts
+from primetime.ledger.accounts import read_accounts
 from primetime.ledger.redis_progress import RedisProgress
 from primetime.ledger.shipped import STALLED_LOOKS, check_shipped, wait_for_backlog
 from primetime.ledger.spool_survey import Surveyed

@@ -7,15 +7,20 @@ import os
 import time
 from contextlib import closing
 from random import Random
+from unittest import mock
 
 import pytest
 
 from primetime.ledger import vanished_spools
 from primetime.ledger.report import text_lines
 from primetime.ledger.shipped import check_shipped
+from primetime.shows.polls.completeness import count_and_compare
 from primetime.storage.hbase import Hbase
+from primetime.storage.polls.records import Mark, Poll
+from primetime.storage.tables.segment_polls import Summary
 from tests.support.damaged_cluster import SHOW, Cluster, MemoryStore, RealStore
 from tests.support.hbase.loopback import running
+from tests.support.polls import SPEC
 from tests.support.show_verdicts import ShowVerdicts
 
 HARMLESS = ["settle", "rehearsal", "drain", "forget", "delete_show", "merge", "take_snapshot", "reconcile", "repair"]
@@ -86,9 +91,10 @@ def is_final(cluster):
     """Whether a poll that closes now may be counted. If so, HBase must have all its events."""
     now_ms = time.time_ns() // 1_000_000
     client = cluster.redis.client("controller")
-    is_proved = check_shipped(
-        cluster.hbase, cluster.survey, SHOW, now_ms, every_id=True, commit_ms=0, client=client
-    ).verdict.is_proved
+    shipped = check_shipped(cluster.hbase, cluster.survey, SHOW, now_ms, client=client)
+    poll = Poll(SHOW, "final", SPEC, Mark(0, SPEC), Mark(now_ms, SPEC))
+    with mock.patch.object(Summary, "may_have", return_value=True):  # as if every segment had a vote
+        is_proved = shipped.verdict.is_proved and count_and_compare(cluster.hbase, poll, shipped)[1].is_proved
     owed = {id_ for id_, event in cluster.owed.items() if event["show"] == SHOW}
     assert not is_proved or owed <= cluster.stored().keys()
     return is_proved

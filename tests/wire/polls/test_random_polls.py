@@ -17,7 +17,6 @@ import redis
 from primetime.agents.shipper import spool_survey
 from primetime.core.brand import Brand
 from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.ledger.shipped import check_shipped
 from primetime.ledger.spool_survey import Surveyed
 from primetime.shows.polls import ballots, notary
 from primetime.shows.polls.clocks import Clocks
@@ -70,12 +69,8 @@ class Evening:
         ]
 
     def result(self):
-        hbase = self.operator.hbase
-        return self.operator.result(
-            lambda until_ms, scan: (
-                check_shipped(hbase, self.survey, SHOW, until_ms, every_id=True, scan=scan, commit_ms=0).verdict
-            )
-        )
+        self.operator.survey = self.survey
+        return self.operator.result()
 
     def expected(self):
         uncounted, valid = Counter(), defaultdict(list)

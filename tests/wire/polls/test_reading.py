@@ -19,6 +19,7 @@ from primetime.shows.polls import clocks, read_tokens
 from primetime.shows.polls.stores import Stores
 from tests.support import python_client
 from tests.support.browser import chromium
+from tests.support.ledger_checks import surveying
 from tests.support.polls import SPEC, Operator, Shipper, ballot, nonzero
 from tests.support.servers.collector_server import collector
 from tests.support.shipping import SHOW
@@ -55,6 +56,7 @@ class Cluster:
     def finish(self):
         self.shipper.ship()
         self.close()
+        self.operator.survey = surveying(self.nginx.spool)
         self.operator.result()
         return self.read("final")
 

@@ -16,16 +16,17 @@ from primetime.backup.vault import Vault
 from primetime.core.brand import Brand
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import REPO
-from primetime.core.verdict import Verdict
 from primetime.ledger import shipped
 from primetime.ledger.spool_survey import Surveyed
-from primetime.shows.polls import lifecycle, notary, read_tokens
+from primetime.shows.polls import notary, read_tokens
 from primetime.shows.polls.stores import NoStore
 from primetime.shows.report.polls import settle
 from primetime.shows.vote_results import results
 from primetime.stage.room import Room
 from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import parse_tokens
+from primetime.storage.tables import spool_records
+from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
 from primetime.topology import load
 from tests.support import backups
 from tests.support.ledger_checks import surveying
@@ -38,6 +39,7 @@ pytestmark = pytest.mark.quick
 
 @pytest.fixture
 def shipper(server, operator, tmp_path):
+    operator.survey = surveying(tmp_path)
     return Shipper(tmp_path, operator.hbase, server)
 
 
@@ -123,22 +125,23 @@ def test_an_export_refuses_other_files_and_damaged_ballots(closed, tmp_path):
 
 
 def test_a_result_is_provisional_without_proof_or_hbase(closed):
-    assert closed.result(lambda *_: Verdict.not_proved("collector-2 is down")).verdict.reasons == (
-        "collector-2 is down",
-    )
+    survey, closed.survey = closed.survey, lambda _: [Surveyed("collector-2", trouble="collector-2 is down")]
+    assert "collector-2 is down" in closed.result().verdict.reasons[0]
 
-    def replace_table(*_):
+    def replace_table(positions):
         closed.hbase.created = "1"
-        return Verdict.proved("the earlier table")
+        return survey(positions)
 
-    assert not closed.result(replace_table).is_final
+    closed.survey = replace_table
+    assert "replaced during the count" in closed.result().verdict.reasons[0]
+    assert "must be shipped again" in closed.result().verdict.reasons[0]
     closed.hbase.down = True
     result = closed.result()
     assert (result.is_final, result.source, nonzero(result.tally.votes)) == (False, "Redis", {"a": 2, "b": 1})
 
 
-def test_the_grace_period_moves_the_closing_and_delays_the_result(operator):
-    assert lifecycle.close_poll(*operator.load(), clock_at(CLOSED_MS), 10).closed_ms == CLOSED_MS + 10_000
+def test_the_grace_period_delays_the_result(operator):
+    operator.close(CLOSED_MS + 10_000)
     assert operator.result(clocks=lambda: clock_at(CLOSED_MS + 9999)).state == "closing"
     assert operator.result(clocks=lambda: clock_at(CLOSED_MS + 10_000)).is_final
 
@@ -151,6 +154,8 @@ def test_one_store_is_enough_to_open_and_to_close(operator, server):
         operator.close()
     operator.hbase.down = False
     operator.close()
+    assert "Redis may have the time of the closing" in operator.result().verdict.reasons[0]
+    operator.close(is_stated=True)
     assert "Redis may have the time of the opening" in operator.result().verdict.reasons[0]
     server.start()
     result = operator.result()
@@ -186,6 +191,7 @@ def test_a_backup_keeps_times_receipts_and_ballots(closed, tmp_path, is_final):
     vault, restored = Vault(Folder(tmp_path / "backups"), backups.KEY), Operator(None)
     backup = snapshot.create_backup(closed.hbase, vault, snapshot.Backup("demo", CLOSED_MS), None, print)
     assert snapshot.compare(restored.hbase, snapshot.restore(restored.hbase, vault, backup, print), print) == []
+    restored.survey = closed.survey
     assert restored.result().tally == closed.result().tally
     assert recount(export(restored, tmp_path / "notary").parent) == {"a": 2, "b": 1}
     del closed.hbase.tables["polls"]
@@ -233,10 +239,10 @@ def test_a_repeated_revocation_reaches_the_store_that_was_down(operator, server)
     assert parse_tokens(operator.load()[0].records) == {}
 
 
-@pytest.mark.parametrize("accepted", [(), ("the spool of collector-2 was given up",)])
-def test_the_notary_is_warned_of_an_accepted_loss(closed, tmp_path, accepted):
-    closed.result(lambda *_: Verdict.proved("the test's spool", *accepted))
-    assert ("Votes may be missing" in export(closed, tmp_path / "notary").read_text()) == bool(accepted)
+@pytest.mark.parametrize(("at_ms", "accepted"), [(OPENED_MS - 1, False), (OPENED_MS, True)])
+def test_the_notary_is_warned_of_an_accepted_loss(closed, tmp_path, at_ms, accepted):
+    spool_records.write(closed.hbase, "other", SpoolRecord("collector-2", SpoolState.GIVEN_UP, at_ms))
+    assert ("Votes may be missing" in export(closed, tmp_path / "notary").read_text()) == accepted
 
 
 def test_the_rooms_screen_has_secret_counts_only_after_the_closing(operator, shipper, spool):

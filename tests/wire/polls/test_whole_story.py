@@ -18,6 +18,7 @@ from primetime.drills import feature, runner
 from primetime.drills.changes import Changes
 from primetime.drills.cluster import connect
 from primetime.inventory.live import live
+from primetime.shows.polls.lifecycle import utc
 from primetime.topology import load
 from primetime.workflows.control.session_state import DRILL, StateFile
 from tests.support.browser import chromium
@@ -116,7 +117,9 @@ def test_a_poll_closes_while_its_collector_and_redis_are_down(cluster, tmp_path)
     closing = cluster.run("poll", "close", *names)
     assert "Redis has not recorded" in closing.stdout + closing.stderr
     waiting = cluster.json("poll", "result", *names, code=3)
-    assert not waiting["final"] and "collector-1" in str(waiting["verdict"])
+    assert not waiting["final"] and "Redis may have the time" in str(waiting["verdict"])
+    cluster.run("poll", "close", *names, "--at", utc(waiting["closed_ms"]))
+    assert "collector-1" in str(cluster.json("poll", "result", *names, code=3)["verdict"])
     cluster.run("up")
     with in_background(cluster, tmp_path / "out", "events", SHOW, "--follow") as output:
         wait_for(lambda: '"cyd"' in output(), "the stored events", CLUSTER_S)

@@ -43,7 +43,7 @@ from tests.support.hosts import noted_hosts
 from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ReadyCluster, ready_cluster
 
 Break = Callable[[ReadyCluster], AbstractContextManager[object]]
-ELSEWHERE = {"alert", "ledger", "counts"}  # they need Alertmanager, or a login to the collectors
+ELSEWHERE = {"alert", "ledger", "counts", "polls"}  # they need Alertmanager, or the control machine
 DAY = timedelta(days=1)
 
 

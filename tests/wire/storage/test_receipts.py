@@ -43,6 +43,8 @@ def test_a_repeat_after_the_closing_leaves_a_vote_valid(real_hbase, monkeypatch,
             for since_ms, wanted in ((0, [*late_ms, OPENED_MS]), (CLOSED_MS, [*late_ms])):
                 pages = client.versions("events", b"", b"", since_ms)
                 assert [cell[3] for page in pages for cell in page.cells()] == wanted
+            [page] = client.versions("events", b"", b"", OPENED_MS, CLOSED_MS)
+            assert [cell[3] for cell in page.cells()] == [OPENED_MS]
             assert [cell[3] for cell in client.scan("events", b"", b"")] == [late_ms[0]]
         operator = Operator(None, direct)
         operator.open()

@@ -1,0 +1,34 @@
+"""Members that do not serve yet, and the spools of those that are gone."""
+
+from __future__ import annotations
+
+from primetime.drivers.aws.ebs_volumes import Volumes
+from primetime.drivers.aws.tags import KEPT, OWNER, SHIPPED, SPOOL_DEVICE
+from primetime.inventory.ec2 import live
+from primetime.inventory.ec2.resources import NODE, Aws, is_orphan
+from primetime.topology import Topology, ec2_names
+
+_BEFORE_THE_BALANCER = ("Pending", "Pending:Wait")  # a member is registered after its launch hook
+
+
+def launching(services: Aws, topology: Topology) -> set[str]:
+    """The names of the members whose launch hook is not completed."""
+    groups = {ec2_names.group(topology.name, group.name): group.name for group in topology.scaling_groups}
+    return {
+        f"{groups[group.name]}-{member.id}"
+        for group in (services.scaling.list_auto_scale_groups(list(groups)) if groups else ())
+        for member in group.members
+        if member.state in _BEFORE_THE_BALANCER
+    }
+
+
+def unshipped_volumes(services: Aws, topology: Topology) -> list[str]:
+    """The spools that a guard will adopt or is shipping, also while their own instance is still shutting down."""
+    volumes = Volumes(services.ec2.connection).list_volumes({OWNER: topology.name})
+    running = {machine.id for machine in live.machines(services, topology)}
+    return [
+        volume.id
+        for volume in volumes
+        if not volume.tags.keys() & {SHIPPED, KEPT, NODE}
+        and (is_orphan(volume) or (volume.device == SPOOL_DEVICE and volume.instance not in running))
+    ]

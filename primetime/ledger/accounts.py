@@ -1,0 +1,103 @@
+"""Reads all witnesses of segments and spools while the cluster runs.
+
+The order makes them comparable, because an event only moves from a spool to HBase:
+
+1. Redis, the records of spools and the ledger's positions. All that they name has existed by now.
+2. The spools.
+3. The ledger. A segment of step 1 that is in neither of steps 2 and 3 is lost.
+4. The records of the spools that no host had. One that has changed since step 1 is in use, or was just drained.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import Any
+
+from primetime.core.event import ID_LENGTH
+from primetime.ledger import vanished_spools
+from primetime.ledger.redis_progress import RedisProgress
+from primetime.ledger.segment_status import Accounts, reconcile_segments
+from primetime.ledger.spool_survey import Surveyed
+from primetime.storage.hbase import Hbase
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables import ledger, spool_records
+from primetime.storage.tables.ledger import LOST, RESTORED, Row
+from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+
+MANY_POSITIONS = 1000
+
+Survey = Callable[[dict[str, Any]], list[Surveyed]]
+_Records = dict[str, SpoolRecord]  # by the ULID of their spool
+_Rows = Mapping[SegmentId, Row]
+
+
+def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[Accounts, list[Surveyed]]:
+    """Account for every segment and every spool that the records, Redis, the hosts or the ledger know."""
+    records = spool_records.read_all(hbase)
+    spools = survey(_read_positions(hbase, records, counts))
+    rows = ledger.everything(hbase)
+    absent = _absent_spools(records, spools, rows, counts)
+    if changed := vanished_spools.changed_since(hbase, absent):
+        records, rows = records | changed, ledger.everything(hbase)
+
+    on_other_hosts = {name: record for name, record in changed.items() if record.state is SpoolState.OPEN}
+    last_numbers = sorted(
+        last for kind in (records, counts.spools) for record in kind.values() for last in record.last.items()
+    )
+    accounts = reconcile_segments(rows, spools, counts.counted, dict(last_numbers), on_other_hosts.keys())
+    vanished = {name: absent[name] for name in absent.keys() - changed}
+    vanished |= _newer_in_redis(vanished_spools.unseen(counts.spools, spools, {}), vanished, records, accounts)
+    accounts.problems.extend(vanished_spools.problem(name, vanished[name]) for name in sorted(vanished))
+    return replace(
+        accounts,
+        records=len(records),
+        elsewhere=[record.node for record in on_other_hosts.values()],
+        given_up={name: record for name, record in records.items() if record.state is SpoolState.GIVEN_UP},
+        only_witness=_backup_without_witness(records, spools, rows, counts),
+    ), spools
+
+
+def _read_positions(hbase: Hbase, records: _Records, counts: RedisProgress) -> dict[str, Any]:
+    """The positions of both sinks, which the hosts compare with their segments."""
+    removed, of_redis = spool_records.removed(records), counts.positions
+    of_hbase = {
+        str(segment): (row.bytes, row.records, row.read)
+        for segment, row, _ in ledger.scan_rows(hbase, stop=ledger.MERGED.encode())
+        if segment.number > removed.get(segment.source, 0)
+    }
+    if len(of_redis) > MANY_POSITIONS:  # every host gets them, so those of past spools are left out
+        current = {*removed, *(SegmentId.parse(name).source for name in of_hbase)}
+        of_redis = {source: of_redis[source] for source in current & of_redis.keys()}
+    return {"hbase": of_hbase, "redis": of_redis}
+
+
+def _absent_spools(records: _Records, spools: list[Surveyed], rows: _Rows, counts: RedisProgress) -> _Records:
+    """The undrained spools that no host has."""
+    if any(spool.trouble for spool in spools):  # a host that was not read may have any spool
+        return {}
+    highest = dict(counts.counted)
+    for source, number in rows:
+        highest[source] = max(number, highest.get(source, 0))
+    return vanished_spools.unseen(records, spools, highest)
+
+
+def _newer_in_redis(in_redis: _Records, vanished: _Records, in_hbase: _Records, accounts: Accounts) -> _Records:
+    """Redis' records of vanished spools, where HBase has an older one or none."""
+    unrecorded = {problem.name[:ID_LENGTH] for problem in accounts.problems if problem.what == LOST} - in_hbase.keys()
+    return {
+        name: record
+        for name, record in in_redis.items()
+        if (record.at_ms > vanished[name].at_ms if name in vanished else name in unrecorded)
+    }
+
+
+def _backup_without_witness(records: _Records, spools: list[Surveyed], rows: _Rows, counts: RedisProgress) -> str:
+    """The latest restored backup that has a spool of which nothing else is left."""
+    witnessed = {*records, *(source[:ID_LENGTH] for spool in spools for source in spool.last)}
+    backups = (
+        row.notes[RESTORED]
+        for (source, _), row in rows.items()
+        if RESTORED in row.notes and source not in counts.counted and source[:ID_LENGTH] not in witnessed
+    )
+    return max(backups, default="")

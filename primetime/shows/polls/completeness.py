@@ -1,0 +1,110 @@
+"""Chooses the times that a count must read, and checks that it has seen every vote that was stored."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import pairwise
+
+from primetime.core.event import DIGEST_LENGTH
+from primetime.core.plurals import plural
+from primetime.core.verdict import Verdict
+from primetime.ledger.segment_status import DISAPPEARED, UNCERTAIN
+from primetime.ledger.shipped import Shipped
+from primetime.ledger.stored_events import Digests, StoredEvents
+from primetime.shows.polls.counting import ALL_TIME, Count
+from primetime.storage.hbase import Hbase
+from primetime.storage.hbase.encoding import Period
+from primetime.storage.polls.records import NEVER_MS, Poll
+from primetime.storage.tables import digests, segment_polls
+from primetime.storage.tables.ledger import OPEN, is_merged
+from primetime.storage.tables.segment_polls import Summary
+
+MAX_PERIODS = 3  # each takes 64 scans
+
+
+def count_and_compare(hbase: Hbase, poll: Poll, shipped: Shipped) -> tuple[Count, Verdict]:
+    """Count a closed poll whose spools are shipped. The verdict adds the table `events` to that of `shipped`."""
+    stored, summaries = StoredEvents(hbase, shipped.accounts, shipped.totals), segment_polls.read(hbase, poll.show)
+    if poll.show not in stored.erased.shows and _cover_the_ledger(summaries, poll.show, shipped):
+        own = {origin: summary for origin, summary in summaries.items() if summary.may_have(poll.name)}
+        count = Count(hbase, poll, _periods(poll, own.values(), shipped))
+        losses, unknowns, may_lack_votes = _compare_segments(hbase, poll, own, count, shipped)
+    else:
+        listed = stored.read_listed(poll.show)  # first: an event is stored before it is listed
+        count = Count(hbase, poll, ALL_TIME)
+        stored.remember(comparison := stored.compare_with(poll.show, listed, Digests(count.identities)))
+        problems = [comparison.problem] if comparison.problem else []
+        losses = [str(problem) for problem in problems if problem.what != UNCERTAIN]
+        unknowns, may_lack_votes = [str(problem) for problem in problems if problem.what == UNCERTAIN], True
+    if hbase.identity() != shipped.table:
+        return count, Verdict.not_proved("the table events was replaced during the count")
+    compared, notes, opened_ms = list(shipped.compared), stored.notes[poll.show], poll.window.opened_ms
+    if may_lack_votes and notes.accepted and notes.accepted_ms >= opened_ms:
+        compared.append(f"the loss of {plural(notes.accepted, 'stored event')} was accepted")
+    if stored.erased.shows.get(poll.show, -1) >= opened_ms:
+        compared.append("earlier events of the show were deleted")
+    return count, Verdict(tuple(compared), tuple(losses), tuple(unknowns))
+
+
+def _cover_the_ledger(summaries: dict[str, Summary], show: str, shipped: Shipped) -> bool:
+    """Whether each finished segment of the show has a summary. Version 0.4.0 wrote none, and backups have none."""
+    if not any(show in account.row.stored_by_show for account in shipped.accounts):
+        return False  # no shipper has stored its events, if it has any
+    rest, merged = dict(summaries), 0
+    for account in shipped.accounts:
+        events = account.row.stored_by_show.get(show, 0)
+        if is_merged(account.segment):
+            merged += events
+        elif (
+            not rest.pop(digests.origin_of(account.segment, account.row.crc), None)
+            and events
+            and account.row.state != OPEN
+        ):
+            return False
+    return sum(summary.stored for summary in rest.values()) >= merged
+
+
+def _periods(poll: Poll, summaries: Iterable[Summary], shipped: Shipped) -> list[Period]:
+    """The poll's window, and the times of all segments that may have its early or late votes."""
+    wanted = [poll.window[:2], *((summary.first_ms, summary.last_ms + 1) for summary in summaries)]
+    wanted += [(first_ms, NEVER_MS) for first_ms in _open_segments(poll.show, shipped)]
+    periods: list[Period] = []
+    for start, end in sorted(period for period in wanted if period[0] < period[1]):
+        if periods and start <= periods[-1][1]:
+            periods[-1] = periods[-1][0], max(end, periods[-1][1])
+        else:
+            periods.append((start, end))
+    while len(periods) > MAX_PERIODS:
+        gaps = [later[0] - earlier[1] for earlier, later in pairwise(periods)]
+        at = gaps.index(min(gaps))
+        periods[at : at + 2] = [(periods[at][0], periods[at + 1][1])]
+    return periods
+
+
+def _open_segments(show: str, shipped: Shipped) -> list[int]:
+    """The first time of receipt in each unfinished segment that has stored events of the show."""
+    return [
+        min(file.seconds)[0]
+        for account in shipped.accounts
+        if account.row.state == OPEN and account.row.stored_by_show.get(show)
+        if (file := shipped.files.get(str(account.segment))) and file.seconds
+    ]
+
+
+def _compare_segments(
+    hbase: Hbase, poll: Poll, summaries: dict[str, Summary], count: Count, shipped: Shipped
+) -> tuple[list[str], list[str], bool]:
+    """Return (losses, unknowns, whether events were written off) for the segments that overlap the window."""
+    listed, window = Digests(), poll.window
+    for origin, summary in summaries.items():
+        if summary.first_ms < window.closed_ms and summary.last_ms >= window.opened_ms:
+            listed.add(digests.read_list(hbase, poll.show, origin))
+    absent = Digests(listed.without(Digests(count.identities)))
+    if missing := len(absent) and len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
+        digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too
+        events = plural(missing, "event of the poll's time is", "events of the poll's time are")
+        hint = "run `restore` or `snapshot restore`, or give them up with `ledger accept`"
+        return [f"{DISAPPEARED}: {poll.show}: {events} no longer in HBase: {hint}"], [], True
+    if not count.identities and _open_segments(poll.show, shipped):
+        return [], ["HBase returns no event of the open segments, which are compared when they are sealed"], True
+    return [], [], len(absent) > 0

@@ -1,0 +1,50 @@
+"""Fills a poll's live counts again after an opening or a correction has emptied them."""
+
+from __future__ import annotations
+
+import redis
+
+from primetime.core.errors import PrimetimeError
+from primetime.ledger.reconcile import wait_for_hbase
+from primetime.ledger.redis_progress import read_positions
+from primetime.shows.polls.ballots import by_voter
+from primetime.storage.counts.client import FENCED, script
+from primetime.storage.counts.encoding import encode_votes
+from primetime.storage.hbase import Hbase
+from primetime.storage.polls.records import Poll
+from primetime.storage.tables import spool_records
+
+BEHIND_S = 5.0  # for HBase to store what Redis had counted
+AT_ONCE = 5000  # voters
+
+
+def refill(hbase: Hbase, client: redis.Redis, poll: Poll, now_ms: int) -> None:
+    """Cast the window's stored votes again. Raises the stores' errors.
+
+    Shippers go on meanwhile: a voter's highest ballot wins in any order.
+    """
+    since_ms, until_ms = poll.window.opened_ms, min(poll.window.closed_ms, now_ms)
+    if since_ms >= until_ms:
+        return
+    sources = spool_records.removed(spool_records.read_all(hbase))
+    positions = {source: position for source, position in read_positions(client).items() if source in sources}
+    try:
+        wait_for_hbase(hbase, positions, lambda text: None, BEHIND_S)
+    finally:  # the other collectors' votes are still worth showing
+        votes: dict[bool, dict[str, str]] = {True: {}, False: {}}
+        for receipts in by_voter(hbase, poll, [(since_ms, until_ms)], bytearray()):
+            for _, user, pos_ms, event_id, choice, _, _, _, verified in receipts:
+                if choice:
+                    votes[verified].setdefault(user, f"{pos_ms}:{event_id}:{choice}")
+            if sum(map(len, votes.values())) >= AT_ONCE:
+                _cast(client, encode_votes(poll.show, poll.name, votes))
+                votes = {True: {}, False: {}}
+        _cast(client, encode_votes(poll.show, poll.name, votes))
+
+
+def _cast(client: redis.Redis, batch: bytes) -> None:
+    with client.pipeline() as transaction:
+        script(client)(keys=["refill"], args=[batch], client=transaction)
+        transaction.unlink("refill")  # the script stores a position
+        if transaction.execute()[0][0] == FENCED:
+            raise PrimetimeError("another command is reconciling")

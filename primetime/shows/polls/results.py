@@ -1,0 +1,135 @@
+"""Decides whether a poll's result is due, records it, and gives the votes so far while it is not."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from primetime.core import program
+from primetime.core.verdict import Verdict
+from primetime.ledger.shipped import Shipped
+from primetime.shows.polls.clocks import Clocks
+from primetime.shows.polls.completeness import count_and_compare
+from primetime.shows.polls.counting import Count
+from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
+from primetime.storage.counts.encoding import vote_keys
+from primetime.storage.polls import in_hbase
+from primetime.storage.polls.records import KINDS, RESULT, FinalResult, Poll, Tally
+
+
+@dataclass(frozen=True)
+class Standing:
+    """A final or provisional result. Redis as the `source` knows no numbers of uncounted votes."""
+
+    poll: Poll
+    tally: Tally
+    verdict: Verdict
+    state: str
+    clocks: dict[str, int]
+    source: str = HBASE
+
+    @property
+    def is_final(self) -> bool:
+        return self.poll.result is not None
+
+    def as_json(self) -> dict[str, Any]:
+        poll, tally = self.poll, self.tally
+        return {
+            **times_as_json(poll),
+            "state": self.state,
+            "final": self.is_final,
+            "question": poll.spec.question,
+            "labels": poll.spec.choices,
+            "votes": tally.votes,
+            "leaders": tally.leaders,
+            "ties": tally.ties,
+            **dict.fromkeys(KINDS),
+            **(tally.uncounted if self.source == HBASE else {}),
+            "source": self.source.lower(),
+            "clocks_off_ms": self.clocks,
+            "recorded_ms": poll.result.at_ms if poll.result else None,
+            "ballots_sha256": poll.result.ballots_sha256 if poll.result else None,
+            "verdict": self.verdict.as_json(),
+        }
+
+
+def times_as_json(poll: Poll) -> dict[str, Any]:
+    return {
+        "show": poll.show,
+        "poll": poll.name,
+        "opened_ms": poll.opened_ms,
+        "closed_ms": poll.closed_ms,
+        "round": poll.round,
+        "authenticated": poll.is_authenticated,
+        "corrections": [correction._asdict() for correction in poll.corrections],
+    }
+
+
+def why_not_due(stores: Stores, poll: Poll, now_ms: int) -> str:
+    """The reason why the poll's window is not settled and over; empty if it is."""
+    if HBASE in stores.failures:
+        return f"HBase does not answer: {stores.failures[HBASE]}"
+    if not stores.has_all_records:
+        if not poll.closed or not poll.closed.is_certain:
+            return _needs_redis(stores, poll, "closing", "close")
+        if not poll.opened or (not poll.opened.is_certain and REDIS in poll.closed.unread):
+            return _needs_redis(stores, poll, "opening", "open")
+    if not poll.closed:
+        return "the poll is not closed"
+    if poll.closed.at_ms < poll.window.opened_ms:  # each store had only one of the two
+        return f"the poll was closed before it was opened: correct that with {_set_time(poll, 'close')}"
+    return f"votes count until {utc(poll.closed.at_ms)}" if now_ms < poll.closed.at_ms else ""
+
+
+def _needs_redis(stores: Stores, poll: Poll, mark: str, action: str) -> str:
+    return (
+        f"Redis may have the time of the {mark} ({stores.failures[REDIS]}): "
+        f"start it, or state the time with {_set_time(poll, action)}"
+    )
+
+
+def _set_time(poll: Poll, action: str) -> str:
+    return program.command("poll", action, poll.show, poll.name, "--round", str(poll.round), "--at", "TIME")
+
+
+def record_result(stores: Stores, poll: Poll, clocks: Clocks, shipped: Shipped) -> Verdict:
+    """Count a poll that is due, and record the result if no vote is missing. Raises HbaseUnavailable."""
+    assert poll.opened and poll.closed
+    if not shipped.verdict.is_proved:
+        return shipped.verdict
+    count, verdict = count_and_compare(stores.hbase, poll, shipped)
+    if stores.copies[HBASE].keys() - in_hbase.read(stores.hbase, poll.show).keys():
+        return Verdict.failed("the poll was deleted during the count")
+    if verdict.is_proved:
+        evidence = count.sha256, verdict.compared, _clocks_off(poll, clocks), poll.marks
+        result = FinalResult(poll.opened, poll.closed, count.tally, clocks.now_ms(), *evidence)
+        in_hbase.add_ballots(stores.hbase, poll.show, count.sha256, count.pieces)
+        try:
+            stores.decide(poll, poll.record(RESULT, result))
+        except Conflict as conflict:
+            return Verdict.not_proved(conflict.message)
+    return verdict
+
+
+def final_standing(poll: Poll) -> Standing:
+    assert poll.result
+    return Standing(poll, poll.result.tally, Verdict.proved(*poll.result.compared), "final", poll.result.clocks)
+
+
+def provisional_standing(stores: Stores, poll: Poll, clocks: Clocks, verdict: Verdict) -> Standing:
+    """The votes so far. `verdict` says why they are not final."""
+    state, off_ms = poll.state(clocks.now_ms()), _clocks_off(poll, clocks)
+    if HBASE not in stores.failures:
+        with stores.trying(HBASE):
+            return Standing(poll, Count(stores.hbase, poll).tally, verdict, state, off_ms)
+    if stores.client and poll.round == stores.poll(poll.name, poll.spec).round:
+        with stores.trying(REDIS):
+            counts = stores.client.hmget(vote_keys(poll.show, poll.name)[1], list(poll.spec.choices))
+            votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
+            return Standing(poll, Tally(votes), verdict, state, off_ms, REDIS)
+    raise NoStore(f"the votes cannot be counted: {stores.failures[HBASE]}")
+
+
+def _clocks_off(poll: Poll, clocks: Clocks) -> dict[str, int]:
+    return clocks.off_ms | {node: off_ms for _, mark in poll.marks for node, off_ms in mark.clocks.items()}

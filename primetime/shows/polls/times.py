@@ -1,0 +1,69 @@
+"""Reads the time of `--at`, and relates a poll's show to the calendar."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime, time, timedelta, tzinfo
+from zoneinfo import ZoneInfo
+
+from primetime.core.errors import Problem, UsageError
+from primetime.core.quantities import seconds
+from primetime.storage.polls.records import Poll
+from primetime.topology import Topology, series
+
+MAX_AHEAD = timedelta(days=1)
+_FORMS = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
+
+
+def parse_time(text: str, zone: tzinfo | None, now_ms: int) -> int:
+    """Epoch ms. A time without a date is the nearest one, and without a zone it is in `zone` or else this machine's."""
+    plain, now = re.sub(r" ?UTC$", "Z", text.strip(), flags=re.IGNORECASE), datetime.fromtimestamp(now_ms / 1000, UTC)
+    try:
+        if plain.lower() == "now":
+            candidates = [now]
+        elif relative := re.fullmatch(r"([+-]?)(\d[\d.hm ]*(?:s|m|min|h))", plain):
+            candidates = [now + timedelta(seconds=seconds(relative[2]) * (1 if relative[1] == "+" else -1))]
+        elif re.match(r"\d\d?:\d\d", plain):
+            clock = time.fromisoformat(re.sub(r"^\d:", r"0\g<0>", plain))
+            candidates = [datetime.combine(now.date() + timedelta(days), clock) for days in (-1, 0, 1)]
+        else:
+            candidates = [datetime.fromisoformat(plain)] if ":" in plain else []
+        stamps = (at.replace(tzinfo=at.tzinfo or zone, fold=fold).timestamp() for at in candidates for fold in (0, 1))
+        at_ms = min((round(stamp * 1000) for stamp in stamps), key=lambda at_ms: abs(at_ms - now_ms))
+    except (ValueError, OverflowError):
+        raise UsageError(f"--at {text!r} is not a time", hint=_FORMS) from None
+    if not 0 < at_ms <= now_ms + MAX_AHEAD.total_seconds() * 1000:
+        raise UsageError(f"--at {text!r} is {'more than a day ahead' if at_ms > 0 else 'before 1970'}", hint=_FORMS)
+    return at_ms
+
+
+def zone_of(topology: Topology, show: str) -> ZoneInfo | None:
+    declared = series.declared_show(topology, show)
+    return next((ZoneInfo(timed.time_zone) for timed in topology.timed if timed.name == declared), None)
+
+
+def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | None:
+    """None for a broadcast that is on air, and for a show without a declared time."""
+    named = series.broadcast_named(topology, show)
+    upcoming = series.next_broadcast(topology, named.show.name if named else show, now)
+    hint = "check the name"
+    if upcoming and upcoming.name != show:
+        hint = f"{upcoming.name} is {'on air' if upcoming.since <= now else 'the next broadcast'}"
+        if not named:
+            return Problem(f"this applies to votes for the name {show}, and not for {upcoming.name}", hint)
+    if not named or named.since <= now < named.until:
+        return None
+    if upcoming and upcoming.name == show:
+        hint = "after a rehearsal, open the poll with --again"
+    start = named.begins.astimezone(zone_of(topology, show))
+    return Problem(
+        f"{show} is not on air ({'it begins' if now < start else 'it began'} {start:%a %Y-%m-%d %H:%M %Z})", hint
+    )
+
+
+def occasion(topology: Topology, poll: Poll) -> str:
+    """The broadcast with its date, and the round. A show without a declared time has the date of the vote."""
+    broadcast, at_ms = series.broadcast_named(topology, poll.show), poll.opened_ms or poll.closed_ms
+    day = broadcast.begins if broadcast else datetime.fromtimestamp(at_ms / 1000, UTC) if at_ms else None
+    date = f" of {day.astimezone(zone_of(topology, poll.show)):%a %Y-%m-%d}" if day else ""
+    return f"{poll.show}{date}{f', round {poll.round}' if poll.round > 1 else ''}"

@@ -1,0 +1,43 @@
+"""Lists the state of each declared poll. A poll may be open or closed on purpose, so that prevents no go."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+from primetime.core import notices
+from primetime.inventory import phones
+from primetime.inventory.hbase_client import hbase_of
+from primetime.inventory.model import Inventory
+from primetime.inventory.redis_client import client_of
+from primetime.shows.polls.clocks import Clocks
+from primetime.shows.polls.lifecycle import describe
+from primetime.shows.polls.stores import NoStore, Stores
+from primetime.shows.ready.result import NotApplicable, NotChecked
+from primetime.shows.ready.services import RESPONSE_TIMEOUT_S
+from primetime.storage.polls.records import AUTHENTICATING
+
+
+def list_polls(inventory: Inventory, show: str) -> str:
+    topology = inventory.topology
+    if not topology.poll_specs or not topology.in_group("hbase_thrift"):
+        raise NotApplicable("the topology has no poll, or no HBase")
+    client = client_of(inventory, RESPONSE_TIMEOUT_S)
+    with closing(Stores(show, lambda: hbase_of(inventory, RESPONSE_TIMEOUT_S), client)) as stores:
+        try:
+            stores.load()
+        except NoStore as error:
+            raise NotChecked(error.message) from error
+    states = []
+    for name, spec in topology.poll_specs.items():
+        poll = stores.poll(name, spec)
+        states.append(
+            f"{name} is {describe(poll, Clocks().now_ms())}{'' if poll.spec == spec else ', not as declared'}"
+        )
+        if poll.marks:
+            again = topology.command("poll", "open", show, name, "--again")
+            notices.send(f"warning: poll {states[-1]}: after a rehearsal, open it with {again}")
+    if phones.settings(topology).tokens not in AUTHENTICATING:
+        states.append("voters are not authenticated")
+    if stores.failures:
+        raise NotChecked("; ".join([f"{', '.join(stores.failures)} was not read", *states]))
+    return "; ".join(states)

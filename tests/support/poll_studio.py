@@ -1,0 +1,160 @@
+"""Runs the command `poll` in this process, with real collectors and Redis, the product's sinks, and HBase in memory.
+
+It replaces the ways to the hosts, and EC2's lists of launching members and of volumes.
+"""
+
+import json
+import time
+from contextlib import ExitStack, redirect_stderr, redirect_stdout
+from datetime import UTC, datetime, timedelta
+from io import StringIO
+from types import SimpleNamespace
+
+from primetime import cli
+from primetime.agents.shipper import spool_survey as on_host
+from primetime.agents.shipper.spool_recorder import SpoolRecorder
+from primetime.cli import poll as command
+from primetime.core.console import Console
+from primetime.core.errors import PrimetimeError
+from primetime.inventory import redis_client
+from primetime.inventory.model import HostsDown
+from primetime.ledger import check, shipped, spool_survey, vanished_spools
+from primetime.shows.polls import live_counts
+from primetime.shows.ready import polls as ready
+from primetime.storage.spool.directory import Spool
+from primetime.topology import load
+from primetime.workflows import ledger, polls
+from tests.support.polls import Shipper, ballot, nonzero
+from tests.support.python_client import viewer_token
+from tests.support.servers.collector_server import collector
+from tests.support.shipping import MemoryHbase
+
+TOPOLOGY = """\
+name: studio
+provider: processes
+image: bookworm
+shows:
+  - {{name: quiz, start: "{start:%Y-%m-%d %H:%M}", time_zone: UTC, lasts: 3h, updates: 100, within: 5s, repeat: weekly}}
+polls: {{final: {choices}, semi: [a, b]}}
+groups:
+  collector: {{roles: [collector, shipper], count: 2, memory_mb: 384}}
+  store:
+    roles: [zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift, redis]
+    count: 1
+    memory_mb: 4096
+settings: {{hdfs_replication: 1}}
+"""
+
+
+def instant():
+    """A time that differs from that of every vote."""
+    time.sleep(0.003)
+    now_ms = time.time_ns() // 1_000_000
+    time.sleep(0.003)
+    return now_ms
+
+
+class Studio(ExitStack):
+    """A weekly show is on air. A member that does not serve is launching, unless it is one of the `down`."""
+
+    def __init__(self, folder, server, patch, tokens="off"):
+        super().__init__()
+        self.folder, self.server, self.tokens, self.hbase = folder, server, tokens, MemoryHbase()
+        self.start = datetime.now(UTC) - timedelta(days=7, minutes=5)
+        self.last_week, self.show = (f"quiz-{self.start + timedelta(days):%Y%m%d}" for days in (0, 7))
+        self.members, self.volumes, self.down, self.is_redis_away = {}, {}, set(), False
+        self.declare("[a, b]")
+        locator = SimpleNamespace(
+            launching_members=lambda: {"collector-1", "collector-2"} - self.members.keys(),
+            unshipped_volumes=lambda: list(self.volumes),
+        )
+        for modules, name, replacement in (
+            ((command, ledger), "live", self.inventory),
+            ((ledger,), "using", lambda inventory, *_: inventory),
+            ((polls, ready, ledger), "hbase_of", lambda *_: self.hbase),
+            ((polls, ready, check), "client_of", self._client),
+            ((polls,), "upgrade_tables", lambda _: None),
+            ((polls, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
+            ((spool_survey,), "locator_of", lambda _: locator),
+            ((spool_survey,), "_run_on_node", self._survey),
+            ((vanished_spools,), "SILENT_S", 0),
+            ((live_counts,), "BEHIND_S", 0),
+        ):
+            for module in modules:
+                patch.setattr(module, name, replacement)
+        self.launch("collector-1")
+
+    def declare(self, choices):
+        (self.folder / "studio.yml").write_text(TOPOLOGY.format(start=self.start, choices=choices))
+        self.topology = load(str(self.folder / "studio.yml"))
+
+    def inventory(self, topology):
+        names = {node.name for node in topology.in_group("collector")}
+        return SimpleNamespace(
+            topology=topology,
+            members=names,
+            down=names - self.members.keys(),
+            running=topology.in_group,
+            processes=lambda _: None,
+            endpoints_on=lambda nodes, *_: [("127.0.0.1", self.members[node.name].settings.port) for node in nodes],
+        )
+
+    def _client(self, *_):
+        away = HostsDown(self.topology, {"store-1": "does not answer"})
+        return redis_client._failing(away) if self.is_redis_away else self.server.client("controller")
+
+    def _survey(self, inventory, node, script, positions, within_s):
+        if node not in self.members.keys() - self.down:
+            raise PrimetimeError(f"{node} does not answer")
+        return json.dumps(on_host.survey(Spool(self.members[node].spool), json.loads(positions)))
+
+    def launch(self, name):
+        self.members[name] = self.enter_context(
+            collector(tokens=self.tokens, shows=(self.show, self.last_week, "quiz"))
+        )
+        Spool(self.members[name].spool).declare_format()
+        self._ship(self.members[name])
+
+    def terminate(self, name):
+        self.members[name].stop()
+        self.volumes[f"vol-{len(self.volumes)}"] = self.members.pop(name)
+
+    def adopt(self):
+        while self.volumes:
+            self._ship(self.volumes.popitem()[1], is_last_run=True)
+
+    def ship(self):
+        for nginx in self.members.values():
+            self._ship(nginx)
+
+    def _ship(self, nginx, is_last_run=False):
+        shipper = Shipper(nginx.spool, self.hbase, self.server)
+        shipper.publish()
+        shipper.ship()
+        for path in nginx.spool.glob("*.sealed") if is_last_run else ():
+            path.unlink()
+        SpoolRecorder(Spool(nginx.spool), self.hbase, nginx.spool / "draining", is_last_run, lambda: 0).step()
+
+    def send(self, votes, member="collector-1", token_s=3600):
+        token = viewer_token("first", json.loads(votes[0])["show"], "*", token_s)
+        assert self.members[member].request("POST", f"/events?t={token}", b"[%b]" % b",".join(votes)).status == 204
+
+    def vote(self, **choices):
+        self.send([ballot(user, choice, show=self.show) for user, choice in choices.items()])
+        self.ship()
+
+    def live(self):
+        return nonzero(self.server.client().hgetall(f"tally:{self.show}:final"))
+
+    def run(self, *words, console=None):
+        """Returns the exit `code`, the printed `text`, the JSON as `data`, and the history's `note`."""
+        data = {}
+        with redirect_stdout(output := StringIO()), redirect_stderr(output):
+            console = console or Console(quiet=True)
+            console.result = data.update
+            code = cli._run([*map(str, words), "-t", str(self.folder / "studio.yml")], console)
+        assert "this is a bug" not in output.getvalue(), output.getvalue()
+        return SimpleNamespace(code=code, text=output.getvalue(), data=data, note=console.history_note)
+
+    def poll(self, action, *options, show=None, name="final", console=None):
+        return self.run("poll", action, show or self.show, name, *options, console=console)

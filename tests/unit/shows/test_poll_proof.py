@@ -1,0 +1,163 @@
+"""A result depends on the events of its window and on no others, and two commands never both decide."""
+
+import os
+
+import pytest
+
+from primetime.core.brand import Brand
+from primetime.core.errors import UsageError
+from primetime.core.poll_spec import PollSpec
+from primetime.ledger import accepted_losses
+from primetime.ledger.shipped import FILE_CLOCK_MS, check_shipped
+from primetime.shows import forget_viewer
+from primetime.shows.polls import lifecycle, notary
+from primetime.shows.polls.clocks import Clocks
+from primetime.shows.polls.completeness import count_and_compare
+from primetime.shows.polls.stores import Conflict
+from primetime.storage.polls import erased_votes, in_hbase
+from primetime.storage.tables import ledger_merge
+from tests.support.ledger_checks import checked, kinds, ship, surveying
+from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, order, recount
+from tests.support.shipping import SHOW, Writer
+
+
+@pytest.fixture
+def operator(tmp_path):
+    operator = Operator(None)
+    operator.survey = surveying(tmp_path)
+    operator.open()
+    operator.close()
+    return operator
+
+
+def accept_losses(hbase, spool):
+    report = checked(hbase, spool)
+    accepted_losses.accept(hbase, accepted_losses.select(report.problems, None), "today", report.comparisons)
+
+
+@pytest.mark.parametrize("is_merged", [False, True])
+@pytest.mark.parametrize("has_summaries", [True, False])
+def test_a_count_skips_other_polls_and_finds_every_early_vote(operator, tmp_path, has_summaries, is_merged):
+    for number, ago_s in enumerate((900, 800, 700, 699, 698, 600, 0), 1):
+        vote = ballot(f"u{number}", "a", poll="semi" if ago_s in (800, 600) else "final")
+        Writer(tmp_path, number).write(vote, received_ms=OPENED_MS - ago_s * 1000).seal()
+    ship(tmp_path, hbase := operator.hbase)
+    if is_merged:
+        assert ledger_merge.merge_if_due(hbase, Clocks().now_ms() + 10**9, min_rows=1)
+    if not has_summaries:
+        hbase.delete("evidence", min(row for row in hbase.tables["evidence"] if row.startswith(b"polls:")))
+    count, verdict = count_and_compare(
+        hbase, operator.load()[1], check_shipped(hbase, operator.survey, SHOW, CLOSED_MS)
+    )
+    assert verdict.is_proved and (count.tally.votes["a"], count.tally.early) == (1, 4)
+    assert len(count.identities) // 8 == (5 if has_summaries else 7)
+
+
+@pytest.mark.parametrize("received_ms", [OPENED_MS - 1, OPENED_MS, CLOSED_MS - 1, CLOSED_MS])
+def test_only_a_deleted_vote_of_the_window_blocks_the_result_until_it_is_given_up(operator, tmp_path, received_ms):
+    Writer(tmp_path).write(ballot("ann", "a"), received_ms=received_ms).seal()
+    ship(tmp_path, operator.hbase)
+    operator.hbase.tables["events"].clear()
+    Writer(tmp_path, 2).write(ballot("bob", "a"), received_ms=OPENED_MS).seal()
+    ship(tmp_path, operator.hbase)
+    matters = OPENED_MS <= received_ms < CLOSED_MS
+    assert operator.result().verdict.is_failed == matters
+    accept_losses(operator.hbase, tmp_path)
+    assert bool(operator.result().poll.result.reservations) == matters
+
+
+@pytest.mark.parametrize(
+    ("at_ms", "matters"),
+    [
+        (OPENED_MS - FILE_CLOCK_MS - 1, False),
+        (OPENED_MS - FILE_CLOCK_MS, True),
+        (CLOSED_MS - 1, True),
+        (CLOSED_MS, False),
+    ],
+)
+def test_a_corrupt_segment_concerns_only_its_time_and_can_be_given_up(operator, tmp_path, at_ms, matters):
+    path = (
+        Writer(tmp_path)
+        .write(ballot("ann", "a"), received_ms=at_ms)
+        .write(ballot("bob", "a"), received_ms=at_ms)
+        .seal()
+    )
+    path.write_bytes(path.read_bytes().replace(b"bob", b"rob"))
+    os.utime(path, ns=(at_ms * 10**6,) * 2)
+    ship(tmp_path, hbase := operator.hbase)
+    assert operator.result().verdict.is_failed == matters and kinds(checked(hbase, tmp_path)) == ["corrupt"]
+    accept_losses(hbase, tmp_path)
+    ship(tmp_path, hbase)  # a restarted shipper writes the row again
+    assert bool(operator.result().poll.result.reservations) == matters
+    path.unlink()
+    assert checked(hbase, tmp_path).verdict.is_proved and checked(hbase, tmp_path).has_accepted_losses
+
+
+def test_accepting_an_old_loss_does_not_make_it_a_new_one(operator, tmp_path):
+    Writer(tmp_path, 2).write(ballot("ann", "a")).seal()
+    ship(tmp_path, hbase := operator.hbase)
+    lost = hbase.tables["ledger"][min(hbase.tables["ledger"])]
+    lost[b"state"] = b"lost", OPENED_MS - 1
+    assert check_shipped(hbase, operator.survey, SHOW, CLOSED_MS, OPENED_MS - 1).lost
+    accept_losses(hbase, tmp_path)
+    assert operator.result().poll.result.reservations == ()
+
+
+def test_an_interrupted_erasure_counts_no_vote_twice(operator, tmp_path):
+    Writer(tmp_path).write(ballot("ann", "a"), ballot("bob", "a"), received_ms=OPENED_MS).seal()
+    ship(tmp_path, hbase := operator.hbase)
+    erased_votes.record(hbase, hbase.scan("events", b"", b""))
+    forget_viewer.from_hbase(hbase, forget_viewer.find_events(hbase, {"ann"}, len))
+    assert (operator.result().tally.votes["a"], operator.result().tally.erased) == (1, 1)
+
+
+def test_a_correction_during_the_count_prevents_the_result(operator):
+    survey = operator.survey
+    operator.survey = lambda positions: operator.close(CLOSED_MS + 1, True) and survey(positions)
+    assert "another command" in operator.result().verdict.reasons[0]
+    assert operator.result().poll.result.closed.at_ms == CLOSED_MS + 1
+
+
+def test_a_count_does_not_bring_back_a_deleted_poll(operator):
+    operator.survey = lambda _: in_hbase.remove_show(operator.hbase, SHOW) or []
+    assert operator.result().verdict.is_failed and not list(in_hbase.cells_of_show(operator.hbase, SHOW))
+
+
+def test_of_two_results_the_first_one_stands_and_a_late_correction_fails(operator):
+    stale, other, first = operator.load(), Operator(None, operator.hbase), []
+    operator.survey = lambda _: first.append(other.result(lambda: Clocks(-5000))) or []
+    assert [operator.result()] == first
+    with pytest.raises(Conflict):
+        lifecycle.close_poll(*stale, order(CLOSED_MS + 1, True))
+    with pytest.raises(UsageError, match="is final"):
+        operator.close(CLOSED_MS + 1, True)
+
+
+def test_a_window_is_never_empty(operator):
+    for move, at_ms in ((operator.close, OPENED_MS), (operator.open, CLOSED_MS)):
+        with pytest.raises(UsageError, match="would not be after"):
+            move(at_ms, True)
+    assert operator.open(CLOSED_MS - 1, True).window[:2] == (CLOSED_MS - 1, CLOSED_MS)
+
+
+@pytest.mark.parametrize(
+    ("numbers", "outcome", "places"),
+    [
+        ([], "There is no valid vote", []),
+        ([5], "Act 39 wins", []),
+        ([2, 2, 1], "first place: Act 38 · Act 39", []),
+        ([3, 2, 2, *[1] * 37], "Act 39 wins. Votes: 3 of 44", [2, 4]),
+    ],
+)
+def test_the_notary_reads_the_winner_of_forty_choices_and_ties_with_their_place(tmp_path, numbers, outcome, places):
+    operator = Operator(None, spec=PollSpec({f"c{number}": f"Act {number}" for number in range(40)}))
+    votes = {f"c{39 - place}": number for place, number in enumerate(numbers)}
+    Writer(tmp_path).write(
+        ballot("x", "c40"), *(ballot(f"{key}-{n}", key) for key in votes for n in range(votes[key]))
+    ).seal()
+    ship(tmp_path, operator.hbase)
+    operator.close()
+    pieces = in_hbase.read_ballots(operator.hbase, SHOW, operator.result().poll.result.ballots_sha256)
+    page = notary.write(operator.result(), pieces, Brand(), tmp_path / "notary")
+    assert recount(page.parent) == votes and outcome in page.read_text()
+    assert [place for place in range(41) if f"in place {place}:" in page.read_text()] == places

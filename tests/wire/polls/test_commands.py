@@ -1,0 +1,108 @@
+"""An operator sees a mistake, and can correct it."""
+
+import pytest
+
+from primetime.core.console import Console
+from primetime.shows.polls.lifecycle import utc
+from primetime.shows.ready.polls import list_polls
+from tests.support.poll_studio import Studio, instant
+from tests.support.polls import ballot
+
+pytestmark = pytest.mark.quick
+
+
+@pytest.fixture
+def studio(tmp_path, server, monkeypatch):
+    with Studio(tmp_path, server, monkeypatch) as studio:
+        yield studio
+
+
+def terminal(answer):
+    console = Console(quiet=True)
+    console.can_ask, console.ask = lambda: True, lambda question: answer
+    return console
+
+
+def test_the_start_of_a_command_is_its_time_and_can_be_moved(studio, tmp_path):
+    studio.vote(early="b")
+    slow, _ = Console(), instant()
+    studio.vote(ann="a")
+    assert "not authenticated" in studio.poll("open", console=slow).text and studio.live() == {"a": 1}
+    slow, _ = Console(), instant()
+    studio.vote(bob="b", cyd="b")
+    first, later_ms = studio.poll("close", "--grace", "0", console=slow).data, instant()
+    studio.vote(late="a")
+    assert f"already closed since {utc(first['closed_ms'])}" in studio.poll("close", "--grace", "5m").text
+    studio.down.add("collector-1")
+    assert studio.poll("result").data["votes"] == {"a": 1, "b": 0}
+    studio.down.clear()
+    assert utc(later_ms) in studio.poll("close", "--at", utc(later_ms)).note
+    assert studio.poll("result", "--output", tmp_path / "notary").data["votes"] == studio.live() == {"a": 1, "b": 2}
+    page = (tmp_path / "notary/result.html").read_text()
+    assert f"{utc(first['closed_ms'])} → {utc(later_ms)}" in page
+    assert "were not authenticated" in page and "Without a valid token" not in page
+
+
+def test_a_new_round_has_todays_choices_and_leaves_the_rehearsal_its_result(studio):
+    studio.poll("open")
+    studio.vote(ann="a", bob="a")
+    studio.declare("[a, b, c]")
+    states = list_polls(studio.inventory(studio.topology), studio.show)
+    assert states.startswith("final is open since") and "not as declared; semi is not opened; voters are not" in states
+    repeated = studio.poll("open")
+    assert repeated.code == 0 and "already open since" in repeated.text and "another declaration" in repeated.text
+    assert "choices: a, b, c" in studio.poll("open", "--again").text
+    studio.vote(ann="c")
+    assert (
+        studio.poll("close", "--at", utc(now_ms := instant()), "--grace", "1h").data["closed_ms"] == now_ms + 3_600_000
+    )
+    assert studio.poll("result").data["state"] == "open" and studio.live() == {"c": 1}
+    studio.poll("close")
+    assert studio.poll("result").text.endswith("round 2)\n")
+    assert "final: a wins with 2 of 2" in studio.poll("result", "--round", 1).text
+    assert [studio.poll(*words).code for words in (("result", "--round", 3), ("close", "--grace", "3601s"))] == [2, 2]
+
+
+def test_a_doubtful_name_is_a_question_on_a_terminal_and_otherwise_a_warning(studio):
+    for action, show in (("open", studio.last_week), ("open", "quiz"), ("close", studio.show)):
+        assert "stopped, because" in studio.poll(action, show=show, console=terminal("")).text
+    assert "polls" not in studio.hbase.tables
+    assert studio.poll("open", name="semi", console=terminal("")).code == 0
+    assert "never opened, unlike semi" in studio.poll("close", "--yes", console=terminal("")).text
+    assert "--again" in studio.poll("open").text
+    assert studio.poll("open", show=studio.last_week, console=terminal("y")).code == 0
+    for action in ("close", "result"):
+        done = studio.poll(action, show=studio.last_week)
+        assert done.code == 0 and f"{studio.show} is on air" in done.text
+    assert done.text.endswith(f"({studio.last_week} of {studio.start:%a %Y-%m-%d})\n")
+
+
+def test_a_result_waits_for_redis_only_if_it_may_have_an_earlier_time(studio):
+    for name in ("final", "semi"):
+        studio.poll("open", name=name)
+    studio.poll("close", name="semi")
+    studio.hbase.down = True
+    closed_ms = studio.poll("close").data["closed_ms"]
+    assert "again with --at '" in studio.poll("open", "--again").text
+    studio.hbase.down, studio.is_redis_away = False, True
+    assert studio.poll("close").data["closed_ms"] > closed_ms
+    assert "Redis may have the time of the closing" in studio.poll("result").text
+    assert studio.poll("result", name="semi").code == 0
+    studio.is_redis_away = False
+    assert studio.poll("result").data.items() >= {"final": True, "closed_ms": closed_ms}.items()
+
+
+def test_a_volume_is_waited_for_and_can_be_given_up_only_when_it_is_gone(studio):
+    studio.poll("open")
+    studio.send([ballot("ann", "a", show=studio.show)])
+    studio.poll("close")
+    studio.terminate("collector-1")
+    waiting = studio.poll("result")
+    assert (
+        waiting.data["verdict"]["outcome"] == "not_proved" and "vol-0" in waiting.text and "accept" not in waiting.text
+    )
+    assert "vol-0 may have these events" in studio.run("ledger", "accept", "--yes").text
+    studio.volumes.clear()
+    assert studio.poll("result").data["verdict"]["outcome"] == "failed"
+    assert studio.run("ledger", "accept", "--yes").code == 0
+    assert "votes may be missing" in studio.poll("result").text
