@@ -7,7 +7,16 @@ from primetime.core import notices
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Reporter
-from primetime.core.refusals import CheckoutBehind, EmptySelector, Frozen, Locked, Refusal, ShowOnAir
+from primetime.core.refusals import (
+    CheckoutBehind,
+    DataProtected,
+    EmptySelector,
+    Frozen,
+    Locked,
+    OtherCluster,
+    Refusal,
+    ShowOnAir,
+)
 from primetime.inventory.selection import Selection
 from primetime.machines.provider import (
     Created,
@@ -29,6 +38,7 @@ __all__ = [
     "CheckoutBehind",
     "Converged",
     "Created",
+    "DataProtected",
     "Deleted",
     "DeletionPlan",
     "DownOptions",
@@ -36,6 +46,7 @@ __all__ = [
     "Frozen",
     "Locked",
     "NotAsDeclared",
+    "OtherCluster",
     "Overrides",
     "Plan",
     "PlanOptions",

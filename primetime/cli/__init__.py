@@ -6,6 +6,7 @@ import argparse
 import errno
 import gc
 import os
+import re
 import sys
 import traceback
 from collections.abc import Callable
@@ -23,10 +24,11 @@ from primetime.core import confirmation, disk_space, notices, program, subproces
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import process_folder
+from primetime.core.project_file import VARIABLE as TOPOLOGY_VARIABLE
 from primetime.core.project_file import default_topology
-from primetime.core.refusals import Refusal, require_named
+from primetime.core.refusals import Refusal, is_empty_variable, require_named
 from primetime.core.run_log import RunLog
-from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, action_of
+from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, READ, action_of
 from primetime.workflows.policy import Effect, Policy, Trace
 
 if TYPE_CHECKING:
@@ -94,19 +96,19 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         arguments = _parser(words).parse_args(words)
         notices.listen(lambda text: console.print_error(f"primetime: {text}"))
         confirmation.ask_with(console.ask if console.can_ask() else None)
-        loaded: list[Topology] = []
-        if hasattr(arguments, "topology"):
-            from primetime.topology.handover import reading_once  # imported here to keep `--help` fast
-
-            program.work_on(arguments.topology)
-            cleanup.enter_context(reading_once(arguments.topology, loaded.append))
         policy = POLICIES[action_of(arguments)]
         _require_selected(policy, arguments, words)
+        loaded: list[Topology] = []
+        if hasattr(arguments, "topology"):
+            program.work_on(arguments.topology)
+            if is_empty_variable(TOPOLOGY_VARIABLE):
+                _object_to_default_topology(policy, arguments, words)
+            loaded = _read_once(arguments.topology, cleanup)
         if action_of(arguments) in NEEDS_HOSTS:
             _require_hosts(arguments)
         trace = _trace_of(policy, arguments)
         if trace is Trace.LOG_AND_HISTORY:
-            if arguments.topology != "demo" and not any(word.startswith(("-t", "--top")) for word in words):
+            if arguments.topology != "demo" and not _names_topology(words):
                 console.progress(f"topology: {arguments.topology}")  # it comes from primetime.toml, not from this line
             console.log = RunLog(arguments.verb, _name_of(arguments.topology), sys.argv[1:])
         if trace is not Trace.NONE:
@@ -148,6 +150,41 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         cleanup.close()
 
 
+def _names_topology(words: list[str]) -> bool:
+    return any(re.match(r"-[qv]*t|--top", word) for word in words)
+
+
+def _object_to_default_topology(policy: Policy, arguments: argparse.Namespace, words: list[str]) -> None:
+    """Refuse, ask or warn if a change would go to the default topology, because the variable is empty."""
+    from primetime.topology import load  # imported here to keep `--help` fast
+    from primetime.workflows.changing import object_to_empty_variable
+
+    is_default = arguments.topology == default_topology() and not _names_topology(words)
+    is_used = action_of(arguments) not in ("demo end", "demo extend")
+    if is_default and is_used and policy.effect is not Effect.READS:
+        object_to_empty_variable(
+            TOPOLOGY_VARIABLE, READ if _is_dry(policy, arguments) else policy, lambda: load(arguments.topology)
+        )
+
+
+def _read_once(given: str, cleanup: ExitStack) -> list[Topology]:
+    """Keep the command's topology from its first `load` on. The returned list gets it then."""
+    from primetime.topology.handover import EXPECTED_CLUSTER, reading_once  # imported here to keep `--help` fast
+
+    loaded: list[Topology] = []
+    expected = os.environ.pop(EXPECTED_CLUSTER, "")
+
+    def keep(topology: Topology) -> None:
+        if expected:
+            from primetime.inventory.cluster_identity import ClusterIdentity
+
+            ClusterIdentity.decode(expected).require(topology)
+        loaded.append(topology)
+
+    cleanup.enter_context(reading_once(given, keep))
+    return loaded
+
+
 def _require_selected(policy: Policy, arguments: argparse.Namespace, words: list[str]) -> None:
     """EmptySelector if the command line has an empty value for something that chooses what to change."""
     has_empty_word = any(not word or word.endswith("=") for word in words)  # otherwise "" is the parser's default
@@ -166,9 +203,12 @@ def _require_hosts(arguments: argparse.Namespace) -> None:
         require_hosts(load(arguments.topology), action_of(arguments))
 
 
+def _is_dry(policy: Policy, arguments: argparse.Namespace) -> bool:
+    return getattr(arguments, "dry", False) or (policy.previews and not arguments.yes)
+
+
 def _trace_of(policy: Policy, arguments: argparse.Namespace) -> Trace:
-    is_dry = getattr(arguments, "dry", False) or (policy.previews and not arguments.yes)
-    return Trace.NONE if is_dry or policy.effect is Effect.READS else policy.trace
+    return Trace.NONE if _is_dry(policy, arguments) or policy.effect is Effect.READS else policy.trace
 
 
 def _next_step(number: int) -> str:

@@ -10,7 +10,7 @@ import time
 from typing import TYPE_CHECKING
 
 from primetime.cli import add_provider, add_take_over, add_topology
-from primetime.cli.host_options import add_dry_run, add_during_show, overrides_of
+from primetime.cli.host_options import add_allow_behind, add_dry_run, add_during_show, overrides_of
 from primetime.cli.parser import reading
 from primetime.cli.reports import print_changes, print_checks, print_endpoints, print_expiry
 from primetime.core import program
@@ -18,6 +18,7 @@ from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.quantities import count, span
+from primetime.inventory.protection import warn_if_protected
 from primetime.inventory.providers import provider_of
 from primetime.machines.local import expiry
 from primetime.rehearsal.seeding import plant_seed, seed_events
@@ -33,7 +34,10 @@ if TYPE_CHECKING:
 ON_EC2 = ("list", "extend", "end")
 # action → its summary, and the options that its help lists
 ACTIONS = {
-    "reset": ("restore the seeded state, without other data or faults", ("topology", "take_over", "seed")),
+    "reset": (
+        "restore the seeded state, without other data or faults",
+        ("topology", "take_over", "seed", "during_show", "allow_behind", "yes"),
+    ),
     "list": ("list the demos on EC2", ("region",)),
     "extend": ("change the time at which a demo on EC2 ends", ("region", "expires")),
     "end": ("delete a demo on EC2", ("region",)),
@@ -54,13 +58,17 @@ def add(parser: argparse.ArgumentParser) -> None:
             action.add_argument("name", nargs="?", metavar="NAME", help="default: your only demo")
         if name in ("reset", "end"):
             add_dry_run(action)
-    add_during_show(actions.choices["reset"])
 
 
 def _add_options(parser: argparse.ArgumentParser, of_action: bool = False) -> None:
     add_topology(parser, of_action=of_action)
     add_provider(parser, "; or ec2, for the whole demo on one instance")
     add_take_over(parser)
+    add_during_show(parser)
+    add_allow_behind(parser)
+    parser.add_argument(
+        "--yes", action="store_true", help="do not ask before a reset or an expiry of a cluster that up created"
+    )
     parser.add_argument(
         "--updates", type=reading(count), default="1e5", help="number of events in the rehearsal (default: 1e5)"
     )
@@ -110,7 +118,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     groups = () if getattr(arguments, "dry", False) else arguments.also
     topology, why_no_hosts = demo.topology_for(arguments.topology, arguments.provider, groups)
     options = DemoOptions(
-        updates=arguments.updates, seed=arguments.seed, lifetime_s=arguments.expires, take_over=arguments.take_over
+        updates=arguments.updates,
+        seed=arguments.seed,
+        lifetime_s=arguments.expires,
+        take_over=arguments.take_over,
+        yes=arguments.yes,
     )
     if arguments.what == "reset":
         return _reset(topology, options, arguments, console)
@@ -118,7 +130,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(f"{why_no_hosts}, so the demo runs as your processes")
     recipe = demo.recipe_for(topology)
     console.expect(recipe.name, list(recipe.estimates), recipe.estimates)
-    running = demo.start(topology, options, console)
+    running = demo.start(topology, options, console, overrides_of(arguments))
     _print_demo(running, console)
     changed = running.started + (running.converged.changed if running.converged else 0)
     result = {
@@ -141,6 +153,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 def _reset(topology: Topology, options: DemoOptions, arguments: argparse.Namespace, console: Console) -> int:
     if arguments.dry:
         _print_doomed(console, demo.plan_reset(topology, options.take_over), topology=topology.name)
+        warn_if_protected(topology, "demo reset")
         return 0
     reset = demo.reset(topology, options, overrides_of(arguments), console)
     for sentence in reset.healed:

@@ -9,17 +9,10 @@ from primetime.cli import add_take_over, add_topology
 from primetime.cli.host_options import add_dry_run, add_during_show, overrides_of
 from primetime.cli.reports import print_other_clusters, print_result
 from primetime.core.console import Console
-from primetime.core.errors import UsageError
-from primetime.core.paths import process_folder
 from primetime.core.verdict import Verdict
-from primetime.drivers.nspawn import leftovers
-from primetime.drivers.nspawn.state import NETWORK_NAME
-from primetime.drivers.vagrant import containers
-from primetime.inventory.providers import remembered
-from primetime.machines.doctor import fallback, host
 from primetime.machines.provider import DownOptions
-from primetime.topology import Topology, load
 from primetime.workflows import cluster
+from primetime.workflows.cluster_lookup import find_by_name
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -42,21 +35,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_during_show(parser)
 
 
-def _topology(named: str) -> Topology:
-    """The topology; for hosts whose topology file was deleted, one with nothing but the name."""
-    try:
-        topology = load(named)
-    except UsageError:
-        if NETWORK_NAME.fullmatch(named) and process_folder(named).is_dir():
-            return Topology(named, remembered(named), image="", shows=(), nodes=(), given=named)
-        if not host.why_no_hosts() and named in {*leftovers.networks(), *containers.topologies()}:
-            return Topology(named, remembered(named) or "nspawn", image="", shows=(), nodes=(), given=named)
-        raise
-    return fallback.for_deletion(topology)
-
-
 def run(arguments: argparse.Namespace, console: Console) -> int:
-    topology = _topology(arguments.topology)
+    topology = find_by_name(arguments.topology)
     nodes = None if arguments.node is None else arguments.node.split(",")
     options = DownOptions(
         yes=arguments.yes,

@@ -20,6 +20,7 @@ from primetime.drills.changes import drilling
 from primetime.drills.feature import Scenario
 from primetime.drills.runner import ERROR, FAILED, OK, Result
 from primetime.drills.steps import DEFINITIONS, Kind
+from primetime.inventory import guard_record
 from primetime.project.drill_reports import HEAD, as_junit, as_markdown, rows_of, steps_of, summary
 from primetime.project.role_matrix.steps import proof
 from primetime.rehearsal.show_names import default_show
@@ -54,6 +55,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         if given
     }
     with drilling(topology, console.progress, console.print) as changes:
+        preconditions.require_allowed(guard_record.strictest(topology), scenarios, True, datetime.now(UTC))
         show = show if show in topology.shows else default_show(changes.control.inventory, datetime.now(UTC))
         connected = cluster.connect(lambda: changes.control.inventory, show)
         for scenario in scenarios:

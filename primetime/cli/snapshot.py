@@ -9,8 +9,10 @@ from primetime.cli.host_options import add_dry_run, add_during_show, overrides_o
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.inventory.live import live
+from primetime.inventory.protection import warn_if_protected
 from primetime.topology import Topology, load
 from primetime.workflows import snapshot
+from primetime.workflows.changing import changing
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -30,10 +32,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.action == "restore":
         (_preview if arguments.dry else _restore)(topology, arguments, console)
+        if arguments.dry:
+            warn_if_protected(topology, "snapshot restore")
         return 0
     snapshots = snapshot.snapshots_of(live(topology))
     if arguments.action == "take":
-        with console.stage("snapshot"):
+        with changing(topology, "snapshot take"), console.stage("snapshot"):
             name = snapshots.take()
         console.print(f"took the snapshot {name}")
         console.result({"name": name})

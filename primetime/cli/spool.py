@@ -8,8 +8,10 @@ from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
+from primetime.inventory.protection import warn_if_protected
 from primetime.machines.ec2 import orphaned_spools, up_down
 from primetime.topology import load
+from primetime.workflows.changing import changing
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -32,13 +34,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     services = up_down.services(topology)
     if arguments.action == "adopt":
-        with console.stage("adopt"):
+        with changing(topology, "spool adopt"), console.stage("adopt"):
             outcome = orphaned_spools.adopt(services, topology, arguments.volume, console.progress)
         console.print(outcome)
         console.result({"topology": topology.name, "volume": arguments.volume, "outcome": outcome, "told": outcome})
         return 0
     if arguments.action == "delete" and arguments.dry:
         volume = orphaned_spools.find_free(services, topology.name, arguments.volume)
+        warn_if_protected(topology, "spool delete")
         console.print(f"would delete {volume.id} ({volume.gb} GB), with all events that it still holds")
         console.result({"topology": topology.name, "would_remove": [volume.id]})
         return 0
@@ -47,7 +50,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             raise UsageError(
                 f"{arguments.volume} may hold events that were not shipped yet", hint="add --yes to delete it"
             )
-        deleted = orphaned_spools.delete(services, topology.name, arguments.volume)
+        with changing(topology, "spool delete"):
+            deleted = orphaned_spools.delete(services, topology.name, arguments.volume)
         console.print(f"deleted {deleted.id} ({deleted.gb} GB)")
         console.result({"topology": topology.name, "volume": deleted.id})
         return 0

@@ -1,5 +1,7 @@
 """The errors with which the guards refuse a change. `code` is `error.code` in a command's JSON."""
 
+import os
+
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 
 
@@ -33,6 +35,12 @@ class DataProtected(Refusal):
     code = "data_protected"
 
 
+class OtherCluster(Refusal):
+    """The topology file is not that of the cluster."""
+
+    code = "other_cluster"
+
+
 class NotConfirmed(Refusal):
     """The operator was asked, and did not answer yes."""
 
@@ -49,6 +57,11 @@ class EmptySelector(Refusal, UsageError):
     """A value that chooses what to change is empty, as if from an unset variable."""
 
     code = "empty_selector"
+
+
+def is_empty_variable(name: str) -> bool:
+    """Whether an environment variable is set, but empty or blank."""
+    return name in os.environ and not os.environ[name].strip()
 
 
 def require_named(what: str, values: object) -> None:

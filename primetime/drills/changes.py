@@ -55,7 +55,7 @@ class Changes:
 
     def __init__(self, inventory: Inventory, state: StateFile, progress: Progress) -> None:
         self.control, self._state, self._progress = ClusterControl(inventory), state, progress
-        self._commands = OwnCommands()
+        self._commands = OwnCommands(self.control.identity)
 
     def kill(self, host: str) -> None:
         self._state.add(("start", host))

@@ -20,6 +20,7 @@ from primetime.topology import Topology, inventory_groups
 from primetime.topology.abilities import Ability
 from primetime.topology.schedule import broadcasts, on_air
 from primetime.topology.series import rehearsal_show
+from primetime.workflows.changing import check_fault
 
 
 def show_for(topology: Topology, scenarios: Sequence[Scenario]) -> str:
@@ -55,8 +56,10 @@ def require_possible(topology: Topology, scenarios: Sequence[Scenario]) -> None:
 
 
 def require_allowed(topology: Topology, scenarios: Sequence[Scenario], allow_faults: bool, now: datetime) -> None:
-    """Protect hosts that are not local: PrimetimeError during a show, UsageError for faults without the flag."""
+    """PrimetimeError during a show, UsageError for faults without the flag. Local hosts need `protect_shows`."""
     if topology.can(Ability.RUN_HERE):
+        if topology.protect_shows and any(step.definition.kind is Kind.FAULT for step in _steps(scenarios)):
+            check_fault(topology)
         return
     for step in _steps(scenarios):
         if step.definition.kind in (Kind.FAULT, Kind.CHANGE) and not allow_faults:

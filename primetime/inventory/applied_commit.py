@@ -23,9 +23,14 @@ class Checkout:
         self._topology, self._folder = topology, Path(topology.file).parent
         self._commit, self._applied = git_checkout.head(self._folder), ""
 
-    def check(self, *, is_allowed: bool, dry: bool = False) -> str:
-        """Warn if it lacks the last applied commit, and return that. With `operators`, NotAsDeclared unless allowed."""
-        is_strict = bool(self._topology.operators) and not is_allowed
+    def check(
+        self, *, is_allowed: bool, dry: bool = False, is_required: bool = False, harm: str = "its changes may be undone"
+    ) -> str:
+        """Warn if it lacks the last applied commit, and return that.
+
+        With `operators`, or if the commit `is_required`, it raises CheckoutBehind unless that `is_allowed`.
+        """
+        is_strict = (is_required or bool(self._topology.operators)) and not is_allowed
         try:
             applied = json.loads(cluster_record.read(self._topology, RECORD) or "{}")
         except (PrimetimeError, OSError):
@@ -41,7 +46,7 @@ class Checkout:
         if is_strict and not dry:
             hint = f"get it with git pull (in a shallow clone: --unshallow), or add {OPTION} to undo its changes"
             raise CheckoutBehind(problem, hint=hint)
-        result = f"without {OPTION}, this is refused" if is_strict else "its changes may be undone"
+        result = f"without {OPTION}, this is refused" if is_strict else harm
         notices.send(f"warning: {problem}: {result}")
         return self._applied
 

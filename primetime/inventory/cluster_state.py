@@ -30,6 +30,14 @@ class ClusterState(ABC):
     def read(self, name: str) -> str:
         """The text of a record; empty if there is none. A store that cannot be read raises an error."""
 
+    def read_if_any(self, name: str) -> str:
+        """`read` for a cluster that may not exist."""
+        return self.read(name)
+
+    @abstractmethod
+    def exists(self) -> bool:
+        """Whether there is a cluster that can store records."""
+
     @abstractmethod
     def write(self, name: str, text: str) -> None:
         """Store a record, replacing an earlier one of this name."""

@@ -36,7 +36,10 @@ class LocalState(ClusterState):
 
     def read(self, name: str) -> str:
         path = self._folder / "records" / name
-        return path.read_text().strip() if path.exists() else ""
+        return path.read_text(errors="replace").strip() if path.exists() else ""
+
+    def exists(self) -> bool:
+        return self._folder.is_dir()
 
     def write(self, name: str, text: str) -> None:
         (self._folder / "records").mkdir(parents=True, exist_ok=True)

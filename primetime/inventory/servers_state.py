@@ -11,7 +11,7 @@ from primetime.core.history import Entry
 from primetime.drivers.ssh import history as on_servers
 from primetime.drivers.ssh import releases
 from primetime.drivers.ssh.login import folder_of
-from primetime.drivers.ssh.site import Site
+from primetime.drivers.ssh.site import OURS, Site, newest
 from primetime.inventory.local_state import LocalState
 
 if TYPE_CHECKING:
@@ -30,6 +30,13 @@ class ServersState(LocalState):
 
     def read(self, name: str) -> str:
         return self._site.read(name).strip()
+
+    def read_if_any(self, name: str) -> str:
+        """Also asks released servers, which still have data."""
+        return newest(server for server in self._site.survey() if server.keeps_state).get(name, (0, ""))[1].strip()
+
+    def exists(self) -> bool:
+        return any(server.state == OURS for server in self._site.survey())
 
     def write(self, name: str, text: str) -> None:
         self._site.write(name, text)

@@ -6,11 +6,13 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
+from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE
+from primetime.core.refusals import OtherCluster
 from primetime.inventory.availability import probed
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of, remembered
-from primetime.machines.local import expiry, hosts
+from primetime.machines.local import expiry, hosts, ownership
 from primetime.machines.provider import Obstacles, Provider, Status
 
 if TYPE_CHECKING:
@@ -55,6 +57,13 @@ class ThisMachineProvider(DriverProvider):
     """Its nodes run on this machine."""
 
     burst_scale = 10
+    locating_variables = (PROJECT_VARIABLE, HOME_VARIABLE)
+
+    def owner_conflict(self) -> OtherCluster | None:
+        return ownership.conflict(self.topology)
+
+    def require_own_name(self, verb: str, take_over: bool) -> None:
+        ownership.require(self.topology, verb, take_over)
 
     def doctor(self) -> list[Finding]:
         from primetime.machines import doctor  # imported late: every command that locks loads this module

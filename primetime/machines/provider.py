@@ -12,7 +12,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from primetime.core.errors import Problem
+from primetime.core.paths import PROJECT_VARIABLE
 from primetime.core.progress import Progress, Reporter
+from primetime.core.refusals import OtherCluster
 from primetime.topology import Topology
 
 if TYPE_CHECKING:
@@ -138,6 +140,8 @@ class Provider(ABC):
     """The hosts of one topology."""
 
     converges_on_up = False  # new hosts apply the checkout by themselves
+    applied_by = "converge"  # the command that applies changed shows and settings
+    locating_variables: tuple[str, ...] = (PROJECT_VARIABLE,)  # they decide which cluster a name means
     burst_scale = 1  # the live page's burst is 1:N of a million updates
 
     def __init__(self, topology: Topology) -> None:
@@ -192,6 +196,13 @@ class Provider(ABC):
         """Exclude at least other rehearsals and `down`."""
         with self.lock(command) as renew:
             yield renew
+
+    def owner_conflict(self) -> OtherCluster | None:
+        """The error if the cluster belongs to another topology file. A team's cluster has many checkouts."""
+        return None
+
+    def require_own_name(self, verb: str, take_over: bool) -> None:  # noqa: B027
+        """Raise PrimetimeError if the cluster cannot be created, because another one has its name."""
 
     def undeclared(self) -> list[str]:
         """Hosts that still exist although the topology lacks them, and that a converge must consider."""

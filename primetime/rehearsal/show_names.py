@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+from collections.abc import Iterator
 from contextlib import closing, suppress
 from datetime import datetime
 
@@ -45,12 +46,21 @@ def default_show(inventory: Inventory, now: datetime) -> str:
     return show
 
 
+def is_accepted(inventory: Inventory, show: str) -> bool:
+    """Whether any collector that answers accepts events of a show."""
+    with suppress(PrimetimeError):  # none runs
+        return bool(inventory.topology.in_group("collector")) and "" in _refusals(inventory, show)
+    return False
+
+
 def _is_refused(inventory: Inventory, show: str) -> bool:
-    """A balancer chooses the collector, so it is asked twice for each one."""
+    return any(UNDECLARED in text for text in _refusals(inventory, show))
+
+
+def _refusals(inventory: Inventory, show: str) -> Iterator[str]:
+    """`refusal` of the collectors that answer. A balancer chooses the collector, so it is asked twice for each one."""
     (addresses, trust), token = phones.way_in(inventory), phones.token(inventory.topology, show)
     attempts = range(max(1, 2 * len(inventory.topology.in_group("collector")) // max(1, len(addresses))))
     for host, port in addresses:
-        with suppress(OSError, http.client.HTTPException):  # the burst reports that
-            if any(UNDECLARED in refusal(Entrance(host, port, trust, token), show) for _ in attempts):
-                return True
-    return False
+        with suppress(OSError, http.client.HTTPException):
+            yield from (refusal(Entrance(host, port, trust, token), show) for _ in attempts)

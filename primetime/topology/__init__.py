@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -35,7 +35,6 @@ from primetime.topology import (
     ec2_cluster,
     ec2_schedule,
     flows,
-    handover,
     inheritance,
     keys,
     notify,
@@ -187,6 +186,11 @@ class Topology:
         return list(dict.fromkeys(group for node in self.nodes for group in node.groups))
 
 
+# The blocks of `handover` fill these while they run.
+pinned_topologies: dict[object, Topology] = {}
+on_first_load: dict[str, Callable[[Topology], None]] = {}  # by the value of -t
+
+
 def cloud_of(topology: Topology) -> Cloud:
     """The topology's settings for EC2. UsageError if it is not on EC2."""
     if topology.cloud is None:
@@ -239,10 +243,12 @@ def load(name_or_path: str, fresh: bool = False, *, with_groups: Sequence[str] =
 
     With `fresh`, `hosts_from` asks its sources again. `with_groups` are optional groups, which `up` then adds.
     """
-    if pinned := handover.find_pinned(str(path_of(name_or_path).absolute())):
-        return as_running(pinned)
+    for pinned in reversed(list(pinned_topologies.values())):
+        if str(path_of(name_or_path).absolute()) == pinned.file:
+            return as_running(pinned)
     topology = read_file(name_or_path, fresh, with_groups)
-    handover.note_loaded(topology)
+    if pin := on_first_load.pop(name_or_path, None):
+        pin(topology)
     note_loaded_project(topology.project)
     return topology
 

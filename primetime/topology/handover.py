@@ -7,17 +7,14 @@ import pickle
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import wraps
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TypeVar, cast
 
 from primetime.core.paths import project, using_project
-
-if TYPE_CHECKING:
-    from primetime.topology import Topology
+from primetime.topology import Topology, on_first_load, pinned_topologies
 
 Workflow = TypeVar("Workflow", bound=Callable[..., object])
 
-_pinned: dict[object, Topology] = {}
-_awaited: dict[str, Callable[[Topology], None]] = {}  # by the value of -t
+EXPECTED_CLUSTER = "PRIMETIME_EXPECTED_CLUSTER"  # a ClusterIdentity: the child command refuses any other cluster
 
 
 def encode(topology: Topology) -> str:
@@ -35,11 +32,11 @@ def pinned(topology: Topology) -> Iterator[Topology]:
     """Use the topology's project during the block, and make `load(topology.file)` return this value, in all threads."""
     key = object()
     with using_project(topology.project or project()):
-        _pinned[key] = topology
+        pinned_topologies[key] = topology
         try:
             yield topology
         finally:
-            del _pinned[key]
+            del pinned_topologies[key]
 
 
 def pinning(workflow: Workflow) -> Workflow:
@@ -57,17 +54,6 @@ def pinning(workflow: Workflow) -> Workflow:
 def reading_once(given: str, on_load: Callable[[Topology], None]) -> Iterator[None]:
     """Pin the result of the first `load(given)` until the block ends, and pass it to `on_load`."""
     with ExitStack() as stack:
-        _awaited[given] = lambda topology: on_load(stack.enter_context(pinned(topology)))
-        stack.callback(_awaited.pop, given, None)
+        on_first_load[given] = lambda topology: on_load(stack.enter_context(pinned(topology)))
+        stack.callback(on_first_load.pop, given, None)
         yield
-
-
-def note_loaded(topology: Topology) -> None:
-    """Tell `reading_once` of a topology that was read from its file."""
-    if pin := _awaited.pop(topology.given, None):
-        pin(topology)
-
-
-def find_pinned(file: str) -> Topology | None:
-    """The pinned topology with this absolute path."""
-    return next((topology for topology in reversed(list(_pinned.values())) if topology.file == file), None)

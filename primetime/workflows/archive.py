@@ -22,6 +22,7 @@ from primetime.storage.tables import erasures
 from primetime.storage.tables.events import received_events
 from primetime.storage.tables.forgotten import viewer_of
 from primetime.storage.tables.ledger import DONE, everything
+from primetime.workflows.changing import changing
 
 BATCH = 10_000
 # The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
@@ -51,7 +52,13 @@ def archive_show(
             preview=losing.append if dry else None,
         )
 
-    with reporter.stage("archive"), closing(hbase_of(inventory)) as hbase, writing_to(to):
+    action = "archive --accept-loss" if accept_loss else "archive"
+    with (
+        changing(inventory.topology, action, dry=dry),
+        reporter.stage("archive"),
+        closing(hbase_of(inventory)) as hbase,
+        writing_to(to),
+    ):
         while True:
             written = write(watch := erasures.Watch(hbase))
             if dry or not watch.new().viewers.hashes:

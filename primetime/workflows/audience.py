@@ -11,6 +11,7 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.warehouse_client import run_job
 from primetime.topology import Topology
+from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
     import psycopg
@@ -63,7 +64,10 @@ def require_show_name(show: str | None) -> None:
 
 def settle(inventory: Inventory, shows: list[str], remove: str | None, reporter: Reporter) -> dict[str, Any]:
     """Recompute audiences and suggestions, and return the job's result."""
-    with reporter.stage("settle"):
+    with (
+        changing(inventory.topology, "audience settle --remove" if remove else "audience settle"),
+        reporter.stage("settle"),
+    ):
         return run_job(inventory, [*(["--remove", remove] if remove else []), *shows], reporter.progress)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -16,11 +17,12 @@ from primetime.backup.completeness import has_every_show
 from primetime.backup.pruning import KEEP, KEEP_DAYS, Retention
 from primetime.backup.taking import Options
 from primetime.backup.vault import Vault
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.verdict import Verdict
-from primetime.inventory import backup_places, history
+from primetime.inventory import backup_places, guard_record, history
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -136,6 +138,17 @@ def export_drill(inventory: Inventory, tested_s: int) -> None:
 
 
 def _retention(topology: Topology, address: str, keep: int | None, keep_days: int | None) -> Retention:
+    """The longer retention of the file and of the cluster's record. Without a readable record, nothing expires."""
+    try:
+        versions = (topology, guard_record.as_applied(topology))
+    except PrimetimeError as error:
+        notices.send(f"warning: no backup is deleted, because {error}")
+        return Retention(sys.maxsize, 0)
+    declared, applied = (_declared_retention(version, address.rstrip("/"), keep, keep_days) for version in versions)
+    return Retention(max(declared.count, applied.count), max(declared.days, applied.days))
+
+
+def _declared_retention(topology: Topology, address: str, keep: int | None, keep_days: int | None) -> Retention:
     """The options, or else what the topology declares for this place, or else the defaults."""
     declared = topology.settings if address in backup_places.declared(topology) else {}
     days = 0 if keep else declared.get("backup_keep_days", KEEP_DAYS)

@@ -41,7 +41,8 @@ def store(topology: Topology, files: Sequence[str]) -> pem.Bundle:
         raise UsageError(f"cannot read the PEM file: {error}") from None
     bundle = pem.read(text)
     bundle.check()
-    secrets.store(topology).set({SECRET: bundle.line})
+    with changing(topology, "certificate set"):
+        secrets.store(topology).set({SECRET: bundle.line})
     return bundle
 
 

@@ -1,26 +1,35 @@
-"""The one guard of every change: show, freeze, lock, commit, announcement and history."""
+"""The one guard of every change: owner, show, freeze, lock, protection, commit, announcement and history.
+
+It first goes by the topology file. Under the lock it reads the cluster's guard record, and applies the stricter one.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta
+from functools import cached_property
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import SILENT, Progress
-from primetime.core.refusals import Frozen, ShowOnAir
+from primetime.core.refusals import EmptySelector, Frozen, Refusal, ShowOnAir, is_empty_variable
+from primetime.inventory import guard_record, protection
 from primetime.inventory.applied_commit import Checkout
+from primetime.inventory.cluster_state import ClusterState, state_of
+from primetime.inventory.guard_record import GuardRecord
+from primetime.machines.local import ownership
 from primetime.machines.provider import Provider
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology, ec2_names, optional_groups
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
-from primetime.workflows.commands import NEEDS_HOSTS, POLICIES
+from primetime.workflows import record_update
+from primetime.workflows.commands import NEEDS_HOSTS, POLICIES, READ
 from primetime.workflows.history_entry import recording
-from primetime.workflows.policy import NO_OVERRIDES, Effect, Lock, OnAir, Overrides, Trace
+from primetime.workflows.policy import NO_OVERRIDES, Effect, Lock, OnAir, Overrides, Policy, Trace
 
 # (provider, topology) of the clusters that this thread has locked, so that one workflow can call another.
 _locked: ContextVar[frozenset[tuple[str, str]]] = ContextVar("locked", default=frozenset())
@@ -36,6 +45,65 @@ class Change:
         self._topology, self._action, self._overrides, self._groups = provider.topology, action, overrides, groups
         self._renew: Callable[[], None] | None = None
         self._checkout: Checkout | None = None
+        self.record: GuardRecord | None = None  # after `read_record`
+        self._strictest = self._topology  # with the record's shows and protections
+        self._is_record_unknown = self._is_foreign_file = False
+
+    @cached_property
+    def _state(self) -> ClusterState:
+        return state_of(self._topology)
+
+    def check_variables(self) -> None:
+        """Do not silently take an empty variable for the default project, or the default folder of local clusters."""
+        for name in filter(is_empty_variable, self.provider.locating_variables):
+            object_to_empty_variable(name, self.policy, lambda: self._topology)
+
+    def check_owner(self, *, dry: bool = False) -> None:
+        """Object to a second file with the name of a local cluster."""
+        if conflict := self.provider.owner_conflict():
+            self._is_foreign_file = True
+            _object(conflict, READ if dry else self.policy, lambda: self._topology)
+
+    def read_record(self) -> None:
+        """Go by the cluster's record too. If it is unreadable, nothing is destroyed, and other actions warn."""
+        try:
+            self.record = guard_record.read(self._topology, self._state)
+        except PrimetimeError as error:
+            if self.policy.effect is Effect.DESTROYS:
+                raise
+            self._is_record_unknown = not isinstance(error, guard_record.DamagedRecord)
+            notices.send(f"warning: {error}")
+        if self.record:
+            self._strictest = self.record.tightened_by(self._topology).imposed_on(self._topology)
+
+    def check_recorded_shows(self) -> None:
+        """`recheck`, if the record has a show or `protect_shows` that the file lacks."""
+        declared, strictest = self._topology, self._strictest
+        if strictest.protect_shows != declared.protect_shows or set(strictest.timed) != set(declared.timed):
+            self.recheck()
+
+    def require_unprotected(self, action: str) -> None:
+        """DataProtected if the file or the record has `protect_data`."""
+        if self._strictest.protect_data:
+            raise protection.deletion_refusal(self._topology, action)
+
+    def applying(self, *, has_saved_plan: bool = False) -> AbstractContextManager[None]:
+        """Record the topology that the block applies. Only the cluster's own, current file can loosen the record."""
+        topology, stored = self._topology, self.record
+        if self._is_record_unknown:
+            if topology.protect_data:
+                raise PrimetimeError(f"protect_data needs the guard record of {topology.name}, which cannot be read")
+            return nullcontext()
+        wanted = GuardRecord.declared_by(topology, stored, is_demo=self._action == "demo")
+        if stored and wanted != (tightened := stored.tightened_by(topology)) and not self._may_loosen():
+            wanted = tightened
+        return record_update.updating(self._state, stored, wanted, has_saved_plan=has_saved_plan)
+
+    def _may_loosen(self) -> bool:
+        if self._is_foreign_file or ownership.is_generated(self._topology):
+            return False
+        harm = "the recorded shows, retention and protections stay, unless you add --allow-behind"
+        return self._overrides.allow_behind or not Checkout(self._topology).check(is_allowed=True, harm=harm)
 
     def renew(self) -> None:
         """Extend the lock now."""
@@ -44,7 +112,7 @@ class Change:
 
     def recheck(self) -> None:
         """During a show or a freeze, raise ShowOnAir or Frozen, or warn, as the policy says."""
-        rule, topology = self.policy.on_air, self._topology
+        rule, topology = self.policy.on_air, self._strictest
         if rule is OnAir.ALLOWED or self._overrides.during_show:
             return
         if rule is OnAir.ONLY_WARNS:
@@ -61,7 +129,8 @@ class Change:
     def check_commit(self, *, dry: bool = False) -> None:
         """Warn, or raise CheckoutBehind, if the checkout lacks the last applied commit."""
         checkout = Checkout(self._topology)
-        self.lacks_commit = checkout.check(is_allowed=self._overrides.allow_behind, dry=dry)
+        is_required = self._strictest.protect_data or bool(self.record and self.record.has_operators)
+        self.lacks_commit = checkout.check(is_allowed=self._overrides.allow_behind, dry=dry, is_required=is_required)
         self._checkout = None if dry else checkout
 
     def record_commit(self) -> None:
@@ -70,12 +139,13 @@ class Change:
             self._checkout.record()
 
     def _show(self) -> PrimetimeError | None:
-        for show in shows_within(self._topology, timedelta(seconds=self.policy.margin_s)):
+        for show in shows_within(self._strictest, timedelta(seconds=self.policy.margin_s)):
+            name = show.name if show.show in self._topology.timed else f"{show.name}, as last applied,"
             if self.policy.margin_s:
                 times = f"begins at {show.begins:%H:%M} UTC, and may last until {show.until:%H:%M} UTC"
-                return ShowOnAir(f"the show {show.name} {times}", f"{self._action} after it, or add --during-show")
+                return ShowOnAir(f"the show {name} {times}", f"{self._action} after it, or add --during-show")
             harm = self.policy.harm or f"{self._action} would change its machines"
-            problem = f"{show.name} is on air until {show.until:%H:%M} UTC, and {harm}"
+            problem = f"{name} is on air until {show.until:%H:%M} UTC, and {harm}"
             return ShowOnAir(problem, hint="wait, or add --during-show")
         return None
 
@@ -115,6 +185,7 @@ def changing(
     dry: bool = False,
     checks_show: bool = True,
     checks_commit: bool = True,
+    take_over: bool = False,
     groups: Collection[str] | None = None,
     progress: Progress = SILENT.progress,
 ) -> Iterator[Change]:
@@ -122,26 +193,56 @@ def changing(
 
     A `dry` run only takes the lock, and warns of an old checkout. A block that first has to find out whether it will
     do harm turns off `checks_show` or `checks_commit`, and then calls `recheck` or `check_commit` itself. A block that
-    has applied the checkout calls `record_commit`.
+    applies the checkout does so within `applying`, and then calls `record_commit`.
     """
     provider = cluster if isinstance(cluster, Provider) else provider_for(cluster)
     change = Change(provider, action, overrides, groups)
     policy, topology = change.policy, provider.topology
     require_hosts(topology, action)
-    if policy.applies_checkout or action == "demo":
+    if policy.applies_checkout and action != "demo reset":
         topology.require_no_conflicts()
+    is_change = policy.effect is not Effect.READS
+    if is_change and not dry:
+        change.check_variables()
     if checks_show and not dry:
         change.recheck()
     with pinned(topology), ExitStack() as after_lock, change._locking(progress), ExitStack() as under_lock:
-        if policy.effect is not Effect.READS and policy.trace is not Trace.NONE and not dry:
+        if is_change and not take_over:
+            change.check_owner(dry=dry)
+        if policy.on_air is not OnAir.ALLOWED or policy.deletes_data or policy.applies_checkout:
+            change.read_record()
+        if policy.deletes_data and dry:
+            protection.warn_if_protected(topology, action)
+        elif policy.deletes_data:
+            change.require_unprotected(action)
+        if checks_show and not dry:
+            change.check_recorded_shows()
+        if is_change and policy.trace is not Trace.NONE and not dry:
             after_lock.enter_context(recording(topology, action, lambda: change.exit_code))
         if policy.announced_as and not dry:
             under_lock.enter_context(announcing_failure(topology, policy.announced_as))
         if policy.applies_checkout and checks_commit:
             change.check_commit(dry=dry)
+        elif policy.effect is Effect.DESTROYS and topology.file:
+            Checkout(topology).check(is_allowed=True, harm="its topology may be outdated")
         if topology.with_groups and not dry:
             optional_groups.choose(topology.name, topology.with_groups)
         yield change
+
+
+def object_to_empty_variable(name: str, policy: Policy, topology: Callable[[], Topology]) -> None:
+    """Refuse, ask or warn, because a default would take the place of this variable."""
+    _object(EmptySelector(f"{name} is set but empty", hint="give it a value, or unset it"), policy, topology)
+
+
+def _object(doubt: Refusal, policy: Policy, topology: Callable[[], Topology]) -> None:
+    """Handle a doubt about which cluster is meant. Actions without a lock only warn: they are needed on air."""
+    if policy.effect is Effect.DESTROYS:
+        raise doubt
+    if policy.lock is Lock.NONE:
+        notices.send(f"warning: {doubt}")
+    else:
+        protection.confirm_risk(topology(), doubt.message, doubt.hint)
 
 
 def require_hosts(topology: Topology, action: str) -> None:
@@ -151,8 +252,28 @@ def require_hosts(topology: Topology, action: str) -> None:
 
 
 def require_quiet(cluster: Topology | Provider, action: str, overrides: Overrides = NO_OVERRIDES) -> None:
-    """The guard's check of show and freeze alone, for work that must precede the lock."""
+    """The guard's check of show and freeze by the file alone, for work that must precede the lock."""
     Change(cluster if isinstance(cluster, Provider) else provider_for(cluster), action, overrides, None).recheck()
+
+
+def require_allowed(topology: Topology, action: str, overrides: Overrides = NO_OVERRIDES) -> None:
+    """The checks of variables, protection, show and freeze by file and record, for work that must precede the lock."""
+    change = Change(provider_for(topology), action, overrides, None)
+    change.check_variables()
+    change.read_record()
+    if change.policy.deletes_data:
+        change.require_unprotected(action)
+    change.recheck()
+
+
+def check_fault(topology: Topology) -> None:
+    """Before a host is broken on purpose: warn on air, or with `protect_shows` raise ShowOnAir."""
+    strictest = guard_record.strictest(topology)
+    for show in shows_within(strictest, timedelta()):
+        problem = f"{show.name} is on air until {show.until:%H:%M} UTC, and a fault would disturb it"
+        if strictest.protect_shows:
+            raise ShowOnAir(problem, hint="wait until it is over")
+        notices.send(f"warning: {problem}: to refuse this, add protect_shows: true to {topology.given}")
 
 
 def shows_within(topology: Topology, period: timedelta) -> list[Broadcast]:

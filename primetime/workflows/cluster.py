@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import require_named
+from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
+from primetime.inventory.protection import deletion_refusal, warn_if_protected
 from primetime.machines.provider import Created, Deleted, DeletionPlan, DownOptions, Plan, PlanOptions, UpOptions
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinning
-from primetime.workflows.changing import changing, require_quiet
+from primetime.workflows.changing import changing, require_allowed, require_quiet
 from primetime.workflows.control import page_process
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 
@@ -41,8 +43,15 @@ def up(
     provider, options = provider_for(topology), options or UpOptions()
     require_named("the plan", options.plan)
     provider.check_up(options)
+    provider.require_own_name("up", options.take_over)
     action = "up --prepare" if options.prepare else "up"
-    with changing(provider, action, overrides, checks_commit=provider.converges_on_up) as change, creating(topology):
+    with (
+        changing(
+            provider, action, overrides, checks_commit=provider.converges_on_up, take_over=options.take_over
+        ) as change,
+        creating(topology),
+        nullcontext() if options.prepare else change.applying(has_saved_plan=bool(options.plan)),
+    ):
         created = provider.up(options, change, reporter)
     if created.serving:
         return replace(created, details={**created.details, "probes": _probe(created.serving, reporter)})
@@ -86,7 +95,11 @@ def plan_down(
     topology: Topology, nodes: Sequence[str] | None = None, options: DownOptions | None = None
 ) -> DeletionPlan:
     """List what `down` would delete, or `remove_nodes` for these nodes."""
-    return provider_for(topology).plan_down(None if nodes is None else _names(nodes), options or DownOptions())
+    options = options or DownOptions()
+    planned = provider_for(topology).plan_down(None if nodes is None else _names(nodes), options)
+    if planned.would_remove and (nodes is None or options.purge):
+        warn_if_protected(topology, "down")
+    return planned
 
 
 @pinning
@@ -98,12 +111,29 @@ def down(
     reporter: Reporter = SILENT,
 ) -> Deleted:
     """Delete the whole cluster, and look for leftovers. EC2 and servers need `DownOptions(yes=True)`."""
-    provider, options = provider_for(topology), options or DownOptions()
+    return _delete(topology, options or DownOptions(), overrides, reporter, None)
+
+
+def delete_identified(topology: Topology, identity: ClusterIdentity) -> Deleted:
+    """`down`, or OtherCluster if another cluster has taken the name."""
+    identity.require(topology)
+    return _delete(topology, DownOptions(), NO_OVERRIDES, SILENT, identity)
+
+
+def _delete(
+    topology: Topology, options: DownOptions, overrides: Overrides, reporter: Reporter, identity: ClusterIdentity | None
+) -> Deleted:
+    provider = provider_for(topology)
+    if topology.protect_data:
+        raise deletion_refusal(topology, "down")
     require_quiet(provider, "down", overrides)  # before the operator is asked to confirm
     provider.check_down(None, options, reporter)
     if topology.can(Ability.RUN_HERE):
+        require_allowed(topology, "down", overrides)
         page_process.discard(topology.name)  # before taking the lock, which its cleanup may need
-    with changing(provider, "down", overrides), reporter.stage("down"):
+    with changing(provider, "down", overrides, take_over=options.take_over), reporter.stage("down"):
+        if identity:
+            identity.require(topology)
         deleted = provider.down(options, reporter)
     return provider.confirm_deleted(deleted)
 
@@ -120,7 +150,9 @@ def remove_nodes(
     """Move the work and data of these hosts to others, and delete them."""
     provider, options, names = provider_for(topology), options or DownOptions(), _names(nodes)
     provider.check_down(names, options, reporter)
-    with changing(provider, "down --node", overrides) as change, reporter.stage("down"):
+    with changing(provider, "down --node", overrides, take_over=options.take_over) as change, reporter.stage("down"):
+        if options.purge:
+            change.require_unprotected("down --node --purge")
         deleted = provider.remove_nodes(names, options, reporter)
         change.exit_code = 3 if deleted.left else 0
     return deleted

@@ -17,6 +17,7 @@ LOCKED = Policy(CHANGES, CLUSTER)
 _DISRUPT = Policy(CHANGES, CLUSTER, REFUSED_ON_EC2)
 _APPLY = _DISRUPT._replace(applies_checkout=True)
 _CONVERGE = _APPLY._replace(selectors=("node", "role", "plan"), announced_as="A converge")
+_DEMO = _APPLY._replace(on_air=WARNS)  # it converges local hosts
 _PARENT = CHANGE  # its child commands take the lock, so it must not hold it
 _SHELL = Policy(CHANGES, selectors=("node",), trace=Trace.NONE)  # the operator's own command may contain secrets
 _RECOUNT = Policy(READS, on_air=OnAir.ONLY_WARNS, harm="the live counts stand still while they are compared")
@@ -36,8 +37,8 @@ COMMANDS = {
         "create a local cluster, set it up, verify it and rehearse a show",
         ("demo", "demo --expires 2h", "demo reset", "demo --provider ec2 --expires 4h"),
         {
-            "": LOCKED,
-            "reset": Policy(DESTROYS, CLUSTER, WARNS),
+            "": _DEMO,
+            "reset": _DEMO._replace(effect=DESTROYS, deletes_data=True),
             "list": READ,
             "extend": Policy(CHANGES, selectors=("name",)),
             "end": Policy(DESTROYS, selectors=("name",)),
@@ -66,7 +67,12 @@ COMMANDS = {
         START,
         "apply the roles to the hosts",
         ("converge --dry-run", "converge --limit redis-1"),
-        {"": _CONVERGE, "--purge": _CONVERGE._replace(effect=DESTROYS, selectors=(*_CONVERGE.selectors, "excepted"))},
+        {
+            "": _CONVERGE,
+            "--purge": _CONVERGE._replace(
+                effect=DESTROYS, selectors=(*_CONVERGE.selectors, "excepted"), deletes_data=True
+            ),
+        },
         lambda given: "--purge" if given.purge else "",
     ),
     "verify": Command(
@@ -79,7 +85,10 @@ COMMANDS = {
         START,
         "delete everything of a topology, and check that nothing is left",
         ("down", "down -t production --dry-run"),
-        {"": Policy(DESTROYS, CLUSTER, WARNS), "--node": Policy(DESTROYS, CLUSTER, REFUSED_ON_EC2, ("node",))},
+        {
+            "": Policy(DESTROYS, CLUSTER, WARNS, deletes_data=True),
+            "--node": Policy(DESTROYS, CLUSTER, REFUSED_ON_EC2, ("node",)),
+        },
         lambda given: "" if given.node is None else "--node",
     ),
     "status": Command(INSPECT, "show what is running, and where", ("status", "status --runs"), {"": READ}),
@@ -267,7 +276,11 @@ COMMANDS = {
         OPERATE,
         "list and take snapshots of the store, and return to one",
         ("snapshot list", "snapshot take", "snapshot restore 20261122T023412Z --dry-run"),
-        {"list": READ, "take": CHANGE, "restore": Policy(DESTROYS, CLUSTER, WARNS, ("name",), harm=_TABLES)},
+        {
+            "list": READ,
+            "take": CHANGE,
+            "restore": Policy(DESTROYS, CLUSTER, WARNS, ("name",), harm=_TABLES, deletes_data=True),
+        },
     ),
     "secret": Command(
         OPERATE,
@@ -321,7 +334,7 @@ COMMANDS = {
         {
             "list": READ,
             "adopt": Policy(CHANGES, selectors=("volume",)),
-            "delete": Policy(DESTROYS, selectors=("volume",)),
+            "delete": Policy(DESTROYS, selectors=("volume",), deletes_data=True),
         },
     ),
     "export": Command(

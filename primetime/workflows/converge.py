@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -60,7 +61,11 @@ def converge(
     if not dry:
         require_quiet(provider, action, overrides)  # before any host is asked
     limit = selected(topology, selection or Selection())
-    with changing(provider, action, overrides, dry=dry, checks_show=False) as change, reporter.stage("converge"):
+    with (
+        changing(provider, action, overrides, dry=dry) as change,
+        nullcontext() if dry else change.applying(has_saved_plan=bool(plan)),
+        reporter.stage("converge"),
+    ):
         undeclared = provider.undeclared()
         changes.require_drained(topology, undeclared)
         report = run_deploy(

@@ -9,18 +9,24 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SHOW
 from primetime.core.paths import home
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.verdict import Verdict
+from primetime.inventory import guard_record
 from primetime.inventory.answering import using
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.inventory.protection import confirm_risk
 from primetime.inventory.warehouse_client import job
+from primetime.machines.providers import provider_for
+from primetime.rehearsal import show_names
 from primetime.shows import delete, erasure_records, retention
 from primetime.shows.delete import ShowData
+from primetime.storage.hbase import Hbase
 from primetime.storage.tables import erasures
 from primetime.topology import Topology, series
 from primetime.workflows import erasure
@@ -52,11 +58,16 @@ def delete_shows(
     with changing(topology, "show delete", dry=dry) as change, erasure.connected(inventory) as stores:
         survey = partial(delete.survey, *stores, reports=home() / "reports")
         with reporter.stage("look"):
-            old = retention.old(stores.hbase, topology, datetime.now(UTC)) if show is None else []
+            applied = guard_record.as_applied(topology)
+            if show is not None and retention.may_receive(applied, show, datetime.now(UTC)):
+                problem = f"{show} is declared in the last applied topology, so phones may still send its events"
+                raise UsageError(problem, hint=f"if {topology.given} is current, run {_apply_command(topology)} first")
+            old = _old_by_both(stores.hbase, topology, applied) if show is None else []
             shows = [survey(past.show) for past in old] if show is None else [survey(show)]
         announce(old, shows)
         if dry or not shows:  # a show without data goes on: backups may have some, or an earlier run was interrupted
             return Deletion(shows)
+        _confirm_if_accepted(inventory, applied, [data.show for data in shows])
         with reporter.stage("delete"):
             erasure_records.create_table(inventory)
             now_ms = time.time_ns() // 1_000_000
@@ -81,8 +92,35 @@ def require_old(topology: Topology, show: str) -> None:
         raise UsageError(f"{show} is not over until {broadcast.until:%Y-%m-%d %H:%M} UTC", hint="delete it afterwards")
     raise UsageError(
         f"{show} is declared in {topology.given}, so phones may still send its events",
-        hint=f"remove it from shows, run {topology.command('converge')}, then delete it",
+        hint=f"remove it from shows, run {_apply_command(topology)}, then delete it",
     )
+
+
+def _apply_command(topology: Topology) -> str:
+    return topology.command(provider_for(topology).applied_by)
+
+
+def _old_by_both(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:
+    """The shows that are old by the file, and by the cluster's record."""
+    now, hint = datetime.now(UTC), f"if {declared.given} is current, apply it with {_apply_command(declared)}"
+    old = retention.old(hbase, declared, now)
+    if not old or applied == declared:
+        return old
+    if not applied.keep_shows:
+        confirm_risk(declared, "the last applied topology has no keep_shows", hint, yes=True)
+    allowed = {past.show for past in retention.old(hbase, applied, now)}
+    if kept := [past.show for past in old if past.show not in allowed]:
+        notices.send(f"warning: the last applied topology keeps {', '.join(kept)}: {hint}")
+    return [past for past in old if past.show in allowed]
+
+
+def _confirm_if_accepted(inventory: Inventory, applied: Topology, shows: list[str]) -> None:
+    """Ask the collectors too: a converge may have missed some. They always accept past broadcasts and rehearsals."""
+    for show in shows:
+        is_always_accepted = series.broadcast_named(applied, show) or show == series.rehearsal_show(applied)
+        if not is_always_accepted and show_names.is_accepted(inventory, show):
+            hint = f"{_apply_command(applied)} makes it refuse them"
+            confirm_risk(inventory.topology, f"a collector still accepts events of {show}", hint, yes=True)
 
 
 def _is_gone(remaining: ShowData) -> Verdict:

@@ -19,11 +19,13 @@ from primetime.core.progress import SILENT, Reporter
 from primetime.core.waiting import load_factor, scale_by_load
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.inventory.protection import confirm_risk
 from primetime.inventory.providers import choose, provider_of
 from primetime.machines import doctor
 from primetime.machines.doctor import fallback, prerequisites
 from primetime.machines.local import expiry, hosts, ownership
 from primetime.machines.processes import nodes as process_nodes
+from primetime.machines.providers import provider_for
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.seeding import plant_seed, seed_events
@@ -34,7 +36,7 @@ from primetime.topology.abilities import Ability
 from primetime.topology.series import rehearsal_show
 from primetime.verify import VerifyReport, verify
 from primetime.workflows import demo_reset
-from primetime.workflows.changing import changing
+from primetime.workflows.changing import Change, changing, require_quiet
 from primetime.workflows.cluster import creating
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.rehearse import burst
@@ -51,6 +53,7 @@ class DemoOptions:
     seed: int | None = None
     lifetime_s: float | None = None
     take_over: bool = False
+    yes: bool = False
 
 
 @dataclass(frozen=True)
@@ -110,17 +113,23 @@ def topology_for(named: str, provider: str | None = None, groups: Sequence[str] 
     return (choose(topology, provider), "") if provider is not None or groups else fallback.choose(topology)
 
 
-def start(topology: Topology, options: DemoOptions, reporter: Reporter = SILENT) -> Demo:
+def start(
+    topology: Topology, options: DemoOptions, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES
+) -> Demo:
     """Start a demo, or bring a running one up to date. NotAsDeclared if a check of the hosts fails."""
     recipe = recipe_for(topology)
+    require_quiet(topology, "demo", overrides)  # before anything is installed
     recipe.install(topology, reporter)
+    provider_for(topology).require_own_name("demo", options.take_over)
     seed = seed_events.SEED if options.seed is None else options.seed
-    with (
-        changing(topology, "demo") as change,
-        creating(topology),
-        ownership.claimed(topology, "demo", options.take_over),
-    ):
-        demo = recipe.start(topology, seed, reporter)
+    with changing(topology, "demo", overrides, take_over=options.take_over) as change, creating(topology):
+        if options.lifetime_s:
+            change.require_unprotected("--expires")
+            _confirm_if_no_demo(change, "--expires deletes it", options)
+        with ownership.claimed(topology, "demo", options.take_over), change.applying():
+            demo = recipe.start(topology, seed, reporter)
+        if demo.converged:
+            change.record_commit()
         if demo.planted is not None:
             with reporter.stage("rehearse"):
                 plan = Plan(show=rehearsal_show(topology), updates=options.updates, seconds=5.0)
@@ -131,6 +140,13 @@ def start(topology: Topology, options: DemoOptions, reporter: Reporter = SILENT)
             expiry.end(topology.name)
         change.exit_code = demo.exit_code
     return demo
+
+
+def _confirm_if_no_demo(change: Change, harm: str, options: DemoOptions) -> None:
+    if change.record and not change.record.is_demo:
+        topology = change.provider.topology
+        problem = f"{topology.name} was not created by demo, and {harm}"
+        confirm_risk(topology, problem, "to refuse this, add protect_data: true to its topology", yes=options.yes)
 
 
 def _install_for_processes(topology: Topology, reporter: Reporter) -> None:
@@ -223,7 +239,11 @@ def reset(
     """Delete all data, end all faults, and seed again, by default with the last seed."""
     plan_reset(topology, options.take_over)
     seed = plant_seed.remembered(topology.name) if options.seed is None else options.seed
-    with changing(topology, "demo reset", overrides) as change, ThreadPoolExecutor(max_workers=1) as pool:
+    with (
+        changing(topology, "demo reset", overrides, take_over=options.take_over) as change,
+        ThreadPoolExecutor(max_workers=1) as pool,
+    ):
+        _confirm_if_no_demo(change, "a reset deletes all its events", options)
         seeded = pool.submit(Seeded.of, topology.seeded, seed, _suggestions(topology))
         inventory, result = recipe_for(topology).reset(topology, seeded, reporter)
         with reporter.stage("compare"):

@@ -52,6 +52,7 @@ class Policy(NamedTuple):
     announced_as: str = ""  # the subject of the message that the channels for changes get if it fails
     previews: bool = False  # without --yes, it is a dry run
     trace: Trace = Trace.LOG_AND_HISTORY
+    deletes_data: bool = False  # of the store or of a spool, so `protect_data` refuses it
 
 
 class Overrides(NamedTuple):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Reporter
 from primetime.inventory import maintenance
@@ -23,6 +25,7 @@ def roll(
         for name, window in maintenance.windows(topology).items():
             end = topology.command("maintain", name, "--end")
             raise NotAsDeclared(f"{name} {window}, so nothing was done", hint=f"wait, or run {end}")
-        rolled = roll_fixed.roll(topology, group or "", reporter.progress, resume=resume, back=back)
+        with nullcontext() if back else change.applying():
+            rolled = roll_fixed.roll(topology, group or "", reporter.progress, resume=resume, back=back)
         change.record_commit()
     return rolled

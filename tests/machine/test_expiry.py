@@ -42,7 +42,7 @@ def waits() -> list[int]:
             words = path.read_bytes().split(b"\0")
         except OSError:
             continue
-        if b"primetime.machines.local.expiry" in words and any(word.endswith(b"/t.yml") for word in words):
+        if b"primetime.machines.local.expiry" in words and any(word.startswith(f"{NAME},".encode()) for word in words):
             found.append(int(path.parent.name))
     return found
 

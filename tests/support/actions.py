@@ -1,15 +1,15 @@
 """A command line for every action that changes something or takes the lock, with the guards that it must have.
 
 This is written apart from the table of commands, so that a guard cannot be dropped unnoticed. `<...>` marks a selector.
-On air, an action `warns`, `refuses`, or refuses on `ec2` only.
+On air, an action `warns`, `refuses`, or refuses on `ec2` only. `protect_data` refuses those with `data`.
 """
 
 import re
 import shlex
 
 ACTIONS = {
-    "demo": ("demo", "lock"),
-    "demo reset": ("demo reset", "destroys lock warns"),
+    "demo": ("demo", "lock warns commit"),
+    "demo reset": ("demo reset", "destroys lock warns commit data"),
     "demo extend": ("demo extend <demo-1> --expires 1h", ""),
     "demo end": ("demo end <demo-1>", "destroys"),
     "up": ("up --yes [--plan <plan.json> --with <cache>]", "lock ec2 commit"),
@@ -17,10 +17,10 @@ ACTIONS = {
     "converge": ("converge --node <cache-1> --role <redis> [--plan <plan.json>]", "lock ec2 commit"),
     "converge --purge": (
         "converge --purge --limit <cache> --role <redis> --except <cache-2> [--plan <plan.json>]",
-        "destroys lock ec2 commit",
+        "destroys lock ec2 commit data",
     ),
     "verify": ("verify", "reads lock"),
-    "down": ("down --yes", "destroys lock warns"),
+    "down": ("down --yes", "destroys lock warns data"),
     "down --node": ("down --node <cache-2> --yes", "destroys lock ec2"),
     "ssh": ("ssh <cache-1>", "untraced"),
     "exec": ("exec --node <cache-1> --role <redis> -- true", "untraced"),
@@ -53,7 +53,7 @@ ACTIONS = {
     "restore": ("restore --from backups", "lock warns"),
     "restore --drill": ("restore --from backups --drill", ""),
     "snapshot take": ("snapshot take", ""),
-    "snapshot restore": ("snapshot restore <20261122T023412Z> --yes", "destroys lock warns"),
+    "snapshot restore": ("snapshot restore <20261122T023412Z> --yes", "destroys lock warns data"),
     "secret set": ("secret set <redis_shipper>", ""),
     "secret rotate": ("secret rotate <redis_shipper>", ""),
     "certificate set": ("certificate set chain.pem", ""),
@@ -63,7 +63,7 @@ ACTIONS = {
     "maintain": ("maintain <cache-1> --for 1h", "lock"),
     "patch": ("patch --node <cache-1> --role <redis> --yes", "lock refuses"),
     "spool adopt": ("spool adopt <vol-1>", ""),
-    "spool delete": ("spool delete <vol-1> --yes", "destroys"),
+    "spool delete": ("spool delete <vol-1> --yes", "destroys data"),
 }
 
 

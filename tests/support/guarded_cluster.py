@@ -25,9 +25,11 @@ from primetime.inventory import cluster_record, cluster_state, local_state
 from primetime.inventory.availability import probed
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.machines.local import ownership
 from primetime.machines.providers import provider_for
 from primetime.topology import load
 from primetime.workflows.changing import changing
+from primetime.workflows.policy import Overrides
 
 NAME = "test-guards"
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
@@ -110,6 +112,7 @@ class GuardedCluster:
             patch.setattr(implementation, check, lambda *_: None)
         patch.setattr(cluster_state, "_IMPLEMENTATIONS", {})
         patch.setattr(local_state, "state_folder", lambda _: folder)
+        patch.setattr(ownership, "_note", lambda _: folder / "made-from.json")
         patch.setattr(git_checkout, "head", lambda _: "")
         patch.setattr(git_checkout, "contains", lambda *_: False)
         for target, stand_in in _BEFORE_THE_GUARD.items():
@@ -129,6 +132,14 @@ class GuardedCluster:
     def lock(self, command):
         with file_lock.locked(self._lock, command):
             yield
+
+    def apply(self, action="up", **overrides):
+        """Record the topology as this action would."""
+        with (
+            changing(self.topology, action, Overrides(True, **overrides), checks_commit=False) as change,
+            change.applying(),
+        ):
+            pass
 
     def apply_another_commit(self):
         cluster_record.write(self.topology, "applied", json.dumps({"commit": "c" * 40, "by": "second", "at": "Monday"}))

@@ -56,11 +56,11 @@ class BucketState(ClusterState):
                 self._put(f"{ec2_names.HISTORY}/{entry.id}", history.encode([entry]))
                 on_stored(entry)  # the time may not suffice for all
         except LibcloudError as error:
-            if isinstance(error, AwsError) or self._has_bucket():
+            if isinstance(error, AwsError) or self.exists():
                 raise
 
     def read_history(self, last: int, known: Collection[str]) -> list[Entry]:
-        if not self._has_bucket():
+        if not self.exists():
             return []
         storage, prefix = self._aws.storage, f"{ec2_names.HISTORY}/"
         objects = storage.iterate_container_objects(Container(self._bucket, {}, storage), prefix)
@@ -112,7 +112,7 @@ class BucketState(ClusterState):
     def _bucket(self) -> str:
         return ec2_names.bucket(self.topology.name, self.topology.region, self._aws.account)
 
-    def _has_bucket(self) -> bool:
+    def exists(self) -> bool:
         try:
             self._aws.storage.ex_check_container(self._bucket, ec2_names.HISTORY)
         except NotFound:

@@ -11,6 +11,7 @@ from primetime.core.waiting import wait_while
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
+from primetime.inventory.protection import confirm_risk
 from primetime.machines.ec2 import golden_images, orphaned_spools, plan_text
 from primetime.machines.ec2.resources import dns_record
 from primetime.machines.ec2.resources.destroy import Remover
@@ -71,6 +72,9 @@ def remove(
     nodes = [_spec(services, topology, existing, name) for name in sorted(_nodes(leaving))]
     for node in nodes:
         _require_spare(topology, node, purge)
+        if "collector" in node.groups and not _runs(existing, node.name):
+            problem = f"{node.name} does not run, so its spool would be deleted without a drain"
+            confirm_risk(topology, problem, "declare it again, and start it with up", yes=True)
     others = [_spec(services, topology, existing, name) for name in sorted(_nodes(existing) - _nodes(leaving))]
     running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(existing, node.name)]
     for node in nodes:

@@ -1,6 +1,6 @@
 """Automatic removal of a topology's hosts: a background process waits until the given time, then runs `down`.
 
-    python -m primetime.machines.local.expiry TOPOLOGY AT
+    python -m primetime.machines.local.expiry IDENTITY AT
 
 `demo --expires` starts it. With systemd, a unit starts it again after a reboot.
 """
@@ -16,6 +16,8 @@ from pathlib import Path
 from primetime.core.files import write_text
 from primetime.core.paths import PROJECT_VARIABLE, REPO, cache, child_environment, home
 from primetime.core.unit_files import unit_word
+from primetime.inventory.cluster_identity import ClusterIdentity
+from primetime.inventory.providers import remembered
 from primetime.machines.background import BackgroundProcess, has_systemd, is_dismissed
 from primetime.topology import Topology
 
@@ -39,7 +41,7 @@ def expires_at(name: str) -> float | None:
 
 def schedule(topology: Topology, at_s: float) -> None:
     """Schedule the removal of the hosts (epoch seconds). Replaces an earlier schedule."""
-    words = [str(Path(topology.file).absolute()), str(at_s)]
+    words = [ClusterIdentity.of(topology).encode(), str(at_s)]
     waiting(topology.name).begin(MODULE, words)
     if has_systemd():
         _start_at_boot(topology.name, words)
@@ -87,14 +89,20 @@ def wait(name: str, at_s: float) -> bool:
     return False
 
 
-def main(argv: list[str]) -> None:
-    from primetime.topology import load
+def _identity_of_old_unit(at_s: str) -> ClusterIdentity:
+    """Units of 0.4.0 and before pass a file, which may have changed. The unit's own name has that of the cluster."""
+    for unit in UNITS.glob("primetime-expires-*.service"):
+        name = unit.stem.removeprefix("primetime-expires-")
+        if at_s in unit.read_text() and (provider := remembered(name)):
+            return ClusterIdentity(name, provider, "")
+    sys.exit("the demo no longer exists")
 
-    named, at_s = argv[0], float(argv[1])
-    name = load(named).name
+
+def main(argv: list[str]) -> None:
+    identity = _identity_of_old_unit(argv[1]) if argv[0].startswith("/") else ClusterIdentity.decode(argv[0])
     signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    if wait(name, at_s):
-        command = [sys.executable, "-P", "-m", "primetime", "down", "-t", named, "--yes"]
+    if wait(identity.name, float(argv[1])):
+        command = [sys.executable, "-P", "-m", "primetime.workflows.demo_expiry", identity.encode()]
         for _ in range(TRIES):
             if subprocess.run(command, cwd=REPO).returncode != 1:
                 break

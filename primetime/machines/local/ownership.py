@@ -13,6 +13,7 @@ from pathlib import Path
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import STATE, process_folder
+from primetime.core.refusals import OtherCluster
 from primetime.core.version import VERSION, is_newer
 from primetime.inventory.providers import remembered, state_folder
 from primetime.machines.local import extra_collector
@@ -29,12 +30,28 @@ def require(topology: Topology, verb: str, take_over: bool) -> None:
             f"the hosts of {topology.name} were created by primetime {noted['version']}, and this is {VERSION}",
             hint="update primetime",
         )
-    made_from = str(noted.get("file", ""))
-    if take_over or not topology.file or not Path(made_from).is_file() or _is_same(topology, made_from):
-        return
-    raise PrimetimeError(
-        f"{topology.file}: the hosts of {topology.name} were created from {made_from}, which has the same name",
-        hint=f"give one of the files another name, or let {verb} use the existing hosts with --take-over",
+    if not take_over and (other := conflict(topology, f"let {verb} use the existing hosts with --take-over")):
+        raise other
+
+
+def owner_file(topology: Topology) -> str:
+    """The file that created the local cluster of this name; empty if it is unknown, or no longer exists."""
+    try:
+        file = str((files.read_json(_note(topology)) or {}).get("file", ""))
+        return file if Path(file).is_file() else ""
+    except PermissionError:  # hosts of root, which this user cannot change either
+        return ""
+
+
+def conflict(topology: Topology, way_out: str = "") -> OtherCluster | None:
+    """The error if another file that still exists has created the topology's local cluster."""
+    owner = owner_file(topology) if topology.file else ""
+    if not owner or is_generated(topology) or (Path(topology.file).exists() and Path(topology.file).samefile(owner)):
+        return None
+    way_out = way_out or f"make this one their file with {topology.command('up', '--take-over')}"
+    return OtherCluster(
+        f"{topology.file}: the hosts of {topology.name} were created from {owner}, which has the same name",
+        hint=f"give one of the files another name, or {way_out}",
     )
 
 
@@ -45,7 +62,7 @@ def claimed(topology: Topology, verb: str, take_over: bool) -> Iterator[None]:
     try:
         yield
     finally:  # also after a partial run
-        if state_folder(topology).is_dir() and not _is_ours(topology):
+        if state_folder(topology).is_dir() and not is_generated(topology):
             files.write_json(_note(topology), {"file": topology.file, "version": VERSION})
 
 
@@ -65,11 +82,7 @@ def _note(topology: Topology) -> Path:
     return state_folder(topology) / _NOTE
 
 
-def _is_same(topology: Topology, noted: str) -> bool:
-    return _is_ours(topology) or Path(topology.file).samefile(noted)
-
-
-def _is_ours(topology: Topology) -> bool:
+def is_generated(topology: Topology) -> bool:
     """Whether primetime generated this file from the user's: for an additional collector, or for Vagrant."""
     file = Path(topology.file)
     return file == extra_collector.path(topology.name) or state_folder(topology) in file.parents

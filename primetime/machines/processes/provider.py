@@ -9,6 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Reporter
 from primetime.drivers.processes.driver import ProcessDriver
+from primetime.inventory.providers import remembered
 from primetime.machines import doctor
 from primetime.machines.driver_provider import ThisMachineProvider
 from primetime.machines.local import expiry, ownership
@@ -25,10 +26,12 @@ from primetime.machines.provider import (
     UpOptions,
 )
 from primetime.topology import optional_groups
-from primetime.topology.processes import LIMITS
+from primetime.topology.processes import LIMITS, PROVIDER
 
 
 class ProcessesProvider(ThisMachineProvider):
+    applied_by = "up"
+
     @property
     def _driver(self) -> ProcessDriver:
         return ProcessDriver(self.topology.name)
@@ -36,6 +39,14 @@ class ProcessesProvider(ThisMachineProvider):
     def plan(self, options: PlanOptions) -> Plan:
         steps = process_nodes.plan(self.topology)
         return Plan(steps=steps, undeclared=self.undeclared(), lines=[*(steps or ["no changes"]), *self._warnings()])
+
+    def require_own_name(self, verb: str, take_over: bool) -> None:
+        """The file of hosts with this name would lead to the processes from now on."""
+        super().require_own_name(verb, take_over)
+        if (other := remembered(self.topology.name)) not in ("", PROVIDER):
+            raise UsageError(
+                f"{self.topology.name} already runs in {other}, not {PROVIDER}", hint="choose another name"
+            )
 
     def check_up(self, options: UpOptions) -> None:
         for option in ("plan", "bake", "plain"):

@@ -121,7 +121,7 @@ def drill_topology() -> dict[str, str]:
     text, file = _local(name), Path(default.file).resolve()
     if default.provider == "nspawn" and file.parent == (project() / "inventories").resolve():
         declared = local_copy.read(file, ()).data
-        removed = "".join(f"{key}: null\n" for key in local_copy.LEFT_OUT_KEYS if key in declared)
+        removed = "".join(f"{key}: null\n" for key in (*local_copy.LEFT_OUT_KEYS, "protect_data") if key in declared)
         text = f"extends: {file.stem}\nname: {name}\n{removed}"
     return {f"inventories/{name}.yml": f"# `ci/run drill` creates these hosts, and deletes them.\n{text}"}
 

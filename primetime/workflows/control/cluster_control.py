@@ -14,6 +14,7 @@ from primetime.core import http_client, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
+from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
@@ -23,10 +24,10 @@ from primetime.machines.maintenance import drain
 from primetime.machines.providers import provider_for
 from primetime.rehearsal.record import runs
 from primetime.rolespec.settings import value
-from primetime.topology import load, read_file
+from primetime.topology import Topology, load, read_file
 from primetime.topology.series import rehearsal_show
 from primetime.workflows import rehearse
-from primetime.workflows.changing import changing
+from primetime.workflows.changing import changing, check_fault
 from primetime.workflows.control import node_details
 from primetime.workflows.control.collector_metrics import read_state
 from primetime.workflows.control.own_commands import OwnCommands
@@ -56,7 +57,8 @@ class ClusterControl:
         self.local = self._driver is not None
         self.cannot_break, self.no_small_disk, self.no_hosts = obstacles.faults, obstacles.full_disk, obstacles.converge
         self._show = rehearsal_show(inventory.topology)  # of the last burst
-        self._commands = OwnCommands()
+        self.identity = ClusterIdentity.of(inventory.topology)
+        self._commands = OwnCommands(self.identity)
 
     def nodes(self, group: str) -> list[str]:
         return [node.name for node in self.inventory.topology.in_group(group)]
@@ -102,9 +104,14 @@ class ClusterControl:
         argument = self._declared.topology.argument
         report = self._command(["demo", "reset"], say, argument)
         self._compared({})
-        self._declared = live(read_file(argument))
+        self._declared = live(self._read_again())
         self._stand_on(self._declared, "")
         return report
+
+    def _read_again(self) -> Topology:
+        """The file as it is now, since `demo` may have applied edits. OtherCluster if it leads elsewhere."""
+        self.identity.require(topology := read_file(self._declared.topology.argument))
+        return topology
 
     def stay(self, more_s: float) -> None:
         """Postpone the deletion of the hosts. Raises PrimetimeError if none is scheduled."""
@@ -113,10 +120,17 @@ class ClusterControl:
         if at_s is None:
             command = topology.command("demo", "--expires", "2h")
             raise PrimetimeError(f"{topology.name} has no expiry", hint=f"set one with {command}")
+        self.identity.require(topology)
         expiry.schedule(topology, at_s + more_s)
+
+    def check_fault(self) -> None:
+        """Raise a Refusal during a protected show, or if another cluster has taken the name."""
+        self.identity.require(self._declared.topology)
+        check_fault(self._declared.topology)
 
     def kill(self, node: str) -> None:
         """Kill a host with SIGKILL."""
+        self.check_fault()
         self._the_driver().ex_kill(self._node(node))
 
     def start(self, node: str) -> None:
@@ -124,6 +138,7 @@ class ClusterControl:
         self._the_driver().start_node(self._node(node))
 
     def unplug(self, node: str) -> None:
+        self.check_fault()
         self._the_driver().ex_link_down(self._node(node))
 
     def plug(self, node: str) -> None:
@@ -138,7 +153,7 @@ class ClusterControl:
 
         Raises NotAsDeclared if a check fails. The caller must remove the collector again, even after an error.
         """
-        node, argument = self.further(), str(extra_collector.write(self._declared.topology))
+        node, argument = self.further(), str(extra_collector.write(self._read_again()))
         seconds = dict[str, float]()
         began = time.monotonic()
         self._command(["up", "--yes"], say, argument)
@@ -162,7 +177,8 @@ class ClusterControl:
         """
         began = drained = time.monotonic()
         if host := self._find_node(node):
-            with changing(self._declared.topology, "down --node", Overrides(during_show=True)):
+            self.identity.require(self._declared.topology)
+            with changing(self._declared.topology, "down --node", Overrides(during_show=True), take_over=True):
                 self._the_driver().start_node(host)
                 self._the_driver().ex_link_up(host)
                 self._the_driver().ex_wait_for_ssh([host])
@@ -193,6 +209,7 @@ class ClusterControl:
 
     def fill(self, node: str) -> Callable[[], None]:
         """Move a collector's spool to a separate small disk. Returns the function that fills it."""
+        self.check_fault()
         disk = self._disk(node)
         disk.attach()
         return disk.fill

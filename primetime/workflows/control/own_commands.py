@@ -14,12 +14,15 @@ from primetime.core.console import PROGRESS_FORMAT
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.core.subprocesses import dies_with_parent
+from primetime.inventory.cluster_identity import ClusterIdentity
+from primetime.topology.handover import EXPECTED_CLUSTER
 
 
 class OwnCommands:
-    """Running commands. They end with this process."""
+    """Running commands. They end with this process. With a `cluster`, they refuse to work on any other."""
 
-    def __init__(self) -> None:
+    def __init__(self, cluster: ClusterIdentity | None = None) -> None:
+        self._expected = {EXPECTED_CLUSTER: cluster.encode()} if cluster else {}
         self._children: set[subprocess.Popen[str]] = set()
         self._ended = threading.Event()
 
@@ -47,7 +50,7 @@ class OwnCommands:
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-            env={**child_environment(), PROGRESS_FORMAT: "json"},
+            env={**child_environment(), **self._expected, PROGRESS_FORMAT: "json"},
             start_new_session=True,  # the live page itself handles Ctrl-C
         )
         self._children.add(child)

@@ -56,12 +56,14 @@ class ProcessCluster:
         return ProcessNode(self.home / "processes" / NAME / "nodes" / name)
 
     def pids(self) -> list[int]:
-        """Return the processes that work in the cluster's folder or name its file, without asking the product."""
+        """Return its timer and the processes that work in its folder or name its file, without asking the product."""
         pids = []
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
                 names_file = bytes(self.file) in (process / "cmdline").read_bytes()
-                if names_file or str(self.home) in str((process / "cwd").readlink()):
+                is_timer = f"{NAME},processes,".encode() in (process / "cmdline").read_bytes()
+                is_timer = is_timer and bytes(self.home) in (process / "environ").read_bytes()
+                if names_file or is_timer or str(self.home) in str((process / "cwd").readlink()):
                     pids.append(int(process.name))
         return pids
 

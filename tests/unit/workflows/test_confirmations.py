@@ -71,7 +71,7 @@ def test_hosts_of_another_file_are_not_deleted(cluster_on, tmp_path, monkeypatch
     note.write_text(json.dumps({"file": __file__}))
     monkeypatch.setattr(ownership, "_note", lambda _: note)
     monkeypatch.setattr("primetime.machines.doctor.prerequisites.require_root", lambda _: None)
-    assert "which has the same name" in cluster.run(["down"])
+    assert cluster.run(["down"]) == "other_cluster" and "which has the same name" in cluster.stderr
     assert cluster.run(["down", "--take-over"]) == ADMITTED
 
 

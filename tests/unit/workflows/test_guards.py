@@ -1,5 +1,6 @@
 """Walks the table of commands: every action, on each provider, against each guard."""
 
+import json
 from contextlib import nullcontext, suppress
 
 import pytest
@@ -118,6 +119,38 @@ def test_a_recount_warns_on_air_that_it_pauses_the_counts(cluster, monkeypatch, 
     cluster.declare(on_air=on_air, protect_shows=True)
     assert cluster.run(["ledger", "reconcile", *options]) == ADMITTED
     assert ("live counts stand still" in cluster.stderr) == on_air
+
+
+@everywhere
+def test_a_file_that_lacks_the_recorded_show_is_refused_too(cluster):
+    cluster.declare(on_air=True, protect_shows=True)
+    cluster.apply()
+    cluster.declare()
+    assert not_admitted(cluster) == having(cluster, "warns ec2 refuses", "on_air")
+
+
+@everywhere
+def test_protected_data_stays_until_a_topology_without_the_key_is_applied(cluster):
+    refused = having(cluster, "data", "data_protected")
+    cluster.declare(protect_data=True)
+    assert {action: attempt(cluster, action) for action in refused} == refused
+    cluster.apply()
+    cluster.declare()
+    assert not_admitted(cluster) == refused
+    assert (
+        cluster.run(["down", "--yes", "--purge", "--take-over", "--during-show", "--leave-spools"]) == "data_protected"
+    )
+    cluster.apply()
+    assert {attempt(cluster, action) for action in refused} == {ADMITTED}
+
+
+def test_a_second_file_of_the_same_name_destroys_nothing(cluster):
+    cluster.file.with_name("made-from.json").write_text(json.dumps({"file": __file__}))
+    creating = dict.fromkeys(("up", "up --prepare", "demo"), "other_cluster")
+    assert not_admitted(cluster) == having(cluster, "destroys", "other_cluster") | creating
+    assert cluster.run(["converge"]) == ADMITTED and "which has the same name" in cluster.stderr
+    cluster.declare(protect_data=True)
+    assert cluster.run(["converge"]) == "data_protected"
 
 
 @pytest.mark.parametrize("cluster", ["ec2"], indirect=True)

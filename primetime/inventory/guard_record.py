@@ -1,0 +1,127 @@
+"""The part of the last applied topology that guards need. The cluster keeps it, because a file may be outdated."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from dataclasses import asdict, dataclass, fields, replace
+from datetime import datetime
+from typing import Any, TypeVar
+
+from primetime.core import identity, notices
+from primetime.core.errors import PrimetimeError
+from primetime.inventory.cluster_state import ClusterState, state_of
+from primetime.topology import Topology
+from primetime.topology.shows import Show
+
+T = TypeVar("T", "GuardRecord", Show)
+
+NAME, FORMAT = "guards", 1
+_BACKUP_SETTINGS = ("backup_to", "backup_keep", "backup_keep_days")
+
+
+class DamagedRecord(PrimetimeError):
+    """The record is not valid. Applying the topology replaces it."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class GuardRecord:
+    """See docs/formats/records.md. The first three fields never change."""
+
+    id: str
+    created_by: str
+    is_demo: bool
+    shows: tuple[str, ...]
+    timed: tuple[Show, ...]
+    keep_shows: int
+    backup: Mapping[str, Any]
+    has_operators: bool
+    protect_shows: bool
+    protect_data: bool
+
+    @classmethod
+    def declared_by(cls, topology: Topology, earlier: GuardRecord | None = None, is_demo: bool = False) -> GuardRecord:
+        """The record after applying a topology. `is_demo` counts only for a cluster's first record."""
+        return cls(
+            id=earlier.id if earlier else os.urandom(8).hex(),
+            created_by=earlier.created_by if earlier else identity.operator(),
+            is_demo=earlier.is_demo if earlier else is_demo,
+            shows=tuple(topology.shows),
+            timed=tuple(topology.timed),
+            keep_shows=topology.keep_shows,
+            backup={key: topology.settings[key] for key in _BACKUP_SETTINGS if key in topology.settings},
+            has_operators=bool(topology.operators),
+            protect_shows=topology.protect_shows,
+            protect_data=topology.protect_data,
+        )
+
+    def tightened_by(self, topology: Topology) -> GuardRecord:
+        """This record with a topology's further shows and protections. Its retention never becomes shorter."""
+        return replace(
+            self,
+            shows=tuple(dict.fromkeys((*self.shows, *topology.shows))),
+            timed=tuple(dict.fromkeys((*self.timed, *topology.timed))),
+            keep_shows=self.keep_shows and max(self.keep_shows, topology.keep_shows),
+            has_operators=self.has_operators or bool(topology.operators),
+            protect_shows=self.protect_shows or topology.protect_shows,
+            protect_data=self.protect_data or topology.protect_data,
+        )
+
+    def imposed_on(self, topology: Topology) -> Topology:
+        """The topology with the recorded values instead of its own. It is for guards, and must not be applied."""
+        settings = {key: value for key, value in topology.settings.items() if key not in _BACKUP_SETTINGS}
+        return replace(
+            topology,
+            shows=self.shows,
+            timed=self.timed,
+            keep_shows=self.keep_shows,
+            settings={**settings, **self.backup},
+            protect_shows=self.protect_shows,
+            protect_data=self.protect_data,
+        )
+
+
+def read(topology: Topology, state: ClusterState | None = None) -> GuardRecord | None:
+    """The cluster's record; None without a cluster, or before its first record. PrimetimeError if it is unreadable."""
+    try:
+        text = (state or state_of(topology)).read_if_any(NAME)
+    except Exception as error:  # also libcloud's
+        raise PrimetimeError(f"the guard record of {topology.name} cannot be read: {error}") from error
+    try:
+        return _decode(json.loads(text), topology.name) if text else None
+    except (ValueError, TypeError, KeyError):
+        hint = f"replace it with {topology.command('up', '--yes')}"
+        raise DamagedRecord(f"the guard record of {topology.name} is damaged", hint) from None
+
+
+def write(state: ClusterState, record: GuardRecord) -> None:
+    """Store the record with a cluster that exists."""
+    state.write(NAME, json.dumps({"format": FORMAT, **asdict(record)}, default=datetime.isoformat))
+
+
+def as_applied(topology: Topology) -> Topology:
+    """The topology with the recorded values, if there are any. PrimetimeError if the record is unreadable."""
+    record = read(topology)
+    return record.imposed_on(topology) if record else topology
+
+
+def strictest(topology: Topology) -> Topology:
+    """The topology with the shows and protections of both file and record. An unreadable record is only a warning."""
+    try:
+        record = read(topology)
+    except PrimetimeError as error:
+        notices.send(f"warning: {error}")
+        return topology
+    return record.tightened_by(topology).imposed_on(topology) if record else topology
+
+
+def _decode(data: dict[str, Any], name: str) -> GuardRecord:
+    if data["format"] > FORMAT:
+        raise PrimetimeError(f"a newer primetime wrote the guard record of {name}", hint="update primetime")
+    timed = (_from_known_keys(Show, show | {"start": datetime.fromisoformat(show["start"])}) for show in data["timed"])
+    return _from_known_keys(GuardRecord, data | {"shows": tuple(data["shows"]), "timed": tuple(timed)})
+
+
+def _from_known_keys(cls: type[T], data: dict[str, Any]) -> T:
+    return cls(**{field.name: data[field.name] for field in fields(cls) if field.name in data})

@@ -1,0 +1,228 @@
+"""The cluster's record decides, whatever has happened to the topology file."""
+
+import json
+from contextlib import suppress
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from primetime import cli
+from primetime.backup.pruning import Retention
+from primetime.core import notices, paths
+from primetime.core.console import Console
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.refusals import DataProtected, OtherCluster, ShowOnAir
+from primetime.inventory import cluster_record, guard_record
+from primetime.inventory.cluster_identity import ClusterIdentity
+from primetime.inventory.model import Inventory
+from primetime.machines.local import expiry
+from primetime.shows import retention
+from primetime.topology.handover import EXPECTED_CLUSTER
+from primetime.workflows import backup, delete_shows, demo_expiry
+from primetime.workflows.changing import changing
+from primetime.workflows.cluster_lookup import find_by_identity, find_by_name
+from primetime.workflows.control.cluster_control import ClusterControl
+from tests.support.guarded_cluster import ADMITTED, NAME, Admitted, GuardedCluster, admit
+
+
+@pytest.fixture
+def cluster(request, tmp_path, monkeypatch, capsys, no_local_hosts):
+    yield GuardedCluster(getattr(request, "param", "nspawn"), tmp_path, monkeypatch, capsys)
+    notices.listen(lambda _: None)
+
+
+as_processes = pytest.mark.parametrize("cluster", ["processes"], indirect=True)
+
+
+def created_from(cluster, file):
+    cluster.file.with_name("made-from.json").write_text(json.dumps({"file": str(file)}))
+
+
+def test_the_record_keeps_its_identity_and_follows_the_topology(cluster):
+    assert guard_record.read(cluster.topology) is None
+    cluster.apply("demo")
+    first = guard_record.read(cluster.topology)
+    cluster.declare(on_air=True, keep_shows=3)
+    cluster.apply()
+    expected = replace(first, shows=("earlier", "quiz"), timed=cluster.topology.timed, keep_shows=3)
+    assert first.is_demo and guard_record.read(cluster.topology) == expected
+
+
+@pytest.mark.parametrize("has_saved_plan", [False, True])
+def test_a_failed_command_loosens_nothing_but_protect_data(cluster, has_saved_plan):
+    cluster.declare(keep_shows=20, protect_data=True, protect_shows=True)
+    cluster.apply()
+    before = guard_record.read(cluster.topology)
+    cluster.declare(keep_shows=1, shows=["film"])
+    with suppress(NotAsDeclared), changing(cluster.topology, "up") as up, up.applying(has_saved_plan=has_saved_plan):
+        raise NotAsDeclared("all hosts are down")
+    assert guard_record.read(cluster.topology) == replace(before, shows=("quiz", "film"), protect_data=has_saved_plan)
+
+
+def test_protection_that_was_not_stored_is_an_error(cluster):
+    cluster.file.with_name("records").touch()
+    cluster.apply()
+    cluster.declare(protect_data=True)
+    with pytest.raises(PrimetimeError, match="was not updated"):
+        cluster.apply()
+
+
+def test_neither_an_old_checkout_nor_a_second_file_loosens_the_record(cluster):
+    cluster.declare(keep_shows=20)
+    cluster.apply()
+    cluster.declare(keep_shows=1)
+    cluster.apply_another_commit()
+    cluster.apply()
+    for owner in (__file__, cluster.file):
+        assert guard_record.read(cluster.topology).keep_shows == 20
+        created_from(cluster, owner)
+        cluster.apply(allow_behind=True)
+    assert guard_record.read(cluster.topology).keep_shows == 1
+    assert cluster.run(["down"]) == ADMITTED and "its topology may be outdated" in cluster.stderr
+
+
+@pytest.mark.parametrize(("text", "is_replaced"), [("{", True), ("[]", True), ('{"format": 2}', False)])
+def test_an_unreadable_record_is_not_taken_for_none(cluster, text, is_replaced):
+    cluster_record.write(cluster.topology, "guards", text)
+    assert "guard record" in cluster.run(["down"])
+    assert backup._retention(cluster.topology, "/backups", 1, 0).count > 1e9
+    cluster.apply()
+    assert (cluster.run(["down"]) == ADMITTED) == is_replaced
+
+
+@pytest.mark.parametrize("line", ["demo --expires 1h", "down --node cache-2 --purge", "spool delete vol-1 --yes"])
+def test_options_that_delete_are_refused_too(cluster, monkeypatch, line):
+    for module in ("demo", "cluster"):
+        monkeypatch.setattr(f"primetime.workflows.{module}.changing", changing)
+    cluster.declare(protect_data=True)
+    cluster.apply("demo")
+    cluster.declare()
+    assert cluster.run(line.split()) == "data_protected"
+
+
+@pytest.mark.parametrize("line", ["demo reset", "demo --expires 1h"])
+def test_a_cluster_that_is_no_demo_needs_a_confirmation(cluster, monkeypatch, line):
+    for name, stand_in in {"changing": changing, "_start_hosts": admit, "_reset_hosts": admit}.items():
+        monkeypatch.setattr(f"primetime.workflows.demo.{name}", stand_in)
+    cluster.apply()
+    assert cluster.run(line.split()) == ADMITTED and "was not created by demo" in cluster.stderr
+    monkeypatch.setattr(Console, "can_ask", lambda _: True)
+    monkeypatch.setattr(Console, "ask", lambda *_: "")
+    assert [cluster.run(f"{line} {yes}".split()) for yes in ("", "--yes")] == ["not_confirmed", ADMITTED]
+    cluster_record.write(cluster.topology, "guards", "")
+    cluster.apply("demo")
+    assert cluster.run(line.split()) == ADMITTED
+
+
+@pytest.mark.parametrize("variable", ["PRIMETIME_TOPOLOGY", "PRIMETIME_PROJECT", "PRIMETIME_HOME"])
+def test_an_empty_variable_does_not_choose_what_to_destroy(cluster, monkeypatch, capsys, variable):
+    monkeypatch.setenv("HOME", str(cluster.file.parent))
+    monkeypatch.setenv(variable, "")
+    monkeypatch.setattr(cli, "default_topology", lambda: str(cluster.file))
+    assert cli._run(["down", "--yes"], Console()) == 2
+    with pytest.raises(Admitted):
+        cli._run(["up"], Console())
+    assert capsys.readouterr().err.count(f"{variable} is set but empty") == 2
+    assert (cluster.run(["down"]) == ADMITTED) == (variable == "PRIMETIME_TOPOLOGY")  # with -t
+
+
+@as_processes
+def test_down_by_name_goes_by_the_recorded_file_and_then_by_the_record(cluster):
+    paths.process_folder(NAME).mkdir(parents=True)
+    created_from(cluster, cluster.file)
+    cluster.declare(on_air=True, protect_shows=True)
+    assert cluster.run(["down", "-t", NAME]) == "on_air"
+    cluster.apply()
+    cluster.file.write_text(cluster.file.read_text() + "setings: {}\n")
+    with pytest.raises(UsageError, match="setings"):
+        find_by_name(NAME)
+    cluster.file.unlink()
+    assert cluster.run(["down", "-t", NAME]) == "on_air"
+    assert cluster.run(["down", "-t", NAME, "--during-show"]) == ADMITTED
+
+
+@as_processes
+def test_processes_cannot_take_the_name_of_hosts(cluster, monkeypatch):
+    monkeypatch.setattr("primetime.machines.processes.provider.remembered", lambda _: "nspawn")
+    assert {cluster.run([verb]) for verb in ("up", "demo")} == {f"{NAME} already runs in nspawn, not processes"}
+
+
+@as_processes
+def test_a_timer_deletes_only_its_own_unprotected_cluster(cluster):
+    created_from(cluster, cluster.file)
+    cluster.apply("demo")
+    identity = ClusterIdentity.of(cluster.topology)
+    for provider, keys in (("ec2", {}), ("processes", {"name": "other"})):
+        cluster.provider = provider
+        cluster.declare(**keys)
+        assert ClusterIdentity.of(find_by_identity(identity)) == identity
+    with pytest.raises(Admitted):
+        demo_expiry.expire(identity)
+    assert demo_expiry.expire(identity._replace(id="earlier")) == demo_expiry.GIVE_UP
+    cluster.declare(protect_data=True)
+    assert demo_expiry.expire(identity) == demo_expiry.GIVE_UP
+
+
+def test_a_boot_unit_of_an_earlier_version_finds_its_cluster_without_its_file(cluster, monkeypatch, tmp_path):
+    monkeypatch.setattr(expiry, "UNITS", tmp_path)
+    for name, at_s in (("first", "1700000001.5"), ("second", "1700000002.5")):
+        paths.process_folder(name).mkdir(parents=True)
+        expiry._start_at_boot(name, ["/gone.yml", at_s])
+    waited = []
+    monkeypatch.setattr(expiry, "wait", lambda *arguments: waited.append(arguments))
+    monkeypatch.setattr(expiry.signal, "signal", lambda *_: None)
+    expiry.main(["/gone.yml", "1700000002.5"])
+    assert waited == [("second", 1700000002.5)]
+
+
+@as_processes
+def test_the_live_page_keeps_to_its_cluster_and_spares_a_protected_show(cluster, monkeypatch):
+    cluster.apply("demo")
+    control = ClusterControl(Inventory(cluster.topology, {}, "", ()))
+    for name, outcome in ((NAME, ADMITTED), ("other", "other_cluster")):
+        cluster.declare(name=name)
+        monkeypatch.setenv(EXPECTED_CLUSTER, control._commands._expected[EXPECTED_CLUSTER])
+        assert cluster.run(["demo", "reset"]) == outcome
+    cluster.declare(on_air=True, protect_shows=True)
+    cluster.apply()
+    for fault in (control.kill, control.unplug, control.fill):
+        with pytest.raises(ShowOnAir):
+            fault("cache-1")
+    cluster_record.write(cluster.topology, "guards", "")
+    with pytest.raises(OtherCluster):
+        control.kill("cache-1")
+
+
+@pytest.mark.parametrize(
+    ("recorded", "old"),
+    [({"keep_shows": 1}, "bcd"), ({"keep_shows": 3}, "d"), ({"keep_shows": 1, "shows": ["c"]}, "bd")],
+)
+def test_a_show_is_old_only_by_both_file_and_record(cluster, monkeypatch, recorded, old):
+    monkeypatch.setattr(retention, "received", lambda _: [retention.Past(show, 5, -ord(show)) for show in "abcd"])
+    monkeypatch.setattr(retention, "is_stored", lambda *_: True)
+    cluster.declare(protect_data=True, **recorded)
+    cluster.apply()
+    cluster.declare(keep_shows=1)
+    applied = guard_record.as_applied(cluster.topology)
+    assert [past.show for past in delete_shows._old_by_both(None, cluster.topology, applied)] == list(old)
+    with pytest.raises(DataProtected, match="no keep_shows"):
+        delete_shows._old_by_both(None, cluster.topology, replace(applied, keep_shows=0))
+
+
+def test_a_protected_cluster_keeps_a_show_that_one_collector_accepts(cluster, monkeypatch):
+    answers = {"film": ["400 not declared", ""], "news": ["400 not declared"]}
+    monkeypatch.setattr("primetime.rehearsal.show_names._refusals", lambda _, show: answers[show])
+    cluster.declare(protect_data=True, groups={"edge": {"roles": ["collector"], "count": 2, "memory_mb": 256}})
+    with pytest.raises(DataProtected, match="events of film"):
+        delete_shows._confirm_if_accepted(
+            SimpleNamespace(topology=cluster.topology), cluster.topology, ["news", "film"]
+        )
+
+
+def test_backups_expire_by_the_longer_retention(cluster):
+    plain, place = cluster.topology, "s3://bucket/tv"
+    cluster.topology = replace(plain, settings={"backup_to": place, "backup_keep": 90, "backup_keep_days": 400})
+    cluster.apply()
+    assert backup._retention(plain, f"{place}/", None, None) == Retention(90, 400)
+    assert backup._retention(plain, place, 2, None) == Retention(2, 0)
