@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from primetime.core.console import Console
+from primetime.core.paths import home
 from primetime.topology import Topology, as_running, load, name_in, path_of, series
 from primetime.topology.handover import pinned
 from primetime.topology.secrets import topology as secrets
@@ -26,11 +27,12 @@ class Recorder:
         self._arguments, self._words = arguments, words
         self._loaded = loaded  # gets the topology when the command reads it
         self._entry = PendingEntry(path_of(arguments.topology))
+        self._had_home = home().is_dir()
 
     def end(self, exit_code: int, console: Console) -> None:
         """Record the command, unless it was rejected before it began to work."""
         has_worked = console.log.exists if console.log else exit_code != 2
-        if not has_worked:
+        if not has_worked or (self._had_home and not home().is_dir()):  # `down` deletes that of a test cluster
             return
         try:
             with suppress(KeyboardInterrupt):
