@@ -1,29 +1,106 @@
-"""testinfra's connection to the hosts of a topology, for tests that plain pytest runs."""
+"""testinfra's connection to the hosts of a topology, for all tests that pytest runs."""
 
 from __future__ import annotations
 
+import atexit
 import shlex
+import shutil
 import subprocess
-from functools import cache
-from typing import Any
+import tempfile
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import cache, cached_property
+from pathlib import Path
+from typing import IO, Any
 from urllib.parse import unquote
 
 import pytest
 from testinfra.backend.base import BaseBackend, CommandResult
 
+from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.project_file import default_topology
+from primetime.core.waiting import scale_by_load
+from primetime.inventory import maintenance
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.selection import ALL, Selection
-from primetime.topology import load
+from primetime.topology import Topology, load
+from primetime.verify.live_node import LiveNode, live_node, observe_network
+from primetime.verify.port_matrix import Network
 
 SSH_FAILED = 255
+KILL_S = 3
+_PID = "primetime-pid:"
+_KILL_TREE = 'end() { set -- "$1" $(cat /proc/"$1"/task/*/children); kill "$1"; shift; for p; do end "$p"; done; }; end'
+
+
+class Cluster:
+    """The hosts of a topology, read at first use unless `verify` supplies them. `check` has no topology."""
+
+    def __init__(self, topology: Topology | None, nodes: Sequence[LiveNode] = (), network: Network | None = None):
+        self.topology = topology
+        self._nodes, self._network = {node.name: node for node in nodes}, network
+        self._local = {node.name for node in nodes if not node.ssh_config}  # a host that checks itself
+
+    @cached_property
+    def _inventory(self) -> Inventory:
+        assert self.topology
+        return live(self.topology)
+
+    @cached_property
+    def _in_maintenance(self) -> frozenset[str]:
+        return frozenset(maintenance.windows(self._inventory.topology))
+
+    def select(self, word: str) -> list[str]:
+        if word in self._nodes or not self.topology:
+            return [word]
+        return Selection((word,)).names(self._inventory.topology)
+
+    def node(self, name: str) -> LiveNode:
+        if name not in self._nodes:
+            [spec] = [spec for spec in self._inventory.topology.nodes if spec.name == name]
+            self._nodes[name] = live_node(self._inventory, spec, self._in_maintenance)
+        return self._nodes[name]
+
+    def network(self) -> Network:
+        if not self._network:
+            names = [spec.name for spec in self._inventory.topology.nodes if spec.name not in self._inventory.down]
+            self._network = observe_network(self._inventory, list(map(self.node, names)), names)
+        return self._network
+
+    def command(self, name: str, line: str) -> list[str]:
+        """The arguments that run a command line on a host."""
+        if not self.topology:
+            pytest.skip("this needs a host", allow_module_level=True)
+        if name in self._local:
+            return ["sh", "-c", line]
+        if name not in self._nodes:
+            self._inventory.topology.require_nodes([name])
+        config = (self._nodes.get(name) or self._inventory.located[name]).ssh_config
+        return ssh.command(config, name, line, ssh.login_limit(), _shared_login(config, name))
 
 
 @cache
-def _inventory(topology: str) -> Inventory:
-    return live(load(topology or default_topology()))
+def _shared_login(config: str, name: str) -> tuple[str, ...]:
+    """Options with which all commands use one connection, until this process ends. A login through SSM is slow."""
+    if not config or "ControlPath" in Path(config).read_text():
+        return ()
+    folder = tempfile.mkdtemp(prefix="primetime-ssh-", dir="/tmp")  # the path of a socket must be short
+    socket = f"-oControlPath={folder}/socket"
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    atexit.register(subprocess.run, ["ssh", "-F", config, socket, "-O", "exit", name], capture_output=True)
+    return socket, "-oControlMaster=auto", "-oControlPersist=60"
+
+
+CLUSTERS: dict[str, Cluster] = {}  # by the word after @
+
+
+def _cluster(topology: str) -> Cluster:
+    if topology not in CLUSTERS:
+        is_offline = "" in CLUSTERS and not CLUSTERS[""].topology
+        CLUSTERS[topology] = Cluster(None if is_offline else load(topology or default_topology()))
+    return CLUSTERS[topology]
 
 
 class ClusterBackend(BaseBackend):  # type: ignore[misc]
@@ -36,20 +113,51 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
         """The hosts of a name, a pattern, a group or a role."""
         selection, at, topology = unquote(host or "").partition("@")
         try:
-            names = Selection((selection or ALL,)).names(_inventory(topology).topology)
+            names = _cluster(topology).select(selection or ALL)
         except PrimetimeError as error:
             raise pytest.Collector.CollectError(f"primetime://{unquote(host or '')}: {error}") from None
         return [f"{name}{at}{topology}" for name in names]
+
+    @property
+    def node_name(self) -> str:
+        return str(self.hostname.partition("@")[0])
+
+    @property
+    def cluster(self) -> Cluster:
+        return _cluster(self.hostname.partition("@")[2])
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
         """Local hosts have no sudo."""
         return shlex.join(["runuser", "-u", sudo_user, "--", "sh", "-c", command]) if sudo_user else command
 
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
-        node, _, topology = self.hostname.partition("@")
+        """Each command has a session of its own and runs in bash, as with testinfra's ssh."""
         line = self.get_command(command, *args)
-        words = _inventory(topology).host(node).command(line)
-        done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True)
-        if done.returncode == SSH_FAILED:  # otherwise a test for a missing file or service would pass
-            raise PrimetimeError(f"{node}: ssh failed: {done.stderr.decode(errors='replace').strip()}")
-        return self.result(done.returncode, line.encode(), done.stdout, done.stderr)
+        words = self.cluster.command(self.node_name, f"echo {_PID}$$ >&2; exec bash --norc -c {shlex.quote(line)}")
+        with tempfile.TemporaryFile() as file:  # unlike a pipe, it can be read after an interruption
+            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=file)
+            try:
+                output = process.communicate()[0]
+            except BaseException:  # a timeout or Ctrl-C; sshd would let the command run on
+                self._kill(_pid_and_errors(file)[0])
+                with process:
+                    process.kill()
+                raise
+            pid, errors = _pid_and_errors(file)
+        if process.returncode == SSH_FAILED or not pid:  # otherwise a test for a missing file or service would pass
+            raise PrimetimeError(f"{self.node_name}: ssh failed: {errors.decode(errors='replace').strip()}")
+        return self.result(process.returncode, line.encode(), output, errors)
+
+    def _kill(self, pid: int) -> None:
+        if pid:
+            words = self.cluster.command(self.node_name, f"{_KILL_TREE} {pid}")
+            with suppress(subprocess.TimeoutExpired):
+                subprocess.run(words, input=b"", capture_output=True, timeout=scale_by_load(KILL_S))
+
+
+def _pid_and_errors(file: IO[bytes]) -> tuple[int, bytes]:
+    """A command's process id and standard error. If it never began, 0 and the errors of the login."""
+    file.seek(0)
+    of_login, has_begun, rest = file.read().partition(_PID.encode())
+    pid, _, errors = rest.partition(b"\n")
+    return (int(pid), errors) if has_begun else (0, of_login)

@@ -1,4 +1,4 @@
-"""Collects the checks of all roles.
+"""Collects the built-in checks, which run in threads instead of pytest. Anything but a plain function is refused.
 
 A check is a function `test_...` in roles/<role>/verify.py, and its name is the text that `verify` prints. It runs on
 every host of its group: each one in `@pytest.mark.daemon("hdfs_namenode", "hdfs_datanode")`, or the module's `GROUP`,
@@ -13,22 +13,28 @@ from __future__ import annotations
 
 import importlib
 import inspect
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cache, cached_property
+from pathlib import Path
 from types import ModuleType
 from typing import Any
+from unittest import SkipTest, TestCase
 
-from primetime.artifacts import role_packages
-from primetime.core.paths import role_files
+from primetime.core.errors import UsageError
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
+from primetime.verify.check_files import BUILT_IN, check_text, groups_of
 
 COMMON = "primetime.verify.common_checks"
 OURS = "primetime-"  # prefix of services whose units are ours
+ARGUMENTS = {"host", "node", "network", "group"}
+COMMON_ARGUMENTS = {*ARGUMENTS, "service", "unit", "sysctl", "endpoint", "elected"}
+_MEANINGFUL_TO_PYTEST = re.compile(r"[tT]est|__test__|pytest(mark|_)|(?i:(setup|teardown)_?(module|function))")
 
 
-class Skipped(Exception):
+class Skipped(SkipTest):
     """Raised by a check that cannot run on this kind of host. The configuration is there, but untested."""
 
 
@@ -66,18 +72,19 @@ class Check:
 
 def modules(groups: Iterable[str]) -> list[str]:
     """Names of the modules with checks of these groups, which can be imported afterwards."""
-    role_packages.activate()
     roles = sorted({group.partition("_")[0] for group in groups})
-    return [COMMON, *(f"roles.{role}.verify" for role in roles if role in role_files("verify.py"))]
+    return [COMMON, *(f"roles.{role}.verify" for role in roles if role in BUILT_IN)]
 
 
 def checks_of(group: str, settings: Any) -> list[Check]:
     """All checks of a group with these settings."""
     found = list(_common(group, settings))
     head = group.partition("_")[0]
-    if head in role_files("verify.py"):
+    if head in BUILT_IN:
         module = importlib.import_module(f"roles.{head}.verify")
-        found += [Check(group, _text(function), function, {}) for function, owner in _tests(module) if owner == group]
+        found += [
+            Check(group, text, function, {}) for text, function, groups in plain_checks(module) if group in groups
+        ]
     return found
 
 
@@ -88,8 +95,8 @@ def all_checks() -> list[Check]:
 
 def _common(group: str, settings: Any) -> Iterator[Check]:
     endpoints = settings.exposes()
-    for function, _ in _tests(importlib.import_module(COMMON)):
-        arguments, text = inspect.signature(function).parameters, _text(function)
+    for text, function, _ in plain_checks(importlib.import_module(COMMON)):
+        arguments = inspect.signature(function).parameters
         for name in ("service", "unit"):
             for service in settings.services if name in arguments else ():
                 if name == "service" or service.startswith(OURS):
@@ -102,14 +109,34 @@ def _common(group: str, settings: Any) -> Iterator[Check]:
                     yield Check(group, f"{endpoint.name} {text} {endpoint.port}", function, {name: endpoint})
 
 
-def _tests(module: ModuleType) -> Iterator[tuple[Callable[..., None], str]]:
-    """(test function, group) for every group that a test is for."""
-    for name, function in vars(module).items():
-        if name.startswith("test_"):
-            groups = [arg for mark in getattr(function, "pytestmark", ()) if mark.name == "daemon" for arg in mark.args]
-            for group in groups or [getattr(module, "GROUP", module.__name__.split(".")[-2])]:
-                yield function, group
+@cache
+def plain_checks(module: ModuleType) -> list[tuple[str, Callable[..., None], list[str]]]:
+    """(text, function, groups) of each check. Raises UsageError for anything else that pytest would act on."""
+    checks, is_common = [], module.__name__ == COMMON
+    hint = "write plain functions here, and put other tests into the role's folder tests/"
+    if (conftest := Path(str(module.__file__)).with_name("conftest.py")).exists():
+        raise UsageError(f"{conftest}: built-in checks do not read this file", hint)
+    for name, value in vars(module).items():
+        if name.startswith("test_") and _is_plain(value, COMMON_ARGUMENTS if is_common else ARGUMENTS):
+            marked = [group for mark in getattr(value, "pytestmark", ()) for group in mark.args]
+            groups = [] if is_common else groups_of(module.__name__.split(".")[1], marked, vars(module).get("GROUP"))
+            checks.append((check_text(name), value, groups))
+        elif _MEANINGFUL_TO_PYTEST.match(name) or _is_fixture_or_case(value):
+            raise UsageError(f"{module.__file__}: {name} needs pytest, which built-in checks do not run in", hint)
+    return checks
 
 
-def _text(function: Callable[..., None]) -> str:
-    return function.__name__.removeprefix("test_").replace("_s_", "'s_").replace("_", " ")
+def _is_plain(function: Any, arguments: set[str]) -> bool:
+    lazy = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
+    return (
+        inspect.isfunction(function)
+        and not function.__code__.co_flags & lazy
+        and not hasattr(function, "__test__")
+        and arguments.issuperset(inspect.signature(function).parameters)
+        and all(mark.name == "daemon" for mark in getattr(function, "pytestmark", ()))
+    )
+
+
+def _is_fixture_or_case(value: Any) -> bool:
+    is_fixture = type(value).__name__ == "FixtureFunctionDefinition" or hasattr(value, "_pytestfixturefunction")
+    return is_fixture or (inspect.isclass(value) and issubclass(value, TestCase))

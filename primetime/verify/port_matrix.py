@@ -23,13 +23,12 @@ from primetime.core.waiting import MAX_LOAD_FACTOR, scale_by_load
 from primetime.inventory.firewall import Flow, Probe, probes
 from primetime.verify.collect import Skipped
 from primetime.verify.port_probe import LIST
-from primetime.verify.ssh_backend import ssh
+from primetime.verify.ssh_backend import NO_TIME, ssh
 
 PROBER = Path(__file__).with_name("port_probe.py")
 DEADLINE_S = 60.0  # for all probes, on an idle machine
 REFUSED_S = 1.5  # wait for a packet that must be dropped
 ALLOWED_TIMEOUT_S = 6.0  # wait for a packet that must pass; if it does not, it is sent again with a longer wait
-NO_TIME = 124  # the exit code of timeout(1)
 # The same as timeout(1), which macOS lacks. Arguments: seconds, a program.
 _WITHIN = f"""import os, signal, sys
 signal.signal(signal.SIGALRM, lambda *_: os._exit({NO_TIME}))
@@ -108,8 +107,8 @@ class Prober:
             ) from None
 
     def close(self) -> None:
-        self._process.kill()
-        self._process.wait()
+        with suppress(BrokenPipeError), self._process:  # which closes its pipes
+            self._process.kill()
 
 
 def listening(nodes: Mapping[str, tuple[str, str]]) -> Network:

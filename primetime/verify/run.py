@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from primetime.converge import ConvergeReport, converge
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.core.verdict import Verdict
 from primetime.inventory.model import Inventory
+from primetime.inventory.selection import require_roles
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
-from primetime.verify.runner import SSH_CHECK, Result, run_checks
+from primetime.verify.check_files import BUILT_IN, role_groups
+from primetime.verify.result import Result
+from primetime.verify.runner import SSH_CHECK, run_checks
 
 BASE = "base"
 IN_SYNC = "matches the declaration"
@@ -37,13 +40,14 @@ class VerifyReport:
     """The outcome of `checked` checks.
 
     `following` are consequences of `failed` on the same host: a service that does not run does not answer either.
-    `skipped` cannot be checked on this kind of host, such as most kernel settings in a container.
+    `skipped` cannot be checked on this kind of host, such as most kernel settings in a container, or are switched off.
     """
 
     checked: int
     failed: tuple[Finding, ...]
     following: tuple[Finding, ...] = ()
     skipped: tuple[Finding, ...] = ()
+    results: tuple[Result, ...] = field(default=(), repr=False, compare=False)  # of every check
 
     @property
     def verdict(self) -> Verdict:
@@ -67,6 +71,7 @@ def verify(
     `nodes` and `roles` (`hdfs`, `hdfs/namenode`) restrict it; empty means all. With `here`, the node on which this
     process runs, only that node is checked, without ssh.
     """
+    require_roles(inventory.topology, roles)
     names = ([here] if here else nodes) or [node.name for node in inventory.topology.nodes]
     progress(f"checking {plural(len(names), 'host')}")
 
@@ -75,9 +80,14 @@ def verify(
 
     with ThreadPoolExecutor(max_workers=1) as pool:
         drift = pool.submit(converge, topology, dry=True, limit=nodes, here=here, listed=False)
-        results = run_checks(inventory, names, wanted, here)
+        results = run_checks(inventory, names, wanted, here, before_pytest=drift.result)
         groups = {group for node in inventory.topology.nodes for group in node.groups}
-        drifts = [each for each in drifted(drift.result(), groups) if wanted(each.role) or is_unreachable(each)]
+        has_own = any(role.partition("/")[0] not in BUILT_IN for role in roles)  # its deploy may have any title
+        drifts = [
+            result
+            for result in drifted(drift.result(), groups)
+            if wanted(result.role) or is_unreachable(result) or (has_own and not role_groups(result.role.split("/")[0]))
+        ]
         return summarise(results + drifts + ([] if here or nodes else group_sizes(inventory, wanted)))
 
 
@@ -134,7 +144,8 @@ def summarise(results: Sequence[Result]) -> VerifyReport:
     ordered = sorted(failures.values(), key=lambda each: (each.node, each.role, each.depth))
     failed = tuple(_finding(each) for each in ordered if not follows(each))
     following = tuple(_finding(each) for each in ordered if follows(each))
-    return VerifyReport(len(results), failed, following, tuple(_finding(each) for each in results if each.skipped))
+    skipped = tuple(_finding(each) for each in results if each.skipped)
+    return VerifyReport(len(results), failed, following, skipped, tuple(results))
 
 
 def _has_failed(result: Result) -> bool:

@@ -1,114 +1,60 @@
-"""Runs checks on live hosts in parallel."""
+"""Runs the built-in checks on live hosts in parallel, then hands the project's checks to pytest."""
 
 from __future__ import annotations
 
 import importlib
 import math
 import os
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
-from functools import cached_property
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from itertools import zip_longest
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, TypeVar
+from unittest import SkipTest
 
 from primetime.core.paths import REPO
 from primetime.inventory import maintenance
-from primetime.inventory.host_data import host_data
-from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.role_settings import RoleSettings
-from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import NodeSpec, Topology, load
-from primetime.topology.secrets import topology as secrets
-from primetime.topology.secrets.value import Value
-from primetime.verify import collect, ssh_backend, starting
-from primetime.verify.collect import Check, Skipped
-from primetime.verify.port_matrix import Network, listening, probe_network
+from primetime.rolespec.settings import settings_classes
+from primetime.verify import collect, pytest_runner, ssh_backend, starting
+from primetime.verify.collect import Check
+from primetime.verify.live_node import LiveNode, live_node, observe_network
+from primetime.verify.port_matrix import Network
+from primetime.verify.result import Result, evidence
 
 if TYPE_CHECKING:
     import pytest
 
-S = TypeVar("S", bound=RoleSettings)
 R = TypeVar("R")
 
 AT_ONCE = 32  # checks in parallel with a shell, and as many without, for any number of hosts
 SSH_CHECK = "answers ssh"
 
 
-@dataclass(frozen=True, eq=False)
-class LiveNode:
-    """Facts about a host that its checks can use."""
-
-    name: str
-    address: str
-    groups: tuple[str, ...]
-    data: Mapping[str, Any] = field(repr=False)
-    ssh_config: str = field(repr=False)
-    in_maintenance: frozenset[str] = frozenset()  # other hosts, which may be away
-
-    def settings(self, cls: type[S]) -> S:
-        """The host's settings of one class: `node.settings(Redis).port`."""
-        return from_data(cls, self.data)
-
-    def mine(self, cls: type[S]) -> S:
-        """Alias of `settings`."""
-        return self.settings(cls)
-
-    def peers(self, group: str) -> list[SimpleNamespace]:
-        """The hosts of a group, each with `name` and `address`."""
-        return [SimpleNamespace(**peer) for peer in self.data["cluster"].get(group, [])]
-
-    def serving_peers(self, group: str) -> list[SimpleNamespace]:
-        """The same without other hosts that are in maintenance."""
-        return [peer for peer in self.peers(group) if peer.name not in self.in_maintenance]
-
-    def heap_mb(self, group: str) -> int:
-        """The heap of a group's JVM on this host, in MiB."""
-        return int(self.data["heap_mb"][group])
-
-    def memory(self) -> tuple[int, bool]:
-        """The host's declared memory in MiB, and whether JVMs use a share of it."""
-        return int(self.data["memory_mb"]), bool(self.data["heap_mb"])
-
-    def secret(self, name: str) -> Value:
-        """The value of one of the topology's secrets."""
-        return secrets.value(self._topology, name)
-
-    @cached_property
-    def _topology(self) -> Topology:
-        return load(self.data["topology"])
-
-
-@dataclass(frozen=True)
-class Result:
-    """The outcome of a check on a host: `why` is the evidence of a failure. `depth` as in Check."""
-
-    node: str
-    role: str
-    check: str
-    passed: bool
-    why: str = ""
-    depth: int = 2
-    skipped: bool = False  # not passed either: this kind of host cannot prove it
-
-
 def run_checks(
-    inventory: Inventory, names: Collection[str], wanted: Callable[[str], bool], here: str = ""
+    inventory: Inventory,
+    names: Collection[str],
+    wanted: Callable[[str], bool],
+    here: str = "",
+    before_pytest: Callable[[], object] = lambda: None,
 ) -> list[Result]:
     """Run all checks of `wanted` roles on the nodes in `names`. An unreachable host has only the result for ssh.
 
-    `here` is the node on which this process runs: no other host is contacted.
+    `here` is the node on which this process runs: no other host is contacted. A project's checks may change a host, so
+    they run last, when `before_pytest` has returned.
     """
-    nodes = [node for node in inventory.topology.nodes if here in ("", node.name)]
-    groups = {group for node in nodes for group in node.groups}
     away = frozenset(() if here else maintenance.windows(inventory.topology))
-    return _with_explained_assertions(
-        collect.modules(groups), lambda: _run_checks(inventory, nodes, names, wanted, away)
+    nodes = [live_node(inventory, spec, away) for spec in inventory.topology.nodes if here in ("", spec.name)]
+    modules = collect.modules(group for node in nodes for group in node.groups)
+    results, reached, network = _with_explained_assertions(
+        modules, lambda: _run_built_in(inventory, nodes, names, wanted)
     )
+    before_pytest()
+    return results + pytest_runner.run_roles(inventory, reached, network, wanted, only_verify_py=bool(here))
 
 
 def _with_explained_assertions(modules: list[str], work: Callable[[], R]) -> R:
@@ -130,27 +76,26 @@ def _with_explained_assertions(modules: list[str], work: Callable[[], R]) -> R:
 
     plugin = Explaining()
     without = [word for name in ("cacheprovider", "faulthandler", "terminal") for word in ("-p", f"no:{name}")]
-    pytest.main(
-        ["-c", os.devnull, f"--rootdir={REPO}", "-s", "--noconftest", "--disable-plugin-autoload", *without], [plugin]
-    )
+    words = ["-c", os.devnull, f"--rootdir={REPO}", "-s", "--noconftest", "--disable-plugin-autoload", *without]
+    hidden = {name: os.environ.pop(name) for name in pytest_runner.IGNORED_VARIABLES if name in os.environ}
+    try:
+        pytest.main(words, [plugin])
+    finally:
+        os.environ.update(hidden)
     return plugin.result
 
 
-def _run_checks(
-    inventory: Inventory,
-    specs: Sequence[NodeSpec],
-    names: Collection[str],
-    wanted: Callable[[str], bool],
-    in_maintenance: frozenset[str] = frozenset(),
-) -> list[Result]:
-    nodes = [replace(_node(inventory, spec), in_maintenance=in_maintenance - {spec.name}) for spec in specs]
+def _run_built_in(
+    inventory: Inventory, nodes: list[LiveNode], names: Collection[str], wanted: Callable[[str], bool]
+) -> tuple[list[Result], list[LiveNode], Network]:
+    """The results, the nodes among `names` that answer, and the network."""
     workers = min(AT_ONCE, ssh_backend.SHELLS * len(nodes))
     with ThreadPoolExecutor(workers) as pool, _hosts(nodes, pool, inventory.down) as seen:
         answering = [node for node in nodes if not isinstance(seen[node.name], ssh_backend.Unreachable)]
         results = [_ssh_result(node, seen[node.name]) for node in nodes if node.name in names]
         results = [each for each in results if wanted("base") or not each.passed]
         with ThreadPoolExecutor(max_workers=1) as prober, ThreadPoolExecutor(workers) as clients:
-            network = prober.submit(_probe_network, inventory, answering, names)
+            network = prober.submit(observe_network, inventory, answering, names)
             here = [node for node in answering if node.name in names]
             by_node = [
                 [(node, check) for check in _checks_of(node, settings_classes().items(), wanted)] for node in here
@@ -166,19 +111,12 @@ def _run_checks(
             finally:  # after Ctrl-C
                 for each in running:
                     each.cancel()
-            network.result()
-    return results
+    return results, here, network.result()
 
 
 def _rank(check: Check) -> int:
     """Slow checks come first. The network is probed meanwhile, and judged last."""
     return 0 if check.is_slow else 2 if "network" in check.arguments else 1
-
-
-def _node(inventory: Inventory, spec: NodeSpec) -> LiveNode:
-    data = {**inventory.settings(spec), **host_data(inventory, spec)}
-    where = inventory.located[spec.name]
-    return LiveNode(spec.name, where.address, spec.groups, data, where.ssh_config)
 
 
 def _checks_of(
@@ -203,26 +141,14 @@ def _hosts(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str, s
             return ssh_backend.Unreachable(f"it {down[node.name]}")
         try:
             host = ssh_backend.see(node.name, node.ssh_config, shells)
+            closing.callback(host.backend.close)
             starting.wait_for_ports(host, node)
             return host
         except ssh_backend.Unreachable as gone:
             return gone
 
-    seen = dict(zip([node.name for node in nodes], pool.map(see, nodes), strict=True))
-    try:
-        yield seen
-    finally:
-        for host in seen.values():
-            if not isinstance(host, ssh_backend.Unreachable):
-                host.backend.close()
-
-
-def _probe_network(inventory: Inventory, answering: list[LiveNode], names: Collection[str]) -> Network:
-    where = {node.name: (node.address, node.ssh_config) for node in answering}
-    controller = locator_of(inventory.topology).probing_address(inventory)
-    if controller is None:
-        return listening(where)
-    return probe_network(where, inventory.flows, controller, [n.address for n in answering if n.name in names])
+    with ExitStack() as closing:
+        yield dict(zip([node.name for node in nodes], pool.map(see, nodes), strict=True))
 
 
 def _ssh_result(node: LiveNode, host: Any) -> Result:
@@ -234,21 +160,16 @@ def _run(node: LiveNode, check: Check, host: Any, network: Future[Network]) -> R
     import pytest
 
     given = {"host": host, "node": node, "group": check.group, **check.given}
-    passed, skipped, why = True, False, ""
+    result, began = Result(node.name, check.role, check.text, False, depth=check.depth), time.monotonic()
     try:
         if "network" in check.arguments:
             given["network"] = network.result()
         check.function(**{name: value for name, value in given.items() if name in check.arguments})
-    except Skipped as reason:
-        passed, skipped, why = False, True, str(reason)
+        result = replace(result, passed=True)
+    except (SkipTest, pytest.skip.Exception, pytest.xfail.Exception) as reason:
+        result = replace(result, skipped=True, why=evidence(str(reason)))
     except (AssertionError, pytest.fail.Exception) as failure:  # pytest.raises ends with the second one
-        passed, why = False, _evidence(str(failure))
-    except Exception as error:  # a check that cannot run proves nothing
-        passed, why = False, f"{type(error).__name__}: {error}".split("\n")[0]
-    return Result(node.name, check.role, check.text, passed, why[:200], check.depth, skipped)
-
-
-def _evidence(text: str) -> str:
-    """The message of an assertion, or else pytest's explanation, whose second line has the values."""
-    first, *more = text.split("\n")
-    return f"{first}{more[0]}" if first.startswith("assert ") and more else first
+        result = replace(result, why=evidence(str(failure)), details=str(failure))
+    except (Exception, SystemExit) as error:
+        result = replace(result, why=evidence(f"{type(error).__name__}: {error}"), is_error=True)
+    return replace(result, seconds=time.monotonic() - began)

@@ -1,4 +1,4 @@
-"""A testinfra backend with open ssh shells. A command takes 1 to 2 ms, instead of 40 ms with a new ssh."""
+"""The testinfra backend of the built-in checks: open shells, where a command takes 2 ms instead of 40 ms."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ import os
 import shlex
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
-from queue import LifoQueue
+from contextlib import contextmanager, suppress
+from queue import Empty, LifoQueue
 from typing import Any
 
 import testinfra.host
@@ -23,6 +24,7 @@ from primetime.verify.host import Host
 SHELLS = 3  # parallel shells per host; sshd allows 10 sessions on one connection
 CONNECT_S = 10  # until sshd answers
 COMMAND_S = 20  # timeout of a command
+NO_TIME = 124  # the exit code of timeout(1)
 
 
 def ssh(node: str, config: str, command: str, *words: str) -> list[str]:
@@ -36,6 +38,10 @@ def ssh(node: str, config: str, command: str, *words: str) -> list[str]:
 
 class Unreachable(Exception):
     """A host does not answer ssh."""
+
+
+class NoAnswer(Unreachable):
+    """A command was cut off, so its output and exit code mean nothing."""
 
 
 class Shell:
@@ -54,8 +60,13 @@ class Shell:
 
     def run(self, command: str) -> tuple[int, bytes, bytes]:
         """Run a command: (exit code, standard output, standard error). May raise Unreachable."""
+        limit_s, began = round(scale_by_load(COMMAND_S)), time.monotonic()
         with self._or_unreachable():
-            return self._shell.run(command, round(scale_by_load(COMMAND_S)))
+            code, out, err = self._shell.run(command, limit_s)
+        # A command may use a shorter timeout(1) itself. The host's clock may run a little faster than this one.
+        if code == NO_TIME and time.monotonic() - began >= 0.9 * limit_s:
+            raise NoAnswer(f"{command.split()[0]} did not end within {limit_s} s")
+        return code, out, err
 
     def close(self) -> None:
         """Close the shell's input, which ends it."""
@@ -92,7 +103,7 @@ class Shells(BaseBackend):  # type: ignore[misc]
 
     def __init__(self, node: str, config: str, shells: int) -> None:
         super().__init__(node)
-        self._config = config
+        self._config, self._is_closed = config, False
         self._idle: LifoQueue[Shell | None] = LifoQueue()
         for _ in range(shells):
             self._idle.put(None)
@@ -107,8 +118,10 @@ class Shells(BaseBackend):  # type: ignore[misc]
     def _borrowed_shell(self) -> Iterator[Shell]:
         shell = self._idle.get()
         try:
+            self._require_open()
             shell = shell or Shell(self.hostname, self._config)
             yield shell
+            self._require_open()
         except BaseException:
             if shell:
                 shell.close()
@@ -117,14 +130,24 @@ class Shells(BaseBackend):  # type: ignore[misc]
         finally:
             self._idle.put(shell)
 
+    def _require_open(self) -> None:
+        if self._is_closed:
+            raise Unreachable("the connection is closed")
+
     def close(self) -> None:
-        """Close all shells."""
-        while not self._idle.empty():
-            if shell := self._idle.get():
-                shell.close()
+        """Close the idle shells now, and the others after their command. Later commands raise Unreachable."""
+        self._is_closed = True
+        with suppress(Empty):
+            while True:
+                if shell := self._idle.get_nowait():
+                    shell.close()
+        self._idle.put(None)  # for checks that wait for a shell
 
 
 class _Host(testinfra.host.Host):  # type: ignore[misc]
+    def sudo(self, user: str | None = None) -> None:
+        raise NotImplementedError("built-in checks share their host, so host.sudo() would affect all: use runuser")
+
     def check_output(self, command: str, *args: str, **kwargs: Any) -> str:
         """As testinfra's, but a failure names the command's error instead of its text."""
         done = self.run(command, *args, **kwargs)

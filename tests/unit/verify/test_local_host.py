@@ -9,7 +9,7 @@ import pytest
 from primetime.rolespec.endpoints import Endpoint
 from primetime.verify.collect import Skipped
 from primetime.verify.port_matrix import Network, listening
-from primetime.verify.ssh_backend import Shell, see, ssh
+from primetime.verify.ssh_backend import Shell, Unreachable, see, ssh
 
 NODE = SimpleNamespace(name="cache-1", address="10.40.0.4")
 
@@ -51,3 +51,16 @@ def test_a_failed_command_is_explained_by_its_last_error() -> None:
             host.check_output("python3 -c %s", "raise OSError('no route')")
     finally:
         host.backend.close()
+
+
+def test_a_command_that_is_cut_off_has_no_result_and_a_closed_host_runs_none(monkeypatch):
+    host = see("cache-1", "")
+    try:
+        assert host.run("exit 124").rc == 124
+        monkeypatch.setattr("primetime.verify.ssh_backend.scale_by_load", lambda _: 1)
+        with pytest.raises(Unreachable, match="sleep did not end within 1 s"):
+            host.run("sleep 60")
+    finally:
+        host.backend.close()
+    with pytest.raises(Unreachable, match="closed"):
+        host.run("true")

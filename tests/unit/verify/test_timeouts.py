@@ -60,7 +60,7 @@ def test_a_check_without_a_shell_does_not_wait_for_those_with_one(monkeypatch: p
         Check("redis", "asks", has_run.set, {})
     ]
     monkeypatch.setattr(runner, "_checks_of", lambda *_: checks)
-    monkeypatch.setattr(runner, "_probe_network", lambda *_: None)
+    monkeypatch.setattr(runner, "observe_network", lambda *_: None)
     monkeypatch.setattr(runner.starting, "wait_for_ports", lambda *_: None)
     located = {"redis-1": HostAccess("127.0.0.2", "", "", "")}
     inventory = Inventory(parse(TOPOLOGY, "a.yml"), located, "127.0.0.0/8", ("127.0.0.1",))

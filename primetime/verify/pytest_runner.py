@@ -1,0 +1,155 @@
+"""Runs a project's checks in real pytest: one process for each role, so that their files and fixtures stay apart.
+
+This side keeps the time. A check counts as an error until pytest has reported its end, so no crash can pass.
+"""
+
+from __future__ import annotations
+
+import json
+import pickle
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+
+import msgspec
+
+from primetime.core import notices
+from primetime.core.connections import Route
+from primetime.core.masking import masked
+from primetime.core.paths import child_environment, project
+from primetime.core.subprocesses import dies_with_parent
+from primetime.core.waiting import pause, scale_by_load, stretch
+from primetime.inventory.model import Inventory
+from primetime.rolespec.dependencies import label
+from primetime.topology import handover, load
+from primetime.verify import check_files
+from primetime.verify.live_node import LiveNode
+from primetime.verify.port_matrix import Network
+from primetime.verify.pytest_job import CHECK_S, EVENTS_FILE, JOB_FILE, TIME_IS_UP, Event, Job
+from primetime.verify.result import Result, evidence
+
+TEARDOWN_S = 30.0  # for the fixtures of a check that has timed out
+INTERRUPTED_S = 5.0  # the same after Ctrl-C
+POLL_S = 0.02
+SESSION_CHECK = "pytest runs its checks"
+OK, TESTS_FAILED, NO_TESTS = 0, 1, 5  # exit codes of pytest
+IGNORED_VARIABLES = ("PYTEST_ADDOPTS", "PYTEST_PLUGINS", "PYTHONOPTIMIZE")  # a shell must not switch checks off
+
+
+def run_roles(
+    inventory: Inventory,
+    nodes: Sequence[LiveNode],
+    network: Network,
+    wanted: Callable[[str], bool],
+    only_verify_py: bool = False,
+) -> list[Result]:
+    """Run the checks of the `wanted` roles of these nodes, one role after the other."""
+    routes = {at.address: Route(at.ssh_config, name) for name, at in inventory.located.items() if at.is_forwarded}
+    results = []
+    for folder, files in check_files.for_pytest().items():
+        groups = tuple(group for group in check_files.role_groups(folder.name) if wanted(label(group)))
+        having = tuple(node for node in nodes if {*groups} & {*node.groups})
+        if having and (not only_verify_py or folder / check_files.VERIFY in files):
+            topology = handover.encode(load(inventory.topology.file))  # as declared, without the members of groups
+            results += run(Job(folder, groups, having, topology, network, routes, only_verify_py))
+    return results
+
+
+def collect(folder: Path) -> list[Result]:
+    """The errors that pytest finds in a role's checks without running them or their fixtures."""
+    groups = tuple(check_files.role_groups(folder.name))
+    results = run(Job(folder, groups, (LiveNode("host", "", groups, {}, ""),)))
+    return [result for result in results if not (result.passed or result.skipped)]
+
+
+def run(job: Job) -> list[Result]:
+    """The results of a job. If pytest itself fails, that is one more result."""
+    with tempfile.TemporaryDirectory(prefix="primetime-pytest-") as name:
+        scratch = Path(name)
+        with _started(job, scratch) as process:
+            results, is_collected, is_late = _follow(process, scratch / EVENTS_FILE)
+        has_begun = bool((scratch / EVENTS_FILE).stat().st_size)
+        output = masked((scratch / "output").read_text(errors="replace"))
+    has_failure = any(not (result.passed or result.skipped) for result in results)
+    if is_collected and (process.returncode in (OK, NO_TESTS) or (process.returncode == TESTS_FAILED and has_failure)):
+        return results
+    why = "it timed out" if is_late else _complaint(output) or f"it ended with exit code {process.returncode}"
+    has_only_verify = job.only_verify_py or check_files.for_pytest()[job.folder] == [job.folder / check_files.VERIFY]
+    if has_only_verify and not (has_begun or is_late or job.is_isolated):
+        # The project's configuration may be for its other tests, and need packages that primetime does not have.
+        results = run(replace(job, is_isolated=True))
+        if all(result.check != SESSION_CHECK for result in results):
+            notices.send(
+                f"warning: verify.py is read without the project's configuration of pytest, which fails: {why}"
+            )
+        return results
+    session = Result(job.nodes[0].name, job.folder.name, SESSION_CHECK, False, why, is_error=True, details=output)
+    return [*results, session]
+
+
+@contextmanager
+def _started(job: Job, scratch: Path) -> Iterator[subprocess.Popen[bytes]]:
+    (scratch / JOB_FILE).write_bytes(pickle.dumps(job))
+    (scratch / EVENTS_FILE).touch()
+    command = dies_with_parent([sys.executable, "-P", "-m", "primetime.verify.pytest_session", str(scratch)])
+    environment = {name: text for name, text in child_environment().items() if name not in IGNORED_VARIABLES}
+    with (scratch / "output").open("wb") as output:
+        process = subprocess.Popen(
+            command, cwd=project(), env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+        )
+    try:
+        yield process
+    finally:
+        try:
+            process.send_signal(signal.SIGINT)
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(stretch(INTERRUPTED_S))
+        finally:
+            process.kill()
+            process.wait()
+
+
+def _follow(process: subprocess.Popen[bytes], file: Path) -> tuple[list[Result], bool, bool]:
+    """Read events until the process ends. Returns the results, whether they are all, and whether it was killed."""
+    results: dict[str, tuple[Result, ...]] = {}
+    late: dict[str, float] = {}  # key → the limit that it exceeded
+    running, began = Event(limit_s=scale_by_load(CHECK_S)), time.monotonic()
+    pending, has_ended, is_collected, is_killed = b"", False, False, False
+    with file.open("rb") as events:
+        while not has_ended:
+            pause(POLL_S)
+            has_ended = process.poll() is not None
+            *lines, pending = (pending + events.read()).split(b"\n")
+            for event in (msgspec.convert(json.loads(line), Event) for line in lines):
+                is_collected |= event.is_collected
+                if event.results:
+                    results[event.key] = event.results
+                if event.limit_s:
+                    running, began = event, time.monotonic()
+                if event.warning:
+                    notices.send(f"warning: {event.warning}")
+            overdue_s = time.monotonic() - began - running.limit_s
+            if overdue_s > 0 and running.key and running.key not in late:
+                late[running.key] = running.limit_s
+                process.send_signal(TIME_IS_UP)
+            elif overdue_s > scale_by_load(TEARDOWN_S):
+                is_killed = True
+                process.kill()
+    for key, limit_s in late.items():  # whatever the check has made of the signal
+        why = f"it did not end within {limit_s:.0f} s: allow more with @pytest.mark.timeout(SECONDS)"
+        results[key] = tuple(replace(old, passed=False, skipped=False, is_error=True, why=why) for old in results[key])
+    return [result for of_key in results.values() for result in of_key], is_collected, is_killed
+
+
+def _complaint(output: str) -> str:
+    """The cause in the output of a pytest that has stopped, with the last place in its traceback."""
+    causes = re.findall(r"(?m)^(?:E  +|ERROR: |\S+: error: |!+ |(?:INTERNALERROR> )?(?=\w+Error: ))(.+?)[ !]*$", output)
+    places = re.findall(r"(?m)^(\S+\.py:\d+): in ", output)
+    return evidence(": ".join([*places[-1:], *causes[-1:]]))

@@ -1,0 +1,111 @@
+"""The process in which pytest runs the checks of one role. Its argument is the private folder with its job."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import pickle
+import signal
+import sys
+from collections.abc import Generator
+from contextlib import ExitStack
+from pathlib import Path
+from types import ModuleType
+
+import pytest
+
+from primetime.artifacts import role_packages
+from primetime.core import connections
+from primetime.core.paths import REPO, project
+from primetime.pytest_plugin import SCHEME
+from primetime.topology import handover
+from primetime.verify import cluster_backend
+from primetime.verify.check_files import TEST_FOLDERS, VERIFY, is_built_in
+from primetime.verify.pytest_job import EVENTS_FILE, JOB_FILE, Job
+from primetime.verify.pytest_results import ResultWriter
+
+
+class VerifyModule(pytest.Module):
+    """A role's verify.py. It is part of the package `roles`, so that `from .settings import` works."""
+
+    def _getobj(self) -> ModuleType:
+        sys.path.append(str(self.path.parent))  # for `import helpers`, as in pytest
+        try:
+            module = importlib.import_module(f"roles.{self.path.parent.name}.verify")
+        except pytest.skip.Exception as skip:
+            if skip.allow_module_level:
+                raise
+            raise RuntimeError("pytest.skip() outside of a test needs allow_module_level=True") from None
+        self.config.pluginmanager.consider_module(module)
+        return module
+
+
+class RoleFolder:
+    """A plugin that points pytest at one role and its hosts, whatever the project's `addopts` say."""
+
+    def __init__(self, job: Job) -> None:
+        self._job, self._verify = job, job.folder / VERIFY
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_cmdline_main(self, config: pytest.Config) -> Generator[None, int, int]:
+        config.args = [str(self._job.folder)]
+        config.option.hosts = ",".join(SCHEME + node.name for node in self._job.nodes)
+        config.option.numprocesses = 0  # xdist's workers would not have the job
+        config.addinivalue_line("python_files", f"roles/*/{VERIFY}")
+        config.addinivalue_line("python_functions", "test_")
+        return (yield)
+
+    def pytest_ignore_collect(self, collection_path: Path) -> bool | None:
+        path = collection_path
+        if path == self._verify:
+            return is_built_in(path)
+        if path.parent != self._job.folder:
+            return None
+        return self._job.only_verify_py or (path.is_dir() and path.name not in TEST_FOLDERS) or None
+
+    def pytest_collect_directory(self, path: Path, parent: pytest.Collector) -> pytest.Dir | None:
+        """pytest would import a role's __init__.py once more, as a package at the top level."""
+        return pytest.Dir.from_parent(parent, path=path) if self._job.folder.is_relative_to(path) else None
+
+    def pytest_pycollect_makemodule(self, module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
+        is_name_taken = is_built_in(REPO / "roles" / self._job.folder.name / VERIFY)
+        is_ours = module_path == self._verify and not is_name_taken
+        return VerifyModule.from_parent(parent, path=module_path) if is_ours else None
+
+
+def _arguments(job: Job, scratch: Path) -> list[str]:
+    # By module instead of by entry point, which a checkout lacks.
+    plugins = ("no:pytest11.testinfra", "no:primetime", "testinfra.plugin", "primetime.pytest_plugin")
+    return [
+        str(job.folder),
+        *(word for name in plugins for word in ("-p", name)),
+        *(f"--rootdir={project()}", f"--basetemp={scratch / 'tmp'}", "-o", f"cache_dir={scratch / 'cache'}"),
+        *("--continue-on-collection-errors", "--tb=short", "--no-showlocals", "--no-summary", "--color=no"),
+        *("-W", "ignore::pytest.PytestAssertRewriteWarning"),  # these plugins are imported already
+        *(("-c", os.devnull, f"--confcutdir={job.folder.parent}") if job.is_isolated else ()),
+        *(() if job.topology else ("--setup-plan",)),
+    ]
+
+
+def _interrupt(*_: object) -> None:
+    """Ctrl-C arrives from the terminal and from primetime. A second one would cut the teardown of fixtures short."""
+    signal.signal(signal.SIGINT, lambda *_: None)
+    raise KeyboardInterrupt
+
+
+def main(scratch: Path) -> int:
+    signal.signal(signal.SIGINT, _interrupt)
+    signal.signal(signal.SIGTERM, _interrupt)
+    role_packages.activate()
+    job: Job = pickle.loads((scratch / JOB_FILE).read_bytes())
+    for address, route in job.routes.items():
+        connections.set_route(address, route)
+    with ExitStack() as stack:
+        topology = stack.enter_context(handover.pinned(handover.decode(job.topology))) if job.topology else None
+        cluster_backend.CLUSTERS[""] = cluster_backend.Cluster(topology, job.nodes, job.network)
+        writer = ResultWriter(job, stack.enter_context((scratch / EVENTS_FILE).open("a")))
+        return pytest.main(_arguments(job, scratch), [RoleFolder(job), writer])
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(sys.argv[1])))
