@@ -9,7 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import INSTALLED, REPO, project
 from primetime.core.plurals import plural
 from primetime.core.program import command
-from primetime.project.project_checks import declarations, drills, templates
+from primetime.project.project_checks import declarations, drills, role_checks, templates
 from primetime.project.scaffolds import pipelines
 
 
@@ -22,7 +22,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError("this folder is not in a project", hint=f"change to one, or run {command('init', 'my-show')}")
     findings = declarations.read()
     problems = list(dict.fromkeys([*findings.problems, *templates.problems(), *drills.problems()]))
-    for warning in [*pipelines.missing_approval(), *(() if problems else drills.warnings(findings.providers))]:
+    warnings = () if problems else (*drills.warnings(findings.providers), *role_checks.warnings())
+    for warning in [*pipelines.missing_approval(), *warnings]:
         console.print(f"warning: {warning}".replace(f"{project()}/", ""))
     for problem in problems:
         console.print(problem.replace(f"{project()}/", ""), colour="red")

@@ -4,24 +4,30 @@ from __future__ import annotations
 
 import ast
 import importlib
+import re
+import sys
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 
 from primetime.artifacts import role_packages
-from primetime.core import project_file
+from primetime.core import project_file, project_modules
 from primetime.core.errors import PrimetimeError, Problem, UsageError
-from primetime.core.paths import PROJECT_FILE, REPO, project, role_files
+from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
+from primetime.project.project_checks import role_checks
 from primetime.project.role_matrix import hosts
 from primetime.rolespec import alerts, role_folders
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data, overrides
 from primetime.rolespec.settings import problems, settings_classes
 from primetime.topology import load, name_in, names, path_of
-from primetime.verify import drift
+from primetime.verify import check_files, collect, drift
+
+_CONTEXT = re.compile(r"\b(host|inventory|state|config)\.")  # of pyinfra
 
 
 @dataclass
@@ -44,7 +50,8 @@ class Findings:
             self.problems.append(f"{error.filename}:{error.lineno}: syntax error: {error.msg}")
         except Exception as error:  # the project's code may raise anything
             frames = traceback.extract_tb(error.__traceback__)
-            own = [frame for frame in frames if Path(frame.filename).is_relative_to(project() / "roles")]
+            own = [frame for frame in frames if Path(frame.filename).is_relative_to(project())]
+            own = [frame for frame in own if not frame.filename.startswith((str(PACKAGE), sys.prefix + "/lib"))]
             place = f"{own[-1].filename}:{own[-1].lineno}" if own else str(file)
             self.problems.append(f"{place}: {type(error).__name__}: {error}")
 
@@ -63,6 +70,7 @@ def read() -> Findings:
     if default and not (path_of(default).is_file() or (project() / default).is_file()):
         findings.problems.append(str(Problem(f"{PROJECT_FILE}: no topology {default}", _instead(default, names()))))
     _roles(findings)
+    findings.problems += role_checks.problems()
     _deploy(findings)
     _topologies(findings)
     _group_data(findings)
@@ -90,20 +98,55 @@ def _import(file: Path) -> None:
     name = file.parent.name
     if project() != REPO and file.name == "deploy.py" and (REPO / "roles" / name).is_dir():
         raise UsageError(f"{file.parent}: there is a built-in role {name}", hint="choose another name")
-    is_declaration = file.stem in ("__init__", "settings", "alerts", "verify")
-    if project() == REPO or is_declaration or not role_folders.is_script(file):
+    is_declaration = file.stem in ("__init__", "settings", "alerts")
+    is_for_pytest = file.stem in ("verify", "conftest") or file.match("test_*.py") or file.match("*_test.py")
+    if check_files.is_built_in(file):
+        collect.plain_checks(importlib.import_module(f"roles.{name}.verify"))
+    elif is_for_pytest or (project() != REPO and name in check_files.BUILT_IN):  # pytest imports these
+        ast.parse(file.read_bytes(), str(file))
+    elif project() == REPO or is_declaration:
         importlib.import_module(f"roles.{name}.{file.stem}".removesuffix(".__init__"))
+    elif _is_for_hosts(file):
+        return
+    elif not role_folders.is_script(file):
+        with _without_a_host():
+            importlib.import_module(f"roles.{name}.{file.stem}")
     else:
         _run_imports(ast.parse(file.read_bytes()), file, f"roles.{name}")
 
 
+def _is_for_hosts(file: Path) -> bool:
+    """Whether the role uploads this program, whose imports then need not exist on this machine."""
+    uploaded = re.compile(rf"""(src=|(put|script)\(\s*)f?["']([^"']*/)?{re.escape(file.name)}["']""")
+    return any(uploaded.search(other.read_text(errors="replace")) for other in file.parent.glob("*.py"))
+
+
 def _run_imports(module: ast.Module, file: Path, package: str = "") -> None:
-    imports: list[ast.stmt] = [node for node in module.body if isinstance(node, ast.Import | ast.ImportFrom)]
-    exec(compile(ast.Module(imports, []), str(file), "exec"), {"__package__": package})
+    """Those after a change of sys.path cannot be judged."""
+    for node in takewhile(lambda node: "sys.path" not in ast.unparse(node), module.body):
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            with _without_a_host():
+                exec(compile(ast.Module([node], []), str(file), "exec"), {"__package__": package})
+
+
+@contextmanager
+def _without_a_host() -> Iterator[None]:
+    """Accept a module that uses pyinfra's host or operations at its top level: in a converge, it has them."""
+    try:
+        yield
+    except Exception as error:
+        last = traceback.extract_tb(error.__traceback__)[-1]
+        is_in_pyinfra = last.filename.endswith(("pyinfra/context.py", "pyinfra/api/operation.py"))
+        uses_context = isinstance(error, AttributeError | TypeError) and _CONTEXT.search(last.line or "")
+        if not (is_in_pyinfra or uses_context):
+            raise
 
 
 def _deploy(findings: Findings) -> None:
     """Its imports work, it names only groups that exist, and each role of the project is applied."""
+    with findings.collecting(config := project() / "config.py"):
+        if config.name in project_modules.used():
+            _run_imports(ast.parse(config.read_bytes(), str(config)), config)
     file = project() / "deploy.py"
     with findings.collecting(file):
         module = ast.parse(file.read_bytes() if file.exists() else "", str(file))

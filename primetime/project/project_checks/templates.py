@@ -20,6 +20,7 @@ from primetime.rolespec.settings import settings_classes
 
 RENDERING = ("template", "keep", "timer", "rendered")  # functions that pass their keywords to a template
 GIVEN = ("host", "state", "inventory")  # by pyinfra
+OWN_SYNTAX = "jinja_env_kwargs"  # the argument for other delimiters and extensions
 
 
 def files(folder: Path) -> list[Path]:
@@ -31,9 +32,11 @@ def files(folder: Path) -> list[Path]:
 def problems() -> Iterator[str]:
     """A sentence for each problem."""
     parsed: dict[Path, nodes.Template] = {}
+    sources = [file for place in search_path() for file in (*place.glob("roles/*/*.py"), *place.glob("deploy.py"))]
+    with_own_syntax = [text for file in sources if OWN_SYNTAX in (text := file.read_text(errors="replace"))]
     for file in files(project()):
         try:
-            if file.suffix == ".j2":
+            if file.suffix == ".j2" and not any(file.name in text for text in with_own_syntax):
                 parsed[file] = jinja2.Environment().parse(file.read_text())
             elif file.suffix == ".py" and "{{" not in file.read_text():
                 ast.parse(file.read_bytes())
@@ -43,10 +46,14 @@ def problems() -> Iterator[str]:
             yield str(Problem(f"{file}: not UTF-8", "save it with that encoding"))
         yield from _misspelt_replacement(file)
     for file, template in parsed.items():
+        includes = template.find_all(nodes.Include)  # one with a list takes the first file that exists
+        lenient = [node for node in includes if node.ignore_missing or not isinstance(node.template, nodes.Const)]
+        optional = {constant.value for node in lenient for constant in node.find_all(nodes.Const)}
         for name in filter(None, meta.find_referenced_templates(template)):
-            if not _found(name):
+            is_in_role = any((role / name).exists() for role in file.parents if role.parent == project() / "roles")
+            if not (_found(name) or is_in_role or name in optional):
                 yield f"{file}: it imports {name}, which does not exist"
-    for source in (file for place in search_path() for file in (*place.glob("roles/*/*.py"), *place.glob("deploy.py"))):
+    for source in sources:
         with suppress(SyntaxError):  # reported with the roles
             yield from _calls(source, parsed)
 
@@ -77,7 +84,7 @@ def _calls(source: Path, parsed: dict[Path, nodes.Template]) -> Iterator[str]:
         beside = source.parent / str(path.value)  # a role's own templates/
         if not (file := beside if source.parents[1].name == "roles" and beside.exists() else _found(str(path.value))):
             yield f"{source}:{path.lineno}: {path.value!s} does not exist"
-        elif file in parsed and function in RENDERING and None not in values:  # None: `**values`
+        elif file in parsed and function in RENDERING and not values.keys() & {None, OWN_SYNTAX}:  # None: `**values`
             given = {str(name): _settings_class(value, module) for name, value in values.items()}
             yield from _undefined(file, parsed[file], given, f"{source}:{call.lineno}")
 
@@ -92,7 +99,8 @@ def _undefined(file: Path, template: nodes.Template, given: dict[str, type | Non
     guarded = [guard.node for guard in guards if guard.name in ("default", "d", "defined", "undefined")]
     optional = {node.name for node in guarded if isinstance(node, nodes.Name)}
     optional |= {node.target.name for node in template.find_all(nodes.Assign) if isinstance(node.target, nodes.Name)}
-    for name in template.find_all(nodes.Name):
+    assigned = {name.name for name in template.find_all(nodes.Name) if name.ctx == "store"}
+    for name in _reachable_names(template, used - {*given, *GIVEN, *assigned}):
         if name.name in used - {*given, *GIVEN, *optional}:
             hint = suggestion(name.name, given) or f"pass it in {call}"
             yield str(Problem(f"{file}:{name.lineno}: {name.name} is undefined", hint))
@@ -102,6 +110,37 @@ def _undefined(file: Path, template: nodes.Template, given: dict[str, type | Non
         if cls and access.attr not in known and access not in guarded:
             message = f"{file}:{access.lineno}: {cls.__name__} has no setting {access.attr}"
             yield str(Problem(message, suggestion(access.attr, known)))
+
+
+def _reachable_names(node: nodes.Node, missing: set[str]) -> Iterator[nodes.Name]:
+    """The names in a template, without those in branches that need one of the `missing` values."""
+    if isinstance(node, nodes.Name):
+        yield node
+    unreachable: tuple[str, ...] = ()
+    if isinstance(node, nodes.If | nodes.CondExpr) and (truth := _truth(node.test, missing)) is not None:
+        unreachable = ("elif_", "else_", "expr2") if truth else ("body", "expr1")
+    elif isinstance(node, nodes.And | nodes.Or) and _truth(node.left, missing) is isinstance(node, nodes.Or):
+        unreachable = ("right",)
+    elif isinstance(node, nodes.For) and _truth(node.iter, missing) is False:
+        unreachable = ("body", "test")
+    for child in node.iter_child_nodes(exclude=unreachable):
+        yield from _reachable_names(child, missing)
+
+
+def _truth(test: nodes.Node, missing: set[str]) -> bool | None:
+    """The value of a condition, if the missing values decide it."""
+    match test:
+        case nodes.Test(name="defined" | "undefined", node=nodes.Name(name=name)) if name in missing:
+            return test.name == "undefined"
+        case nodes.Filter(name="default" | "d", node=nodes.Name(name=name)) if name in missing:
+            with suppress(nodes.Impossible):
+                return bool(test.args and test.args[0].as_const())
+        case nodes.Not() if (truth := _truth(test.node, missing)) is not None:
+            return not truth
+        case nodes.And() | nodes.Or():
+            sides, deciding = {_truth(test.left, missing), _truth(test.right, missing)}, isinstance(test, nodes.Or)
+            return deciding if deciding in sides else None if None in sides else not deciding
+    return None
 
 
 def _settings_class(value: ast.expr, module: ast.Module) -> type | None:

@@ -1,0 +1,63 @@
+"""Finds checks that would not run, and files beside a built-in role that nothing reads."""
+
+from __future__ import annotations
+
+import importlib
+import re
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from primetime.core.errors import Problem
+from primetime.core.paths import REPO, project
+from primetime.core.suggestions import suggestion
+from primetime.rolespec import role_folders
+from primetime.verify import check_files, collect, pytest_runner
+from primetime.verify.check_files import BUILT_IN, VERIFY
+
+AT_ONCE = 4
+
+
+def problems() -> Iterator[str]:
+    """A sentence for each problem. pytest itself judges all that is more than plain functions."""
+    doubtful = []
+    for folder, files in check_files.for_pytest().items():
+        if check_files.role_groups(folder.name):
+            doubtful += [] if files == [folder / VERIFY] and _is_plain(folder.name) else [folder]
+        elif (folder / VERIFY).exists() and not _is_imported(folder.name):
+            hint = suggestion(folder.name, check_files.role_groups("")) or "add a deploy.py"
+            yield str(Problem(f"{folder}: no role has this name, so its checks never run", hint))
+    with ThreadPoolExecutor(AT_ONCE) as pool:
+        for folder, results in zip(doubtful, pool.map(pytest_runner.collect, doubtful), strict=True):
+            for result in results:
+                is_placed = result.why.startswith("roles/")
+                yield f"{project()}/{result.why}" if is_placed else f"{folder}: {result.check}: {result.why}"
+
+
+def warnings() -> Iterator[str]:
+    for folder in check_files.for_pytest():
+        if role_folders.is_library(folder.name):
+            yield f"{folder}: its checks run only on hosts that list {folder.name} in their roles"
+    for role in BUILT_IN if project() != REPO else ():
+        folder = project() / "roles" / role
+        for name, hint in (("templates", f"use templates/{role}/"), ("alerts.py", "move it to a role of your own")):
+            if (folder / name).exists():
+                yield str(Problem(f"{folder / name}: the built-in role {role} does not read it", hint))
+
+
+def _is_plain(role: str) -> bool:
+    """Saves the start of pytest before each commit."""
+    import pytest
+
+    if role in BUILT_IN or any(Path(project(), place, "conftest.py").exists() for place in ("", "roles")):
+        return False
+    try:
+        return bool(collect.plain_checks(importlib.import_module(f"roles.{role}.verify")))
+    except (Exception, SystemExit, pytest.skip.Exception, pytest.fail.Exception):
+        return False
+
+
+def _is_imported(name: str) -> bool:
+    imported = re.compile(rf"(roles\.|roles import |\.\.){re.escape(name)}\b")
+    files = [file for file in project().glob("roles/*/*.py") if file.parent.name != name]
+    return any(imported.search(file.read_text(errors="replace")) for file in files)
