@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 import shlex
 from collections.abc import Sequence
-from pathlib import Path
 
 from primetime.cli.parser import reading
+from primetime.cli.report_file import report_file
 from primetime.core import outputs, program
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
@@ -89,7 +89,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             console.print(f"{case.role} {case.release}")
         console.result({"include": [{"role": case.role, "on": case.release} for case in cases]})
         return 0
-    report = _report_file("--junit", arguments.junit)
+    report = report_file("--junit", arguments.junit)
     outcomes = validation.run(cases, arguments.name, arguments.keep, console) if cases else []
     if report:
         outputs.write(report, junit.report(outcomes))
@@ -108,24 +108,8 @@ def _upgrade(arguments: argparse.Namespace, console: Console) -> int:
         what = "the name of a role" if given[0] == "role" else f"--{given[0].replace('_', '-')}"
         raise UsageError(f"--upgrade-from tests a whole cluster, so it excludes {what}", "run validate once for each")
     validation.require_name(arguments.name)
-    files = (_report_file(f"--{name}", getattr(arguments, name, None)) for name in ("junit", "markdown"))
+    files = (report_file(f"--{name}", getattr(arguments, name, None)) for name in ("junit", "markdown"))
     return command.run(arguments, console, *files)
-
-
-def _report_file(option: str, given: str | None) -> Path | None:
-    """The path of a report, whose folder is created now, so that a mistake does not show after the test."""
-    if not given:
-        return None
-    report = Path(given).absolute()
-    if report.is_dir():
-        raise UsageError(f"{option} {report} is a folder", hint="name a file")
-    try:
-        outputs.make_folder(report.parent)
-    except OSError as error:
-        raise UsageError(
-            f"{option} {report}: cannot create folder {report.parent} ({error.strerror})", hint="choose another one"
-        ) from None
-    return report
 
 
 def _print_outcomes(console: Console, outcomes: Sequence[Outcome]) -> None:
@@ -140,8 +124,7 @@ def _print_outcomes(console: Console, outcomes: Sequence[Outcome]) -> None:
         console.print(table(rows, ("role", *releases)))
     for outcome in outcomes:
         for step in outcome.steps:
-            if step.verdict in (FAILED, ERROR):
-                word = "failed" if step.verdict == FAILED else "error"
+            if word := {FAILED: "failed", ERROR: "error", OK: "note"}.get(step.verdict):
                 for sentence in step.said[:MAX_PRINTED]:
                     console.print(f"{word}: {outcome.case}: {step.name}: {sentence}")
                 if len(step.said) > MAX_PRINTED:

@@ -83,12 +83,12 @@ def test_a_role_that_is_not_idempotent_fails_with_3(project: Project) -> None:
     assert f"failed: {ROLE} on bookworm: idempotence: {ROLE}-1: changed again: Tally | Stamp" in done.stdout
 
 
-def test_a_role_that_leaves_things_after_its_removal_fails_with_3(project: Project) -> None:
+def test_undeclared_things_that_stay_after_a_removal_are_listed(project: Project) -> None:
     commands = ["touch /etc/forgotten /etc/accepted", "systemd-run --unit forgotten sleep infinity"]
     add_operation(project, f'name="Litter", commands={commands}, _if=program.did_change')
     project.edit(f"roles/{ROLE}/settings.py", "    # Settings.", '    stays_after_removal = ("/etc/acc*",)\n    #')
-    done = project.shell('BASE="origin/main" ci/run validate', 3)
-    assert [line.partition(f"{ROLE}-1: ")[2] for line in done.stdout.splitlines() if line.startswith("failed")] == [
+    done = project.shell('BASE="origin/main" ci/run validate')
+    assert [line.split(": ")[4] for line in done.stdout.splitlines() if line.startswith("note")] == [
         "the service forgotten.service is left",
         "/etc/forgotten is left",
     ]

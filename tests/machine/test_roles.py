@@ -42,6 +42,7 @@ def test_a_role_alone_on_a_fresh_host_passes(release, role, tmp_path) -> None:
     [case] = json.loads(done.stdout.splitlines()[-1])["validated"]
     steps = {step["name"]: (step["verdict"], step["said"]) for step in case["steps"] if step["name"] != "removal"}
     assert (case["role"], steps) == (role, dict.fromkeys({*STEPS} - {"removal"}, ("ok", [])))  # see test_pipeline.py
-    [suite] = ElementTree.parse(tmp_path / "junit.xml").getroot()
+    suite, *checks = ElementTree.parse(tmp_path / "junit.xml").getroot()
     assert [test.attrib["name"] for test in suite.iter("testcase")] == list(STEPS)
+    assert any(f"{role}-1: {role}" in part.attrib["name"] for part in checks)
     assert [name for name in leftovers.networks() if name.startswith(f"{NAME}-{role}-")] == []

@@ -18,6 +18,7 @@ from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
 from primetime.machines.doctor.leftovers import list_leftovers
 from primetime.project.role_matrix import Case, matrix
+from tests.support.projects import Project
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long  # tests/machine/test_roles.py is the quick look
@@ -191,3 +192,43 @@ def test_two_runs_with_the_same_name_do_not_interfere(at_work: subprocess.Popen[
     command = [REPO / "bin" / "primetime", "validate", "redis", "--name", NAME]
     done = subprocess.run(command, capture_output=True, text=True)
     assert (done.returncode, "validate has to wait: `validate` (pid" in done.stderr) == (1, True)
+
+
+PLAIN_DEPLOY = """
+from pyinfra.operations import apt, files, systemd
+
+apt.packages(packages=["memcached"], update=True, cache_time=3600)
+edit = files.line(path="/etc/memcached.conf", line="^-l 127.0.0.1", replace="-l 0.0.0.0")
+systemd.service(service="memcached", restarted=True, _if=edit.did_change)
+systemd.service(service="memcached", running=True, enabled=True)
+"""
+STUBBORN_DEPLOY = """
+from io import StringIO
+from pyinfra.operations import files, server
+
+file = files.put(src=StringIO(""), dest="/etc/stubborn")
+server.shell("systemd-run sh -c 'while sleep 0.1; do touch /etc/stubborn; done'", _if=file.did_change)
+"""
+
+
+def validate_deploy(folder, text, code):
+    project = Project(folder, REPO / "bin")
+    project.write("primetime.toml", "")
+    project.write("roles/plain/deploy.py", text)
+    project.write("roles/plain/tests/test_a.py", "def test_it_is_root(host): assert host.user().name == 'root'")
+    return project.shell("primetime validate plain --on bookworm --name test-own --junit report.xml", code).stdout
+
+
+@pytest.mark.gate
+def test_a_plain_deploy_passes_with_notes_on_what_to_declare(tmp_path):
+    output = validate_deploy(tmp_path, PLAIN_DEPLOY, 0)
+    assert "11211 (tcp)): until exposes() in roles/plain/settings.py" in output
+    assert "memcached.service is left: to have it stopped, add its unit to services" in output
+    assert "/etc/memcached.conf is left: " in output
+    report = (tmp_path / "report.xml").read_text()
+    assert 'name="tests/test_a.py: it is root"' in report and "<failure" not in report
+
+
+def test_a_declared_file_that_is_left_fails_the_removal(tmp_path):
+    output = validate_deploy(tmp_path, STUBBORN_DEPLOY, 3)
+    assert "failed: plain on bookworm: removal: plain-1: /etc/stubborn is left" in output

@@ -14,7 +14,7 @@ from primetime.core import program
 from primetime.core.progress import Progress
 from primetime.drivers.nspawn.state import NETWORK_NAME, Network
 from primetime.project.role_matrix import remains, secret_leaks
-from primetime.project.role_matrix.hosts import REFERENCE, Host, host_of, topology, topology_without
+from primetime.project.role_matrix.hosts import HOSTS, REFERENCE, Host, host_of, topology, topology_without
 from primetime.project.role_matrix.steps import (
     ERROR,
     FAILED,
@@ -23,6 +23,8 @@ from primetime.project.role_matrix.steps import (
     Cluster,
     Step,
     StepResult,
+    Suite,
+    checks_of,
     converge_again,
     destroy,
     error_lines,
@@ -32,10 +34,12 @@ from primetime.project.role_matrix.steps import (
     verify,
     worst,
 )
+from primetime.rolespec import role_folders
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
 
 STEPS = ("create", "converge", "idempotence", "verify", "secrets", "removal", "destroy")
+UNDECLARED_PORTS = "nothing listens on undeclared ports"  # a check of base
 
 
 @dataclass(frozen=True)
@@ -78,6 +82,7 @@ class Outcome:
     case: Case
     steps: tuple[Step, ...]
     kept: bool = False
+    checks: tuple[Suite, ...] = ()  # of the step verify
 
     @property
     def verdict(self) -> str:
@@ -104,7 +109,7 @@ def run(case: Case, progress: Progress, keep: bool, stopped: Callable[[], bool])
         began = time.monotonic()
         verdict, messages = step(case)
         steps.append(Step(name, verdict, round(time.monotonic() - began, 1), tuple(messages)))
-    outcome = Outcome(case, tuple(steps))
+    outcome = Outcome(case, tuple(steps), checks=_checks(case))
     if keep and outcome.verdict != OK and not stopped():
         case.kept_mark.touch()
         return replace(outcome, steps=(*steps, Step("destroy", SKIPPED)), kept=True)
@@ -133,6 +138,27 @@ def _converge(case: Case) -> StepResult:
     return (OK, ()) if done.returncode == 0 else (ERROR, error_lines(done))
 
 
+def _verify(case: Case) -> StepResult:
+    """A role without settings.py cannot declare the ports of its service, so they are only noted."""
+    verdict, messages = verify(case)
+    if verdict == FAILED and all(_is_excused(case, message) for message in messages):
+        hint = f"until exposes() in roles/{case.role}/settings.py lists them, they are closed and verify reports them"
+        return OK, [f"{message}: {hint}" for message in messages]
+    return verdict, messages
+
+
+def _is_excused(case: Case, failure: str) -> bool:
+    return f": base: {UNDECLARED_PORTS} (a process" in failure and case.role in role_folders.without_settings()
+
+
+def _checks(case: Case) -> tuple[Suite, ...]:
+    def judged(suite: str, check: Step) -> Step:
+        is_excused = check.said and _is_excused(case, f"{suite}: {check.name} ({check.said[0]})")
+        return replace(check, verdict=SKIPPED) if is_excused else check
+
+    return tuple((name, where, [judged(name, check) for check in checks]) for name, where, checks in checks_of(case))
+
+
 def _secrets(case: Case) -> StepResult:
     leaks = secret_leaks.find(case.network, secret_leaks.values(case.home, case.network), case.log)
     return (FAILED if leaks else OK), leaks
@@ -142,6 +168,9 @@ def _remove(case: Case) -> StepResult:
     """Remove the roles of the host with their data, and compare it with a new host that never had them."""
     if case.role == "base" or any(role.startswith("hdfs/") for role in case.host.roles):
         return SKIPPED, [f"{'base' if case.role == 'base' else 'hdfs'} is never removed from a host"]
+    node, reference = f"{case.role}-1", f"{REFERENCE}-1"
+    disks = [Network(case.network).node(name) / "upper" for name in (node, reference)]
+    removable = remains.removable(disks[0])
     case.file.write_text(yaml.safe_dump(topology_without(case.role, case.release, case.network), sort_keys=False))
     for words in (("up", "--plain", "--yes"), ("converge", "--purge", "--json")):
         if (done := run_command(case, *words)).returncode:
@@ -149,20 +178,20 @@ def _remove(case: Case) -> StepResult:
     if (done := run_command(case, "exec", "--json", "--", remains.ACTIVE)).returncode:
         return ERROR, error_lines(done)
     active = {node: result["stdout"] for result in result_of(done)["results"] for node in result["nodes"]}
-    node, reference = f"{case.role}-1", f"{REFERENCE}-1"
-    disks = [Network(case.network).node(name) / "upper" for name in (node, reference)]
     image = next(Path(record.image_folder, "root") for record in Network(case.network).records() if record.name == node)
     leftovers = remains.active(active[node], active[reference]) + remains.files(
         disks[0], disks[1], case.host.stays, image
     )
-    return (FAILED if leftovers else OK), [f"{node}: {sentence}" for sentence in leftovers]
+    if wrong := [left for left in leftovers if case.role in HOSTS or remains.had_to_go(left, removable)]:
+        return FAILED, [f"{node}: {left}" for left in wrong]
+    return OK, [f"{node}: {left}: {remains.remedy(left, case.role)}" for left in leftovers]
 
 
 _STEPS: dict[str, Callable[[Case], StepResult]] = {
     "create": _create,
     "converge": _converge,
     "idempotence": converge_again,
-    "verify": verify,
+    "verify": _verify,
     "secrets": _secrets,
     "removal": _remove,
 }

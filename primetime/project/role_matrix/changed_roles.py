@@ -1,7 +1,7 @@
 """Finds the roles that are affected by a change, in a project or in primetime's own repository.
 
 A role depends on roles/ROLE and templates/ROLE, on other roles that it imports or renders or that share its host, and
-on files that all roles share.
+on files that all roles share. A project's role is left out only if the changed files are known not to be its inputs.
 """
 
 from __future__ import annotations
@@ -9,13 +9,16 @@ from __future__ import annotations
 import ast
 import difflib
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from fnmatch import fnmatchcase
+from functools import cache
 from pathlib import Path
 
 from primetime.artifacts import KINDS
 from primetime.core.paths import PROJECT_FILE, REPO, project, search_path
 from primetime.project.git_history import Base, merge_base
+from primetime.project.role_matrix import role_inputs
 from primetime.project.role_matrix.hosts import all_roles, host_of, own_roles
 from primetime.rolespec.dependencies import role as role_of
 
@@ -23,8 +26,15 @@ from primetime.rolespec.dependencies import role as role_of
 ELSEWHERE = ("bench", "docs", "inventories", "tests", "vagrant")
 OF_A_KIND = {"jars": "jars"}  # folder → the only artifact built from it
 PINS = ("requirements*", "pyproject.toml", "*.lock", "primetime-*.whl")  # files that can choose primetime's version
+# A project's files that affect only the roles that name them.
+NOT_FOR_ROLES = (
+    *(f"{folder}/*" for folder in ("app", "ci", "docs", "drills", "inventories", "tests", ".github")),
+    *("README*", "CHANGELOG*", "LICENSE*", "Jenkinsfile", ".gitignore", ".gitlab-ci.yml", ".pre-commit-config.yaml"),
+)
+SHARED_CODE = ("deploy.py", "config.py", "conftest.py", "roles/*.py", "group_data/all.py")  # of a project
 EVERY = "base"  # every role depends on it
-_NAMED = re.compile(r"\b(?:roles|templates)[./]([a-z][a-z0-9]*)\b")
+_NAMED = re.compile(r"\b(?:roles|templates)[./]([\w-]+)")
+_COMPUTED_INCLUDE = re.compile(r"""{%[-+]?\s*(?:include|import|extends|from)\s+(?:[^\s"']|[^}]*["']\s*[~+|])""")
 _OF_ONE_ROLE = re.compile(r"from roles\.(\w+)|if '(\w+)' in host\.groups:(?!.*\n(?:else|elif))", re.DOTALL)
 
 
@@ -34,7 +44,10 @@ def changed_since(revision: str) -> list[str]:
     base = merge_base(project(), revision, "--changed-since", PROJECT_FILE if is_project else "deploy.py")
     if not is_project:
         return reached(base.changed_files())
-    return _depending_on({name for file in base.changed_files() for name in _changed_by(file, base)})
+    changed = {name for file in base.changed_files() for name in _changed_by(file, base)}
+    if base.whole().changed_files():  # also outside of the project
+        changed |= {name for name in _folders() if _has_unknown_inputs(name)}
+    return _depending_on(changed)
 
 
 def reached(files: Iterable[str]) -> list[str]:
@@ -46,7 +59,8 @@ def reached(files: Iterable[str]) -> list[str]:
 
 
 def _depending_on(changed: set[str]) -> list[str]:
-    return [role for role in all_roles() if changed & depends_on(role)]
+    named_by = cache(_named_by)
+    return [role for role in all_roles() if changed & depends_on(role, named_by)]
 
 
 def _shared(part: tuple[str, ...]) -> bool:
@@ -63,7 +77,11 @@ def _changed_by(file: str, base: Base) -> set[str]:
     if top in ("roles", "templates"):
         return {below[0] if below[1:] else EVERY}
     if top == "group_data" and below:  # no test host has the settings of a topology
-        return {EVERY if below == ["all.py"] else role_of(Path(below[0]).stem)}
+        return {EVERY if below == ["all.py"] else role_of(Path(below[0]).stem), *_naming(top)}
+    if file == "config.py":
+        return {EVERY}
+    if top == "audiences":
+        return {"warehouse", *own_roles()}
     if file == "deploy.py":
         return _changed_in_deploy(*base.texts(file))
     if file == PROJECT_FILE:
@@ -72,8 +90,30 @@ def _changed_by(file: str, base: Base) -> set[str]:
     is_pin = top in (file, "ci") and any(fnmatchcase(Path(file).name, pattern) for pattern in PINS)
     if is_pin and "primetime" in "".join([file, *base.texts(file)]):
         return {EVERY}
-    used = re.compile(rf"""["']{re.escape(top)}["'/]|\b(?:from|import) {re.escape(Path(top).stem)}\b""")
-    return {role for role in own_roles() if used.search(_source(role))}
+    is_known = any(fnmatchcase(file, pattern) for pattern in NOT_FOR_ROLES)
+    return _naming(top) | (
+        set() if is_known else {name for name in _folders() if (project() / "roles" / name).is_dir()}
+    )
+
+
+def _naming(top: str) -> set[str]:
+    """The roles that have this file or folder of the project in a path."""
+    named = re.compile(rf"""["'](\./)?{re.escape(top)}["'/]""")
+    return {name for name in _folders() if named.search(_source(name, project()))}
+
+
+def _folders() -> set[str]:
+    """The names of all roles, and of other folders that the project's roles may use."""
+    return {*all_roles(), *(path.name for top in ("roles", "templates") for path in project().glob(f"{top}/*/"))}
+
+
+def _has_unknown_inputs(role: str) -> bool:
+    files = _files(role, project())
+    # A program in templates/ or files/ runs on the host.
+    here = [
+        file for file in files if file.is_symlink() or not {"templates", "files"} & {*file.relative_to(project()).parts}
+    ]
+    return role_inputs.has_unknown_inputs(here) or bool(_COMPUTED_INCLUDE.search(_source(role, project())))
 
 
 def _changed_in_deploy(before: str, now: str) -> set[str]:
@@ -98,18 +138,49 @@ def _is_docstring(node: ast.stmt) -> bool:
     return isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
-def depends_on(role: str) -> set[str]:
+def depends_on(role: str, named_by: Callable[[str], set[str]] | None = None) -> set[str]:
     """A role and its transitive dependencies: roles named in its files, and roles on the same host."""
     reached: set[str] = set()
     waiting = {EVERY, role, *(role_of(name.replace("/", "_")) for name in host_of(role).roles)}
     while waiting:
         name = waiting.pop()
         reached.add(name)
-        waiting |= set(_NAMED.findall(_source(name))) - reached
+        waiting |= (named_by or _named_by)(name) - reached
     return reached
 
 
-def _source(role: str) -> str:
-    folders = [place / top / role for place in search_path() for top in ("roles", "templates")]
-    files = [path for folder in folders for path in folder.rglob("*") if path.suffix in (".py", ".j2")]
-    return "\n".join(path.read_text(errors="replace") for path in files if path.is_file())
+def _named_by(role: str) -> set[str]:
+    names = {name for place in search_path() for name in _NAMED.findall(_source(role, place))}
+    for file in _files(role, project()) if project() != REPO else ():
+        with suppress(SyntaxError, ValueError, OSError):  # then its inputs are unknown
+            names.update(role_inputs.imported_roles(file.read_bytes()) if file.suffix == ".py" else ())
+    return names - {""}
+
+
+def _files(role: str, place: Path) -> list[Path]:
+    """The files and links of a role. Those of base include the code that a project has for all hosts."""
+    patterns = [f"{top}/{role}{below}" for top in ("roles", "templates") for below in ("", "/**/*")]
+    if place != REPO:
+        patterns += [f"group_data/{role}.py", f"group_data/{role}_*.py", *(SHARED_CODE if role == EVERY else ())]
+    paths = [path for pattern in patterns for path in place.glob(pattern) if "__pycache__" not in path.parts]
+    return [path for path in paths if path.is_symlink() or path.is_file()]
+
+
+def _source(role: str, place: Path) -> str:
+    files = [file for file in _files(role, place) if file.is_file() and file != place / "deploy.py"]
+    texts = [file.read_text(errors="replace") for file in files if place != REPO or file.suffix in (".py", ".j2")]
+    return "\n".join([*texts, *(_statements_in_deploy(role) if place != REPO else ())])
+
+
+def _statements_in_deploy(role: str) -> Iterator[str]:
+    """The statements of the project's deploy.py that run for a role, with the imports that they use."""
+    with suppress(OSError, SyntaxError):  # then there are none, or the inputs of all roles are unknown
+        body = ast.parse((project() / "deploy.py").read_bytes()).body
+        imports = [node for node in body if isinstance(node, ast.Import | ast.ImportFrom)]
+        for text in (ast.unparse(node) for node in body if node not in imports and not _is_docstring(node)):
+            match = _OF_ONE_ROLE.match(text)
+            if role == (role_of(match[2]) if match else EVERY):
+                yield text
+                for node in imports:
+                    if any(alias.name == "*" or (alias.asname or alias.name) in text for alias in node.names):
+                        yield ast.unparse(node)

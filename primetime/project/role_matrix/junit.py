@@ -1,28 +1,43 @@
-"""Writes outcomes as JUnit XML: one suite for each role on a distribution, one test for each step."""
+"""Writes outcomes as JUnit XML: a test for each step of `validate`, and for each check of `verify`."""
 
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from collections.abc import Sequence
 from xml.etree import ElementTree
 
 from primetime.core.masking import masked
 from primetime.project.role_matrix.case import Outcome
-from primetime.project.role_matrix.steps import ERROR, FAILED, SKIPPED, Step
+from primetime.project.role_matrix.steps import ERROR, FAILED, JUNIT_TAGS, OK, SKIPPED, Step, Suite
+from primetime.verify.result import Result
 
-_TAGS = {FAILED: "failure", ERROR: "error", SKIPPED: "skipped"}
 _NOT_XML = re.compile("[^\t\n\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
 def report(outcomes: Sequence[Outcome]) -> str:
-    """The XML document."""
-    return document(
-        [(str(outcome.case), f"{outcome.case.release}.{outcome.case.role}", outcome.steps) for outcome in outcomes]
-    )
+    """The XML document of `validate`: for each case a suite of its steps, then the suites of its checks."""
+    suites: list[Suite] = []
+    for outcome in outcomes:
+        case = outcome.case
+        suites.append((str(case), f"{case.release}.{case.role}", outcome.steps))
+        suites += [(f"{case}: {name}", f"{case.release}.{where}", checks) for name, where, checks in outcome.checks]
+    return document(suites)
 
 
-def document(suites: Sequence[tuple[str, str, Sequence[Step]]], title: str = "validate") -> str:
-    """The XML document of any suites: (name, class name of its tests, steps)."""
+def of_checks(results: Sequence[Result]) -> str:
+    """The XML document of `verify`: a suite for each role on a host. Operations without drift are one test."""
+    suites: dict[tuple[str, str], list[Step]] = defaultdict(list)
+    for result in dict.fromkeys(results):
+        verdict = OK if result.passed else SKIPPED if result.skipped else ERROR if result.is_error else FAILED
+        messages = () if result.passed else tuple(filter(None, (result.why or result.check, result.details)))
+        suites[result.node or "all", result.role].append(Step(result.check, verdict, result.seconds, messages))
+    named = [(f"{node}: {role}", f"{node}.{role}", steps) for (node, role), steps in sorted(suites.items())]
+    return document(named, "verify")
+
+
+def document(suites: Sequence[Suite], title: str = "validate") -> str:
+    """The XML document of any suites."""
     steps = [step for _, _, own in suites for step in own]
     root = ElementTree.Element("testsuites", {"name": title, **_counts(steps)})
     for name, where, own in suites:
@@ -47,10 +62,11 @@ def _counts(steps: Sequence[Step]) -> dict[str, str]:
 
 
 def _test(suite: ElementTree.Element, where: str, step: Step) -> None:
-    test = ElementTree.SubElement(suite, "testcase", classname=where, name=step.name, time=f"{step.seconds:.1f}")
+    name = _NOT_XML.sub("?", masked(step.name))
+    test = ElementTree.SubElement(suite, "testcase", classname=where, name=name, time=f"{step.seconds:.1f}")
     messages = [_NOT_XML.sub("?", masked(sentence)) for sentence in step.said]
-    if step.verdict in _TAGS:
-        element = ElementTree.SubElement(test, _TAGS[step.verdict], message=messages[0] if messages else "not run")
+    if step.verdict in JUNIT_TAGS:
+        element = ElementTree.SubElement(test, JUNIT_TAGS[step.verdict], message=messages[0] if messages else "not run")
         element.text = "\n".join(messages)
     elif messages:
         ElementTree.SubElement(test, "system-out").text = "\n".join(messages)

@@ -13,14 +13,17 @@ from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-# Prints a line for each running service, listening port and firewall rule.
+from primetime.converge.removal import record, replaced
+
+# Prints a line for each running service, listening port, firewall table, and rule in our tables.
 ACTIVE = r"""set -e
 units=$(systemctl list-units --plain --no-legend --type=service --state=running)
 ports=$(ss -Hltn)
 rules=$(nft list ruleset)
 echo "$units" | awk 'NF { print "the service " $1 }'
 echo "$ports" | awk 'NF { sub(/.*:/, "", $4); print "a listener on port " $4 }'
-echo "$rules" | sed -n 's/^table \(.*\) {/the firewall table \1/p; s/.* comment \(".*"\)/the firewall rule \1/p'
+echo "$rules" | sed -n 's/^table \(.*\) {/the firewall table \1/p'
+echo "$rules" | sed -n '/^table inet primetime/,/^}/s/.* comment \(".*"\)/the firewall rule \1/p'
 """
 SEARCHED = ("etc", "opt", "usr", "srv", "home", "root", "var/spool/cron")
 # Files that change with any package or user, and services that systemd starts on demand.
@@ -57,6 +60,34 @@ def files(disk: Path, reference: Path, accepted: Sequence[str] = (), image: Path
                 f"{name} is {'deleted' if stat.S_ISCHR(status.st_mode) else 'left'}"
             )  # overlayfs' whiteout
     return sorted(leftovers)
+
+
+def removable(disk: Path) -> record.Placed:
+    """The things that a removal promises to delete, stop or put back. Read them before it."""
+    roles = record.parse((disk / record.PATH.lstrip("/")).read_text(), str(disk), (), {}).roles
+    originals = disk / replaced.FOLDER.lstrip("/")
+    files = [file for file in originals.rglob("*") if not file.is_dir()]
+    placed = record.Placed(paths=tuple(f"/{file.relative_to(originals)}" for file in files))
+    for group in roles.keys() - {"base"}:
+        placed |= roles[group]
+    return placed
+
+
+def had_to_go(leftover: str, placed: record.Placed) -> bool:
+    """Whether a sentence of `active` or `files` is about something declared. Other things stay by design."""
+    thing = leftover.rpartition(" is ")[0]
+    if thing.startswith("/"):
+        return any(record.is_within(thing, path) for path in (*placed.paths, *placed.data))
+    is_declared = any(fnmatchcase(thing, f"the service {unit.replace('@.', '@*.')}") for unit in placed.units)
+    return is_declared or thing.startswith(("the firewall rule", "the firewall table inet primetime"))
+
+
+def remedy(leftover: str, role: str) -> str:
+    """The declaration for something that stays."""
+    settings = f"roles/{role}/settings.py"
+    if leftover.startswith("/"):
+        return f"to have it removed, write it with files.put; to accept it, add it to stays_after_removal in {settings}"
+    return f"to have it stopped, add its unit to services in {settings}"
 
 
 def _is_same(path: Path, original: Path) -> bool:

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
+from xml.etree import ElementTree
 
 from primetime.core.paths import RUN, child_environment
 from primetime.core.subprocesses import dies_with_parent
@@ -22,6 +23,7 @@ from primetime.drivers.nspawn import leftovers
 
 OK, FAILED, ERROR, SKIPPED = "ok", "failed", "error", "skipped"  # error: a step could not run
 THIS = (sys.executable, "-P", "-m", "primetime")
+JUNIT_TAGS = {FAILED: "failure", ERROR: "error", SKIPPED: "skipped"}
 LAST_LINES = 12
 StepResult = tuple[str, Sequence[str]]
 
@@ -34,6 +36,9 @@ class Step:
     verdict: str
     seconds: float = 0.0
     said: tuple[str, ...] = ()
+
+
+Suite = tuple[str, str, Sequence[Step]]  # in JUnit: its name, the class name of its tests, and these
 
 
 @dataclass(frozen=True)
@@ -74,6 +79,11 @@ class Cluster(ABC):
         return self.folder / "said.log"
 
     @property
+    def checks_file(self) -> Path:
+        """The JUnit report of its `verify`."""
+        return self.folder / "checks.xml"
+
+    @property
     def kept_mark(self) -> Path:
         """Marks the hosts as kept: they stay until the same test runs again."""
         return self.folder / "kept"
@@ -106,12 +116,24 @@ def converge_again(cluster: Cluster) -> StepResult:
 
 
 def verify(cluster: Cluster) -> StepResult:
-    done = run_command(cluster, "verify")  # without --json, since the text includes the evidence
+    done = run_command(cluster, "verify", "--junit", str(cluster.checks_file))  # only the text has the evidence
     if done.returncode == 0:
         return OK, ()
     head = "failed: "
     broken = [line.removeprefix(head) for line in done.stdout.splitlines() if line.startswith(head)]
     return (FAILED, broken) if done.returncode == 3 and broken else (ERROR, error_lines(done))
+
+
+def checks_of(cluster: Cluster) -> tuple[Suite, ...]:
+    """The checks that the step `verify` has run."""
+
+    def step(test: ElementTree.Element) -> Step:
+        verdict = next((verdict for verdict, tag in JUNIT_TAGS.items() if test.find(tag) is not None), OK)
+        messages = tuple(line for part in test for line in (part.text or "").splitlines())
+        return Step(test.attrib["name"], verdict, float(test.attrib["time"]), messages)
+
+    suites = ElementTree.parse(cluster.checks_file).getroot() if cluster.checks_file.exists() else ()
+    return tuple((suite.attrib["name"], suite[0].attrib["classname"], list(map(step, suite))) for suite in suites)
 
 
 def destroy(cluster: Cluster) -> StepResult:

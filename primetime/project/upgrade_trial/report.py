@@ -72,11 +72,14 @@ class Report:
         return "\n".join([*lines, ""])
 
     def junit(self) -> str:
-        return junit.document([(self._title(""), "upgrade", self.found.steps)] if self.found.steps else [])
+        return junit.document(
+            [(self._title(""), "upgrade", self.found.steps), *self.found.checks] if self.found.steps else []
+        )
 
     def as_json(self) -> dict[str, Any]:
         head = {"topology": self.topology, "from": self.revision, "commit": self.commit, "verdict": self.verdict}
         findings = asdict(self.found)
+        del findings["checks"]
         return {
             **head,
             "services": findings.pop("actions"),

@@ -22,7 +22,17 @@ from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
 from primetime.project.role_matrix import steps
 from primetime.project.role_matrix.hosts import host_of, own_roles
-from primetime.project.role_matrix.steps import ERROR, FAILED, OK, SKIPPED, Cluster, Step, StepResult, run_command
+from primetime.project.role_matrix.steps import (
+    ERROR,
+    FAILED,
+    OK,
+    SKIPPED,
+    Cluster,
+    Step,
+    StepResult,
+    Suite,
+    run_command,
+)
 from primetime.project.upgrade_trial import addresses, services
 from primetime.project.upgrade_trial.change import Change
 from primetime.project.upgrade_trial.local_copy import SHOW, Copy
@@ -61,6 +71,7 @@ class Findings:
     missing: list[str] | None = None
     purged: list[str] = field(default_factory=list)  # such as "warehouse on db-1"
     kept: bool = False
+    checks: tuple[Suite, ...] = ()  # of the step verify
 
 
 @dataclass(frozen=True)
@@ -92,6 +103,7 @@ class Trial:
                 if self._step("create", self._create) and self._change_while_phones_send():
                     self._step("idempotence", partial(steps.converge_again, self.hosts))
                     self._step("verify", partial(steps.verify, self.hosts))
+                    findings.checks = steps.checks_of(self.hosts)
             findings.kept = keep and steps.worst(findings.steps) != OK
         finally:
             if findings.kept:

@@ -18,12 +18,14 @@ import yaml
 
 import roles
 from primetime.cli import _parser
+from primetime.converge.removal.record import Placed
 from primetime.core import program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO, role_folders
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.logs.query import STORE_FOLDER
+from primetime.project.project_checks import templates
 from primetime.project.role_matrix import Case, remains
 from primetime.project.role_matrix.hosts import HOSTS, WHEN_NAMED, host_of, topology, topology_without
 from primetime.project.scaffolds import own_role
@@ -116,6 +118,10 @@ def test_own_roles_are_listed_after_the_built_in_ones(run: Run) -> None:
         ("app/requirements.txt", "primetime-client", []),
         ("inventories/other.yml", "", []),
         ("README.md", "", []),
+        ("../other/README.md", "", []),
+        ("config.py", "SUDO = True", EVERY),
+        ("pytest.ini", "", ["counter", "second"]),
+        ("data/users.csv", "", ["counter", "second"]),
     ],
 )
 def test_a_changed_file_selects_its_roles(
@@ -147,6 +153,28 @@ def test_a_role_is_selected_for_other_files_and_roles_that_it_names(project: Pro
     project.commit()
     project.write("files/list.txt", "new")
     assert selected(run, "--changed-since", "HEAD") == ["counter", "second"]
+
+
+@pytest.mark.parametrize(
+    ("file", "code", "changed", "expected"),
+    [
+        ("roles/second/more.py", "from ..counter import settings", UNIT, ["counter", "second"]),
+        ("roles/second/more.py", "from roles import counter", UNIT, ["counter", "second"]),
+        ("roles/second/more.py", "files.put(src=f'templates/{name}')", UNIT, ["counter", "second"]),
+        ("roles/second/more.py", "files.put('templates/my_site/a')", "templates/my_site/a", ["second"]),
+        ("roles/second/more.py", "files.sync('../site', '/srv')", "../site/a", ["second"]),
+        ("roles/second/more.py", "import lib", "docs/a.md", ["second"]),
+        ("templates/second/a.j2", "{% include name %}", "docs/a.md", ["second"]),
+        ("group_data/second.py", "_text = open(__file__).read()", "docs/a.md", ["second"]),
+        ("deploy.py", "files.put(src='docs/a.md')", "docs/a.md", EVERY),
+        ("deploy.py", "from roles.counter import x\nif 'second' in host.groups: x()", UNIT, ["counter", "second"]),
+    ],
+)
+def test_a_role_is_selected_for_each_file_that_it_may_read(project, run, file, code, changed, expected):
+    project.write(file, code)
+    project.commit()
+    project.write(changed, "new")
+    assert selected(run, "--changed-since", "HEAD") == expected
 
 
 def test_later_commits_of_main_select_nothing(project: Project, run: Run) -> None:
@@ -237,6 +265,49 @@ def test_check_names_each_mistake_with_its_place(project: Project, run: Run) -> 
     assert found["exit"] == 3
 
 
+def test_check_accepts_what_pyinfra_accepts(project, run):
+    files = {
+        "site_values/ports.py": "from pyinfra import host\nPORT = host.data.port",
+        "site_values/kind.py": "from pyinfra import host\nKIND = host.get_fact(object)",
+        "site_values/steps.py": "from pyinfra.operations import server\nserver.shell('true')",
+        "roles/idle/values.py": "from site_values import ports",
+        "roles/idle/agent.py": "import only_on_hosts",
+        "roles/idle/templates/a.j2": "{% include 'templates/b.j2' %}",
+        "roles/idle/templates/b.j2": "",
+        "roles/idle/templates/own.j2": "{{ [[ x ]]",
+        "roles/idle/deploy.py": """import site_values.kind
+import site_values.steps
+sys.path.append("vendor")
+import vendored
+files.put(src="agent.py", dest="/opt/agent")
+files.template("templates/own.j2", "/a", jinja_env_kwargs=BRACKETS)
+""",
+    }
+    for name, text in files.items():
+        project.write(name, text)
+    assert run("check")["problems"] == []
+    project.write("config.py", "SUDO = ")
+    assert "config.py:1: syntax error" in run("check")["problems"][0]
+
+
+def test_this_repository_passes_its_check():
+    done = subprocess.run([sys.executable, "-m", "primetime", "check"], cwd=REPO, capture_output=True, text=True)
+    assert (done.returncode, done.stdout.startswith("no problems")) == (0, True), done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        ("{% if a is defined and b %}{{ c }}{% endif %}{{ 1 if a is not defined else c }}", 0),
+        ("{% for x in a | default([]) %}{{ c }}{% endfor %}{% include 'x' ignore missing %}", 0),
+        ("{% if a is defined %}{% else %}{{ b }}{% endif %}{% if address is defined %}{{ c }}{% endif %}", 2),
+    ],
+)
+def test_a_template_needs_only_the_values_of_branches_that_can_run(project, text, count):
+    project.write(UNIT, text)
+    assert len(list(templates.problems())) == count
+
+
 def test_a_wrong_setting_fails_the_hook(project: Project) -> None:
     [hook] = yaml.safe_load((project.folder / ".pre-commit-config.yaml").read_text())["repos"][0]["hooks"]
     [offered] = yaml.safe_load((REPO / ".pre-commit-hooks.yaml").read_text())
@@ -317,6 +388,13 @@ def test_files_that_no_package_and_no_other_host_has_are_left_by_a_role(tmp_path
     (disk.folder / "etc/masked.service").symlink_to("/dev/null")
     found = remains.files(disk.folder, reference.folder, ["/etc/acc*"])
     assert found == ["/etc/left is left", "/usr/local/bin/left is left"]
+
+
+def test_only_declared_things_have_to_go_with_a_role():
+    placed = Placed(units=("a@.service",), paths=("/etc/a",))
+    declared = ["/etc/a/b is left", "the service a@1.service is left", 'the firewall rule "a" is left']
+    others = ["/etc/ab is left", "/etc/b is deleted", "the service b.service is left", "a listener on port 80 is left"]
+    assert [left for left in declared + others if remains.had_to_go(left, placed)] == declared
 
 
 def test_the_log_store_declares_its_folder_for_the_data_volume() -> None:

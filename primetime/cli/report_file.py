@@ -1,0 +1,24 @@
+"""The file that an option such as --junit names."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from primetime.core import outputs
+from primetime.core.errors import UsageError
+
+
+def report_file(option: str, given: str | None) -> Path | None:
+    """The path of a report, whose folder is created now, so that a mistake does not show after the test."""
+    if not given:
+        return None
+    report = Path(given).absolute()
+    if report.is_dir():
+        raise UsageError(f"{option} {report} is a folder", hint="name a file")
+    try:
+        outputs.make_folder(report.parent)
+    except OSError as error:
+        raise UsageError(
+            f"{option} {report}: cannot create folder {report.parent} ({error.strerror})", hint="choose another one"
+        ) from None
+    return report
