@@ -25,7 +25,7 @@ from bench.revisions import COMMAND_S, HOUR, Side, revision
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
-from primetime.core.paths import REPO, cache, child_environment
+from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, REPO, cache, child_environment
 from primetime.core.quantities import count
 from primetime.drivers.nspawn import cgroup
 from primetime.inventory.hbase_client import gateway_of
@@ -37,9 +37,10 @@ from primetime.storage.hbase import admin
 from primetime.topology import load
 from primetime.workflows.ledger import RUNS
 
-PARTS = ("first", "demo", "commands", "million", "https", "stored", "hosts")
+PARTS = ("first", "demo", "commands", "verify", "million", "https", "stored", "hosts", "checks")
 DEMO = ("demo", "--no-stage")
-MANY = 40
+MANY, FEW = 40, 4  # hosts
+OWN_CHECKS = 10
 STORED_PER_S = 100_000
 STOCK = "unchanged converge, beside stock pyinfra instead"
 PATH, SHIPPER = ("collector-1", "store-1"), "primetime-shipper.service"  # of the demo
@@ -80,13 +81,11 @@ def first_demo(side: Side) -> Took:
 def look(side: Side) -> Took:
     """Measure everyday commands on hosts without changes."""
     converge, converge_cpu, _ = side.command("converge")
-    verify, verify_cpu, _ = side.command("verify")
     side.command("rehearse", *side.plain, "--json")
     waited_s = next(before_end_s for before_end_s, line in side.progress if "reading back" in line)
     events, events_cpu, _ = side.command("events", HOUR)
     return {
         "unchanged converge": (converge, converge_cpu),
-        "verify": (verify, verify_cpu),
         "rehearsal, after the last event is stored": (waited_s, None),
         "events of an hour": (events, events_cpu),
     }
@@ -163,8 +162,17 @@ def stored(side: Side) -> Took:
     return took
 
 
-def verify_many(side: Side) -> Took:
-    return {f"verify of {MANY} hosts": side.command("verify")[:2]}
+def verify(title: str, side: Side) -> Took:
+    return {title: side.command("verify")[:2]}
+
+
+def write_project(folder: Path) -> None:
+    """A project whose role `site` has checks with one command each."""
+    (folder / "roles/site").mkdir(parents=True)
+    (folder / PROJECT_FILE).touch()
+    (folder / "roles/site/deploy.py").write_text("from pyinfra.operations import files\nfiles.directory('/srv/site')")
+    checks = (f"def test_{number}(host): assert host.file('/srv/site').exists\n" for number in range(OWN_CHECKS))
+    (folder / "roles/site/verify.py").write_text("".join(checks))
 
 
 def fill_hour(side: Side, number: int) -> None:
@@ -233,7 +241,7 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
     if "demo" in parts:
         with running(sides(), ["up", "--yes"], ["down", "--yes"]) as both:  # this fills the caches
             failures += measure(both, demo, arguments.demos, found)
-    if {"commands", "million", "https"} & set(parts):
+    if {"commands", "verify", "million", "https"} & set(parts):
         with running(sides(), DEMO) as both:
             if "commands" in parts:
                 for side in both:
@@ -241,7 +249,13 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
                     side.command("converge")  # the first unchanged one saves the record that later ones compare
                 failures += measure(both, look, rounds, found)
                 beside_stock(both[-1], found)
-            for part, what in (("million", million), ("https", million_over_https)):
+            for side in both if "verify" in parts else ():
+                side.command("converge")
+            for part, what in (
+                ("verify", partial(verify, "verify")),
+                ("million", million),
+                ("https", million_over_https),
+            ):
                 failures += measure(both, what, rounds if part in parts else 0, found)
     if "stored" in parts:
         with running(sides(), DEMO) as both:
@@ -251,7 +265,16 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
     if "hosts" in parts:
         groups = {"many": {"roles": ["base"], "count": MANY, "memory_mb": 128}}
         with running(sides(groups=groups, settings={}, seeded=[], partial=True), ["up", "--yes"], ["converge"]) as both:
-            failures += measure(both, verify_many, rounds, found)
+            failures += measure(both, partial(verify, f"verify of {MANY} hosts"), rounds, found)
+    if "checks" in parts:
+        write_project(scratch / "project")
+        groups = {"web": {"roles": ["site"], "count": FEW, "memory_mb": 128}}
+        both = sides(groups=groups, settings={}, seeded=[], partial=True)
+        for side in both:
+            side.variables = {PROJECT_VARIABLE: str(scratch / "project")}
+        with running(both, ["up", "--yes"], ["converge"], ["converge"]):
+            title = f"verify of {FEW} hosts with {OWN_CHECKS} checks of a project"
+            failures += measure(both, partial(verify, title), rounds, found)
     return failures
 
 

@@ -87,8 +87,10 @@ def test_deploys_of_all_shapes_are_applied_and_removed(lobby):
 
 
 def test_a_role_that_replaces_a_file_passes_all_steps_of_validate(lobby):
+    lobby.write("roles/motd/tests/test_text.py", "def test_it_greets(host): assert host.file('/etc/motd').size")
     lobby.shell("primetime validate motd --on bookworm --junit report.xml")
     assert 'tests="7" failures="0" errors="0" skipped="0"' in (lobby.folder / "report.xml").read_text()
+    assert "it greets" in (lobby.folder / "report.xml").read_text()
 
 
 def test_an_instance_on_ec2_configures_itself_with_a_published_package(tmp_path, monkeypatch):
@@ -96,6 +98,9 @@ def test_an_instance_on_ec2_configures_itself_with_a_published_package(tmp_path,
     project.write("primetime.toml", "")
     project.write("inventories/cloud.yml", ON_EC2)
     write_package(project)
+    project.write(
+        "roles/banner/verify.py", "def test_it_runs(host, node): host.check_output('echo run >>/run/checked')"
+    )
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     monkeypatch.setenv("PRIMETIME_PROJECT", str(project.folder))
     topology = load(str(project.folder / "inventories/cloud.yml"))
@@ -106,4 +111,6 @@ def test_an_instance_on_ec2_configures_itself_with_a_published_package(tmp_path,
         cluster.wait_for("door-1")
         assert aws.shell(cluster.machine("door-1"), "cat /etc/plain-banner").strip() == "package"
         assert cli.json("converge")["changes"] == []
+        assert cli.json("verify", "--role", "banner")["failed"] == []
+        assert aws.shell(cluster.machine("door-1"), "cat /run/checked").split() == ["run", "run"]  # first by itself
         assert cli.json("down", "--yes")["left"] == []
