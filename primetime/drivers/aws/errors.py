@@ -135,6 +135,10 @@ class WrongRegion(AwsError):
         super().__init__(refusal, Problem(f"{refusal.action}: the bucket is in {region}", "use that region"))
 
 
+class NotInService(AwsError):
+    """A member's protection cannot be changed while it launches or terminates."""
+
+
 class TokenSpent(AwsError):
     """This client token was used for another resource, or for one that was terminated."""
 
@@ -218,6 +222,7 @@ def refused(refusal: Refusal, skew_s: float | None = None) -> AwsError:
 # recognised by their messages: they share a code with all invalid parameters
 _MESSAGES: tuple[tuple[type[AwsError], str], ...] = (
     (RoleUnknown, r"invalid.*iam ?instance ?profile|iam ?instance ?profile.* is invalid|has no associated iam roles"),
+    (NotInService, r"is not in InService"),
     (StartPassed, r"start ?time is in the past"),
 )
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
-from primetime.drivers.aws.errors import Unanswered
+from primetime.drivers.aws.errors import NotInService, Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find, find_balancers
@@ -135,7 +136,9 @@ def down(
             progress,
         )
     for group, members in waiting.items():
-        services.scaling.ex_protect_members(group, members, False)
+        for member in members:
+            with suppress(NotInService):  # it is already leaving
+                services.scaling.ex_protect_members(group, [member], False)
     for name in names:  # before the load balancer, whose tag names it
         progress(f"remove dns {name}")
         dns_record.remove(services, topology, name, existing)

@@ -10,7 +10,14 @@ from primetime.certificates import acme, dns
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
-from primetime.drivers.aws.errors import InUse, NotFound
+from primetime.drivers.aws.errors import (
+    ClockWrong,
+    CredentialsExpired,
+    CredentialsRefused,
+    InUse,
+    NotFound,
+    PermissionMissing,
+)
 from primetime.drivers.aws.tags import OWNER
 from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import lock, up_down
@@ -31,18 +38,29 @@ def remove(services: Aws, name: str, progress: Progress) -> None:
     """PrimetimeError if something is left. Then the role stays too, so that `abandoned` finds the trial."""
 
     def sweep() -> str:
-        for template in services.ec2.ex_list_launch_templates({f"tag:{lock.TAG}": name}):
-            services.ec2.ex_delete_launch_template(template)
-        up_down.down(services, name, progress, leave_spools=True)
-        for volume in services.volumes.list_volumes({OWNER: name}):
-            with suppress(InUse, NotFound):
-                services.volumes.destroy_volume(volume.id)
-        return ", ".join(up_down.remaining(services, name)[0])
+        try:
+            left = _delete_resources(services, name, progress)
+        except (CredentialsRefused, CredentialsExpired, ClockWrong, PermissionMissing):
+            raise  # waiting does not help
+        except PrimetimeError as error:
+            return error.message
+        return f"{name} still has {', '.join(left)}" if left else ""
 
-    if left := wait_while(sweep, GONE_S, 5, progress):
-        raise PrimetimeError(f"{name} still has {left}")
+    if problem := wait_while(sweep, GONE_S, 5, progress):
+        raise PrimetimeError(problem)
     for record in (folder_of(name) / WORK).glob("home/acme/_acme-challenge.*"):
         issuer = acme.Issuer(TEST_ISSUER, record.parent)
         issuer.remove_leftovers([record.name.partition(".")[2]], dns.AtRoute53(services.dns), progress)
     operator_role.delete(services, name)
     shutil.rmtree(folder_of(name) / WORK, ignore_errors=True)
+
+
+def _delete_resources(services: Aws, name: str, progress: Progress) -> list[str]:
+    """Try once, and return the resources that are left."""
+    for template in services.ec2.ex_list_launch_templates({f"tag:{lock.TAG}": name}):
+        services.ec2.ex_delete_launch_template(template)
+    up_down.down(services, name, progress, leave_spools=True)
+    for volume in services.volumes.list_volumes({OWNER: name}):
+        with suppress(InUse, NotFound):
+            services.volumes.destroy_volume(volume.id)
+    return up_down.remaining(services, name)[0]

@@ -224,9 +224,12 @@ def acting() -> Iterator[Hooks]:
         finally:
             group.instance_states = every
 
-    def protecting(backend: Any, group_name: str, *more: Any, **named: Any) -> None:
-        protect(backend, group_name, *more, **named)
+    def protecting(backend: Any, group_name: str, instance_ids: list[str], *more: Any, **named: Any) -> None:
         group = backend.autoscaling_groups[group_name]
+        for state in group.instance_states:
+            if state.instance_id in instance_ids and state.lifecycle_state != SERVING:
+                raise ValidationError(f"The instance {state.instance_id} is not in InService or Standby.")
+        protect(backend, group_name, instance_ids, *more, **named)
         group.set_desired_capacity(group.desired_capacity)
 
     def terminating(backend: Any, instance_id: str, should_decrement: bool) -> TerminateInstanceActivity:

@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -15,11 +16,13 @@ from primetime.certificates import dns
 from primetime.cli import _run
 from primetime.core.console import Console
 from primetime.core.paths import REPO
+from primetime.drivers.aws.errors import CredentialsExpired
 from primetime.machines.ec2 import preview, up_down
-from primetime.project.aws_trial import operator_role
+from primetime.project.aws_trial import cleanup, operator_role
 from primetime.topology import parse
 from tests.support.aws.account import ADMINISTRATOR
 from tests.support.aws.moto_server import REGION
+from tests.support.aws.wire import ec2_error
 from tests.support.servers.acme_server import acme_server, route53_zone
 
 CONFIRMED = ("--controllers", "203.0.113.7", "--yes")
@@ -64,6 +67,16 @@ def assert_nothing_is_left(services, folder):
 def test_wrong_options_are_refused_before_any_call(services, account, capsys, words, refusal):
     assert _run(["test", *words], Console()) == 2
     assert refusal in capsys.readouterr().err and account.proxy.seen == []
+
+
+@pytest.mark.parametrize(("code", "is_repeated"), [("DependencyViolation", True), ("ExpiredToken", False)])
+def test_the_cleanup_repeats_after_an_error_that_may_pass(services, account, code, is_repeated):
+    name, policy = "aws-test-1", {"Statement": [{"Effect": "Allow", "Action": "ec2:*", "Resource": "*"}]}
+    operator_role.create(services, name, policy | {"Version": "2012-10-17"}, datetime.now(UTC), print)
+    account.proxy.answers["DescribeVpcs"] = lambda _: (400, ec2_error(code).encode())
+    with suppress(CredentialsExpired):
+        cleanup.remove(services, name, lambda _: account.proxy.answers.clear())
+    assert (name not in operator_role.existing(services)) == is_repeated
 
 
 def test_without_yes_it_prints_the_cost(services, account):

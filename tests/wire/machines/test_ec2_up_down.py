@@ -243,6 +243,18 @@ def test_down_refuses_to_remove_unshipped_spools_without_an_option(services: Aws
     assert up_down.remaining(services, EVENING.name)[0] == []
 
 
+def test_a_protected_member_that_is_leaving_does_not_stop_down(services: Aws) -> None:
+    scaling, group = services.scaling, "evening-collector"
+    with acting():
+        up_down.up(services, EVENING, quiet, wait=False)
+        member = scaling.list_auto_scale_group_members(group)[0].id
+        scaling.ex_complete_hook(group, "configure", member, proceed=True)
+        scaling.ex_protect_members(group, [member], True)
+        scaling.ex_terminate_member(member, shrink=False)
+        up_down.down(services, EVENING.name, quiet, leave_spools=True)
+    assert up_down.remaining(services, EVENING.name)[0] == []
+
+
 def test_up_does_not_change_the_current_size_of_a_group(services: Aws) -> None:
     up(services)
     services.scaling.update_auto_scale_group("evening-collector", MinSize=6, DesiredCapacity=6)  # as a show does
