@@ -186,7 +186,7 @@ def _print_demo(running: Demo, console: Console) -> None:
         print_changes(console, running.converged, dry=False)
         print_checks(console, running.verified)
     else:
-        console.print("\n".join([*processes.LIMITS, ""]))
+        console.print("\n".join([*processes.limits(), ""]))
     _print_seeded(console, running.planted)
     if running.certificate is None:
         console.print(f"no rehearsal: {topology.name} needs all of {', '.join(plant_seed.NEEDS)}")

@@ -1,14 +1,16 @@
 """HBase as processes of this user (provider `processes`).
 
 One JVM has ZooKeeper, the master and a RegionServer, and another the gateway. Files are in a folder instead of HDFS.
+HBase has no login, and reads or deletes any path that a client names in a bulk load. So both JVMs are confined.
 """
 
 import socket
 from dataclasses import replace
 from xml.etree import ElementTree
 
-from primetime.artifacts import jvm_class_archive
+from primetime.artifacts import jars, jvm_class_archive, programs
 from primetime.core.parallel import in_parallel
+from primetime.drivers.processes import landlock
 from primetime.drivers.processes.node import Service
 from primetime.machines.processes.setup import NodeSetup
 from roles.hbase.declared_tables import tables
@@ -18,10 +20,12 @@ from roles.hbase.tables import READY_S, create_after_start, existing, is_initial
 from roles.java.deploy import OPENS
 from roles.zookeeper.settings import Zookeeper
 
+DATA = "hbase"
 RUN = "tmp"  # with ZooKeeper's data: after a kill, the old master's session would keep the new one waiting
 SESSION_MS = 3_600_000  # there is no other server to take over from a paused one
 MASTER = "org.apache.hadoop.hbase.master.HMaster"
 GATEWAY = "org.apache.hadoop.hbase.thrift2.ThriftServer"
+ENVIRONMENT = ("PATH=/usr/bin:/bin", "LC_ALL=C.UTF-8", "MALLOC_ARENA_MAX=2")  # the owner's may have secrets
 OPTIONS = (
     "-XX:-BytecodeVerificationRemote",  # for a quick start; the jars are locked by their digests
     *("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:+ExitOnOutOfMemoryError"),
@@ -29,7 +33,7 @@ OPTIONS = (
 )
 STANDALONE = {
     "fs.defaultFS": "file:///",
-    "hbase.rootdir": "${user.dir}/hbase",
+    "hbase.rootdir": f"${{user.dir}}/{DATA}",
     "hbase.cluster.distributed": "false",
     "hbase.tmp.dir": f"${{user.dir}}/{RUN}",
     "hbase.fs.tmp.dir": f"${{user.dir}}/{RUN}/staging",
@@ -47,7 +51,12 @@ def configure(node: NodeSetup) -> None:
     node.files["conf/hbase-site.xml"] = _site(node)
     # The built-in ZooKeeper always listens on "localhost".
     node.files["hosts"] = f"{node.address} {node.address} localhost {socket.gethostname()}\n"
-    java = ["env", "MALLOC_ARENA_MAX=2", *jvm_class_archive.local_java("conf"), *OPTIONS]
+    node.folders.append(DATA)
+    java = landlock.confined(
+        ["/usr/bin/env", "-i", *ENVIRONMENT, *jvm_class_archive.local_java("conf"), *OPTIONS],
+        readable=(programs.JAVA.folder, jars.unpacked_folder(), "conf", "hosts"),
+        writable=(DATA, RUN, "thrift"),  # not the node's folder, from which the supervisor takes its commands
+    )
     node.services += [
         Service("hbase", [*java, "-Xms192m", "-Xmn64m", "-Xmx1024m", f"-Djava.io.tmpdir={RUN}", MASTER, "start"], RUN),
         Service("hbase-thrift", [*java, "-Xms48m", "-Xmx256m", "-Djava.io.tmpdir=thrift", GATEWAY, "start"], "thrift"),

@@ -1,4 +1,4 @@
-"""Daily snapshots of the tables. The gateway cannot delete a snapshot, and collectors cannot reach the master."""
+"""Daily snapshots of the tables."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ from primetime.machines.provider import (
     UpOptions,
 )
 from primetime.topology import optional_groups
-from primetime.topology.processes import LIMITS, PROVIDER
+from primetime.topology.processes import PROVIDER, limits
 
 
 class ProcessesProvider(ThisMachineProvider):
@@ -62,7 +62,7 @@ class ProcessesProvider(ThisMachineProvider):
                 return Created()
             changed = process_nodes.up(topology, reporter.progress)
         summary = f"{topology.name}: {plural(len(topology.nodes), 'node')} up as processes, {changed} started"
-        return Created(changed=changed, lines=[summary, *LIMITS, *self._warnings()])
+        return Created(changed=changed, lines=[summary, *limits(), *self._warnings()])
 
     def plan_down(self, nodes: Sequence[str] | None, options: DownOptions) -> DeletionPlan:
         if nodes is not None:

@@ -1,11 +1,15 @@
 """The demo as processes: bursts through real nginx, shipper, Redis and HBase, and the commands around them."""
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from urllib.request import Request, urlopen
+from xml.etree import ElementTree
 
 import pytest
 
+from primetime.drivers.processes import landlock
+from primetime.storage.hbase import rpc
+from primetime.storage.protobuf import field
 from tests.support.hosts.live_page import ask
 from tests.support.servers.process_cluster import process_cluster
 from tests.support.waiting import CLUSTER_S, wait_for
@@ -64,6 +68,24 @@ def test_everything_listens_on_the_loopback(cluster):
     addresses = {row[1].partition(":")[0] for row in rows if f"socket:[{row[9]}]" in sockets}
     assert len(addresses) == 4  # three nodes and the live page
     assert all(len(address) == 8 and address.endswith("7F") for address in addresses)
+
+
+@pytest.mark.skipif(not landlock.is_available(), reason="the kernel lacks Landlock")
+def test_a_client_of_hbase_cannot_delete_the_owners_files(cluster, tmp_path):
+    folder = cluster.node("store-1").folder
+    site = {row[0].text: row[1].text for row in ElementTree.parse(folder / "conf/hbase-site.xml").getroot()}
+    address = site["hbase.regionserver.ipc.address"], int(site["hbase.regionserver.port"])
+    files = [folder / "tmp/of-hbase", folder / "of-the-node", tmp_path / "of-the-owner"]
+    with closing(rpc.Connection(*address, 60, "guest")) as server:
+        for file in files:
+            file.touch()
+            server.send(
+                "CleanupBulkLoad", field(1, bytes(file)) + field(2, field(1, 1) + field(2, b"hbase:meta,,1")), []
+            )
+            with suppress(rpc.RemoteError):
+                server.receive()
+    assert [file.exists() for file in files] == [False, True, True]
+    assert "your files" not in cluster.output
 
 
 def test_logs_and_status_cover_all_nodes(cluster):
