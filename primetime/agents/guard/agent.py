@@ -25,6 +25,7 @@ from primetime.storage.spool.directory import Spool
 log = logging.getLogger("guard")
 
 POLL_INTERVAL_S = 2.0
+HOOK_RETRY_S = 15.0  # all guards of a show leave at once, and share the account's rate of calls
 LOGGED_S = 3.0  # the log forwarder touches its file every second or two while it has no backlog
 
 
@@ -84,7 +85,8 @@ class Agent:
         )
         self._first_seen: dict[str, float] = {}  # unshipped segment → when it was first seen
         self._heartbeat_s = float("-inf")  # time of the last heartbeat
-        self._has_group = self.done = False
+        self._complete_at_s = float("-inf")  # time of the next attempt
+        self._has_group = self._is_marked = self.done = False
         self._last_errors: dict[str, str] = {}
         self._last_logged: Action | None = None
 
@@ -223,18 +225,25 @@ class Agent:
             self._heartbeat_s = self._clock()
         elif action is Action.MARK:
             self._mark()
-        elif not self.done:
-            with contextlib.suppress(NotFound):
-                self._member.complete()
-                self.done = True
+        else:
+            self._complete()
         if action not in (self._last_logged, Action.HEARTBEAT):
             log.info("%s", action.value)
             self._last_logged = action
 
+    def _complete(self) -> None:
+        if not self.done and self._clock() >= self._complete_at_s:
+            try:
+                self._member.complete()
+                self.done = True
+            except NotFound:  # the lifecycle action has not started
+                self._complete_at_s = self._clock() + HOOK_RETRY_S
+
     def _mark(self) -> None:
         """Tag the volume as shipped. A failure must not delay termination: another guard inspects untagged volumes."""
         try:
-            if self._adoption and not self.done:
+            if self._adoption and not (self.done or self._is_marked):
                 self._adoption.mark_own()
+                self._is_marked = True
         except PrimetimeError as error:
             log.error("cannot tag the spool volume as shipped, so another guard will inspect it: %s", error)

@@ -5,13 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
+from primetime.drivers.aws import drain_hook
+
 HEARTBEAT_S = 60.0  # a fifth of the lifecycle hook's timeout, which each heartbeat resets
 LATE_AFTER_S = 30.0  # three times the age at which a segment is sealed
 RELEASE_AFTER_S = 60.0  # time without a late segment before protection ends, so that it does not flap
 EMPTY_S = 3.0  # time that a draining spool must stay empty: longer than the collector's own deadline of 2 s
 DEREGISTER_TIMEOUT_S = 90.0  # deregistration must not use up the two minutes of a spot interruption
 LOG_FLUSH_TIMEOUT_S = 20.0  # the longest that undelivered logs or an unrecorded drain delay termination
-CONNECTION_TAIL_S = 130.0  # a network load balancer sends new connections for this long after deregistration
+CONNECTION_TAIL_S = float(drain_hook.CONNECTION_TAIL_S)
 
 
 class Action(Enum):

@@ -17,6 +17,7 @@ from primetime.drivers.aws.errors import NotFound
 from primetime.drivers.aws.query_protocol import texts_of
 
 PRESERVE_CLIENT_IP = "preserve_client_ip.enabled"
+DRAIN_SECONDS = "deregistration_delay.timeout_seconds"
 
 
 class BalancingConnection(AwsConnection):
@@ -141,7 +142,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_set_drain_seconds(self, target_group: str | TargetGroup, seconds: int) -> None:
         """Set how long open connections to a deregistered target may last."""
-        attribute = {"Key": "deregistration_delay.timeout_seconds", "Value": str(seconds)}
+        attribute = {"Key": DRAIN_SECONDS, "Value": str(seconds)}
         self._invoke("ModifyTargetGroupAttributes", TargetGroupArn=target_group, Attributes=[attribute])
 
     def ex_preserve_client_ip(self, target_group: str | TargetGroup, preserve: bool) -> None:
@@ -151,9 +152,12 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_preserves_client_ip(self, target_group: str | TargetGroup) -> bool:
         """Whether targets see the client's address, which is the default for instances."""
-        found = self._invoke("DescribeTargetGroupAttributes", TargetGroupArn=target_group)
-        attributes = {each["Key"]: each["Value"] for each in found.get("Attributes") or []}
-        return attributes.get(PRESERVE_CLIENT_IP) != "false"
+        return self.ex_target_group_attributes(target_group).get(PRESERVE_CLIENT_IP) != "false"
+
+    def ex_target_group_attributes(self, target_group: str | TargetGroup) -> dict[str, str]:
+        """A target group's attributes, by AWS's names."""
+        answer = self._invoke("DescribeTargetGroupAttributes", TargetGroupArn=target_group)
+        return {row["Key"]: row["Value"] for row in answer.get("Attributes") or []}
 
     def ex_list_listeners(self, balancer: str | NetworkBalancer) -> list[Listener]:
         found = self._invoke("DescribeListeners", LoadBalancerArn=balancer)

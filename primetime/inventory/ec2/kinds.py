@@ -9,7 +9,7 @@ Managed = Literal[
     "bucket", "parameter", "bundle", "role",
     "network", "gateway", "subnet", "addresses", "routes", "security-group", "rules", "template",
     "queue", "app-bucket",
-    "target-group", "client-ip", "balancer", "spread", "certificate", "listener",
+    "target-group", "client-ip", "drain-delay", "balancer", "spread", "certificate", "listener",
     "group", "hook", "metrics", "policy", "alarm",
     "node", "disk", "attachment", "protection", "action",
     # never declared: `up --bake` creates the first two, and terminated members leave spools

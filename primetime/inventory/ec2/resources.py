@@ -12,9 +12,16 @@ from libcloud.common.types import LibcloudError
 from libcloud.storage.base import Container
 
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, LifecycleHook
+from primetime.drivers.aws.drain_hook import CONNECTION_TAIL_S
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
-from primetime.drivers.aws.load_balancer import BalancingDriver, NetworkBalancer, TargetGroup
+from primetime.drivers.aws.load_balancer import (
+    DRAIN_SECONDS,
+    PRESERVE_CLIENT_IP,
+    BalancingDriver,
+    NetworkBalancer,
+    TargetGroup,
+)
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.ssm_parameters import ParametersDriver
 from primetime.drivers.aws.tags import ADOPTED_DEVICES, CERTIFIED, DECLARED_MIN, NAME, OWNER
@@ -169,8 +176,11 @@ def _templates(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
 def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:
     for thing in _balancers(balancing, topology):
         yield thing
-        if thing.kind == "target-group" and not balancing.ex_preserves_client_ip(thing.id):
+        attributes = balancing.ex_target_group_attributes(thing.id) if thing.kind == "target-group" else {}
+        if attributes.get(PRESERVE_CLIENT_IP) == "false":
             yield ExistingResource("client-ip", thing.name, thing.id, {"preserved": "no"})
+        if attributes.get(DRAIN_SECONDS) == str(CONNECTION_TAIL_S):
+            yield ExistingResource("drain-delay", thing.name, thing.id, {"seconds": CONNECTION_TAIL_S})
 
 
 def _balancers(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:

@@ -31,7 +31,8 @@ def losses(topology: Topology, found: Mapping[Key, ExistingResource]) -> Losses:
     kinds = Counter(
         each.kind
         for each in things
-        if each.kind not in ("disk", "spool", "spread", "client-ip", "hook", "action", "policy", "metrics", "alarm")
+        if each.kind
+        not in ("disk", "spool", "spread", "client-ip", "drain-delay", "hook", "action", "policy", "metrics", "alarm")
     )
     members = sum(len(each.sizes) for each in things if each.kind == "group")
     others = [f"{number} {kind}" for kind, number in kinds.items()] + ([plural(members, "member")] if members else [])

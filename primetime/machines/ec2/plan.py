@@ -28,6 +28,7 @@ _KEPT: set[Kind] = {
     "app-bucket",
     "metrics",
     "client-ip",
+    "drain-delay",
 }  # never removed by a plan: they hold data or do no harm
 _CHANGES: set[Kind] = {
     "role",

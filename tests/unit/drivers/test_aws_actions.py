@@ -300,6 +300,9 @@ VERBS = [
         is_(False),
     ),
     balancing(
+        "ex_target_group_attributes", ("arn:tg-1",), "DescribeTargetGroupAttributes", {"TargetGroupArn": "arn:tg-1"}
+    ),
+    balancing(
         "ex_add_tags",
         ("arn:lb-1", {"a": "b"}),
         "AddTags",

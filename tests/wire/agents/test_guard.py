@@ -204,6 +204,22 @@ def test_a_terminating_instance_leaves_the_balancer_drains_and_completes_its_hoo
     assert instance.ended
 
 
+def test_a_guard_makes_few_calls_until_its_hook_starts(instance: Instance) -> None:
+    services = instance.services
+    attributes = services.balancing.ex_target_group_attributes(services.balancing.ex_list_target_groups()[0])
+    assert attributes["deregistration_delay.timeout_seconds"] == "130"
+    volume, agent = instance.volume(), instance.agent()
+    instance.has_to_go()
+    instance.ended = True  # AWS answers alike before and after the hook
+    steps(agent, instance, 10)
+    before = len(services.calls)
+    steps(agent, instance, 30)
+    assert len(services.calls) - before <= 10
+    instance.ended = False
+    steps(agent, instance, 16)
+    assert instance.ended and SHIPPED in instance.volumes()[volume.id].tags
+
+
 def test_a_terminating_instance_waits_briefly_until_its_logs_are_stored(instance: Instance, tmp_path: Path) -> None:
     logged = tmp_path / "caught-up"
     logged.touch()

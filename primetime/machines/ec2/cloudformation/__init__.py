@@ -16,6 +16,7 @@ INSIDE_OTHERS = (
     "addresses",
     "spread",
     "client-ip",
+    "drain-delay",
     "hook",
     "protection",
     "metrics",

@@ -7,8 +7,9 @@ from typing import Any
 
 from primetime.drivers.aws.autoscaling import launch_definition
 from primetime.drivers.aws.cloudwatch import AT_ONCE
+from primetime.drivers.aws.drain_hook import CONNECTION_TAIL_S
 from primetime.drivers.aws.iam import POLICY, Account, trust
-from primetime.drivers.aws.load_balancer import PRESERVE_CLIENT_IP, listener_protocol
+from primetime.drivers.aws.load_balancer import DRAIN_SECONDS, PRESERVE_CLIENT_IP, listener_protocol
 from primetime.drivers.aws.sqs import RETENTION_S
 from primetime.drivers.aws.tags import DATA_DEVICE, DECLARED_MIN, NEW, QUEUE
 from primetime.inventory.ec2 import queue_policies as policies
@@ -89,8 +90,11 @@ def _target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
         "UnhealthyThresholdCount": 2,
         "Tags": tag_list(topology, resource.name),
     }
-    if not resource.details["preserves_client_ip"]:
-        properties["TargetGroupAttributes"] = [{"Key": PRESERVE_CLIENT_IP, "Value": "false"}]
+    if resource.details["is_of_collectors"]:
+        properties["TargetGroupAttributes"] = [
+            {"Key": PRESERVE_CLIENT_IP, "Value": "false"},
+            {"Key": DRAIN_SECONDS, "Value": str(CONNECTION_TAIL_S)},
+        ]
     return entry(resource, "ElasticLoadBalancingV2::TargetGroup", properties)
 
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from primetime.drivers.aws.acm import ISSUED
 from primetime.drivers.aws.autoscaling import LifecycleHook
-from primetime.drivers.aws.drain_hook import DRAIN
+from primetime.drivers.aws.drain_hook import CONNECTION_TAIL_S, DRAIN
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.tags import NAME, NEW, OWNER, SPOOL_DEVICE
 from primetime.inventory import phones
@@ -167,13 +167,14 @@ def _scaling(cloud: Cloud, group: CloudGroup, opened: Opened, now: datetime) -> 
         collects = role == "collector"
         health_port = None if endpoint.name == HEALTHY_AT else health_ports.get(role)
         checked = {"health": HEALTH, "health_port": str(health_port)} if health_port else {"health": HEALTH}
-        details = {"health_port": health_port, "preserves_client_ip": not collects}
+        details = {"health_port": health_port, "is_of_collectors": collects}
         yield Resource("target-group", name, {"port": endpoint.port, **checked}, details)
         yield Resource("listener", name, {"port": endpoint.port}, {"target": name})
         if collects:
             # A carrier's NAT may use one address and port towards two zones of the balancer. With preserved client
             # addresses, these two connections collide at the target. Collectors never read the client's address.
             yield Resource("client-ip", name, {"preserved": "no"})
+            yield Resource("drain-delay", name, {"seconds": CONNECTION_TAIL_S})
             if (port := STANDARD_PORTS[endpoint.name]) not in taken:
                 yield Resource(
                     "listener", ec2_names.listener(name, endpoint.port, port), {"port": port}, {"target": name}

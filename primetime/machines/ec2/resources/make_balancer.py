@@ -34,6 +34,11 @@ def client_ip(context: StepContext, step: Step) -> None:
     context.aws.balancing.ex_preserve_client_ip(context.id_of("target-group", step.resource.name), False)
 
 
+def drain_delay(context: StepContext, step: Step) -> None:
+    target = context.id_of("target-group", step.resource.name)
+    context.aws.balancing.ex_set_drain_seconds(target, step.resource.values["seconds"])
+
+
 def balancer(context: StepContext, step: Step) -> str:
     name = step.resource.name
     called = ec2_names.balancer(context.topology.name, name)
@@ -139,6 +144,7 @@ def action(context: StepContext, step: Step) -> None:
 MAKERS: dict[Kind, Make] = {
     "target-group": target_group,
     "client-ip": client_ip,
+    "drain-delay": drain_delay,
     "balancer": balancer,
     "spread": enable_cross_zone,
     "certificate": make_certificate.certificate,
