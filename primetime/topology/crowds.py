@@ -15,12 +15,17 @@ from primetime.topology.schedule import load_of
 # Estimates of the bytes in both directions, with the headers of a browser and a chain of four certificates.
 EVENT_BYTES, REQUEST_BYTES, HANDSHAKE_BYTES = 150, 850, 7000
 UNIT_MBIT = 2.2  # of a capacity unit that is reserved at a network load balancer
+MIN_UNITS_PER_ZONE = 2750  # of a reservation
+RESERVING_REGIONS = (
+    *("us-east-1", "us-east-2", "us-west-2", "eu-central-1", "eu-north-1", "eu-west-1"),
+    *("ap-east-1", "ap-northeast-1", "ap-southeast-1", "ap-southeast-2"),
+)
 UNIT_TLS_CONNECTIONS = 3000  # of a capacity unit on AWS's bill
 
 
 @dataclass(frozen=True)
 class Need:
-    """`reserved_units` is None for a balancer with a TLS listener, for which AWS takes no reservation."""
+    """`reserved_units` is None where AWS takes no reservation: with a TLS listener, and in most regions."""
 
     collectors: int
     mbit_per_s: int
@@ -52,7 +57,7 @@ class Crowds:
             yield f"warning: batches were also measured slower; that rate needs {self.at_slower_rate} collectors"
 
 
-def compare(load: Load, has_tls_balancer: bool = False) -> Crowds:
+def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True) -> Crowds:
     """Without declared phones, each request comes from another one."""
     requests = math.ceil(load.updates / load.batch)
     warm = replace(load, phones=load.phones or requests, connecting_s=Load.connecting_s)
@@ -61,8 +66,9 @@ def compare(load: Load, has_tls_balancer: bool = False) -> Crowds:
 
     def need(crowd: Load, size: int) -> Need:
         mbit = math.ceil(size * 8 / load.seconds / 1e6)
-        units = None if has_tls_balancer else math.ceil(mbit / UNIT_MBIT)
-        return Need(int(capacity(crowd, FIGURES).needs["collectors"]), mbit, units)
+        units = max(math.ceil(mbit / UNIT_MBIT), MIN_UNITS_PER_ZONE * load.zones)
+        collectors = int(capacity(crowd, FIGURES).needs["collectors"])
+        return Need(collectors, mbit, units if can_reserve and not has_tls_balancer else None)
 
     slow = FIGURES | {name: replace(FIGURES[name], value=value) for name, value in SLOWER.items()}
     planned, at_slower_rate = (int(capacity(load, figures).needs["collectors"]) for figures in (FIGURES, slow))
@@ -81,4 +87,5 @@ def of_shows(topology: Topology) -> dict[str, Crowds]:
         return {}
     cloud = cloud_of(topology)
     loads = {show.name: load_of(show, len(cloud.zones), group.cores) for show in topology.timed}
-    return {name: compare(load, bool(cloud.acm_certificate)) for name, load in loads.items()}
+    can_reserve = cloud.region in RESERVING_REGIONS
+    return {name: compare(load, bool(cloud.acm_certificate), can_reserve) for name, load in loads.items()}

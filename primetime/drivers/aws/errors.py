@@ -47,6 +47,27 @@ class CredentialsRefused(AwsError, InvalidCredsError):
     next_step = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile that AWS_PROFILE names"
 
 
+_STILL_COSTS = "Existing resources, such as a load balancer, cost money until `down`"
+
+
+class AccountUnverified(CredentialsRefused):
+    """AWS holds back an account's first launches in a region."""
+
+    next_step = f"wait for AWS's email, which can take four hours, then run the command again. {_STILL_COSTS}"
+
+
+class AccountBlocked(CredentialsRefused):
+    """AWS has suspended the account."""
+
+    next_step = "open a case with AWS Support to have the account verified"
+
+
+class FreePlan(AwsError):
+    """An account on the free plan can launch only a few small sizes."""
+
+    next_step = f"upgrade the account to a paid plan, then run the command again. {_STILL_COSTS}"
+
+
 class CredentialsExpired(AwsError, InvalidCredsError):
     """The temporary credentials have expired."""
 
@@ -171,13 +192,15 @@ class Unanswered(AwsError):
 
 _KINDS: tuple[tuple[type[AwsError], str], ...] = (
     (NotSubscribed, r"OptInRequired|SubscriptionRequired\w*"),
+    (AccountUnverified, r"PendingVerification"),
+    (AccountBlocked, r"Blocked"),
     (TokenSpent, r"Idempotent(InstanceTerminated|ParameterMismatch\w*)"),
     (NameBusy, r"OperationAborted|(AWS\.SimpleQueueService\.)?QueueDeletedRecently"),
     (CredentialsExpired, r"ExpiredToken(Exception)?|RequestExpired"),
     (
         CredentialsRefused,
         r"AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|UnrecognizedClient(Exception)?|IncompleteSignature"
-        r"|MissingAuthenticationToken|InvalidAccessKeyId|Blocked|PendingVerification",
+        r"|MissingAuthenticationToken|InvalidAccessKeyId",
     ),
     (PermissionMissing, r"UnauthorizedOperation|AccessDenied(Exception)?|NotAuthorized|HTTP 403"),
     (
@@ -223,6 +246,7 @@ def refused(refusal: Refusal, skew_s: float | None = None) -> AwsError:
 _MESSAGES: tuple[tuple[type[AwsError], str], ...] = (
     (RoleUnknown, r"invalid.*iam ?instance ?profile|iam ?instance ?profile.* is invalid|has no associated iam roles"),
     (NotInService, r"is not in InService"),
+    (FreePlan, r"not eligible for Free Tier"),
     (StartPassed, r"start ?time is in the past"),
 )
 

@@ -31,7 +31,7 @@ from primetime.machines.ec2 import (
     up_down,
 )
 from primetime.machines.ec2.losses import losses
-from primetime.machines.ec2.preflight import before_show, company_account
+from primetime.machines.ec2.preflight import before_show, company_account, refusals
 from primetime.machines.plan_warnings import plan_warnings
 from primetime.machines.provider import (
     Created,
@@ -67,11 +67,13 @@ class Ec2Provider(Provider):
         if options.refresh_prices:
             preview.refresh_prices(planned)
         viewers, needs = real_viewers.of_shows(topology), crowds.of_shows(topology)
+        unreservable = list(refusals.reservation_warnings(services, topology))
         lines = [
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
             *(real_viewers.sentence(show, estimate) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),
+            *(f"warning: {text}" for text in unreservable),
             *planned.text_lines(explained, preflight),
         ]
         if options.save:
@@ -87,6 +89,7 @@ class Ec2Provider(Provider):
                 "missing": list(planned.plan.missing),
                 "warnings": list(preflight.warned) if preflight else [],
                 "balancers": planned.addresses,
+                "reservation_warnings": unreservable,
                 "crowds": {show: asdict(need) for show, need in needs.items()},
                 "real_viewers": {show: vars(estimate) for show, estimate in viewers.items()},
                 "calls": len(services.calls),

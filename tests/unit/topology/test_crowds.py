@@ -16,8 +16,15 @@ PRODUCTION = (REPO / "inventories/production.yml").read_text()
 
 def test_a_cold_million_needs_more_collectors_and_eight_times_the_throughput():
     [need] = crowds.of_shows(parse(PRODUCTION, "t.yml")).values()
-    assert (need.warm, need.cold) == (crowds.Need(75, 1600, 728), crowds.Need(123, 12_800, 5819))
+    assert (need.warm, need.cold) == (crowds.Need(75, 1600, 8250), crowds.Need(123, 12_800, 8250))
     assert "warning" not in "".join(need.text_lines())
+
+
+def test_a_reservation_has_a_minimum_for_each_zone_and_needs_one_of_ten_regions():
+    [need] = crowds.of_shows(parse(PRODUCTION.replace(", eu-central-1c", ""), "t.yml")).values()
+    assert (need.warm.reserved_units, need.cold.reserved_units) == (5500, 5819)
+    [need] = crowds.of_shows(parse(PRODUCTION.replace("eu-central-1", "eu-west-2"), "t.yml")).values()
+    assert "reserve" not in "".join(need.text_lines())
 
 
 def test_a_balancer_with_tls_takes_the_handshakes_and_no_reservation():

@@ -100,6 +100,16 @@ def test_many_private_controllers_exceed_the_rules_of_a_security_group(monkeypat
     assert is_refused and "of 60 rules" in sentence
 
 
+@pytest.mark.parametrize(
+    ("region", "quota", "warnings"),
+    [(REGION, 0, ["0 of 8,250 units"]), (REGION, 8250, []), ("eu-west-2", 8250, ["takes no reservation"])],
+)
+def test_a_reservation_needs_a_quota_and_a_region(monkeypatch, region, quota, warnings):
+    monkeypatch.setattr(refusals, "_quota", lambda *_: quota)
+    lines = refusals.reservation_warnings(None, parse(PRODUCTION.replace(REGION, region), "t.yml"))
+    assert all(part in line for part, line in zip(warnings, lines, strict=True))
+
+
 def test_the_account_s_own_ebs_key_gets_a_warning():
     [(_, warning)] = refusals._ebs_key(answering(lambda *_: {"kmsKeyId": KEY}), load("production"))
     assert KEY in warning

@@ -22,7 +22,7 @@ from primetime.machines.ec2.policies import operator_policy
 from primetime.machines.ec2.preflight import company_account, core_quotas, limits
 from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.rolespec.settings import data_dirs
-from primetime.topology import Topology, cloud_of, inventory_groups
+from primetime.topology import Topology, cloud_of, crowds, inventory_groups
 from primetime.topology.ec2_account import AWS_EBS_KEY
 from primetime.topology.ec2_cluster import CloudGroup
 
@@ -30,6 +30,7 @@ KINDS_WITH_INSTANCES = {"template", "node", "group"}
 SOON_S = 10.0  # these checks are not worth a longer wait
 RULES, DEFAULT_RULES = ("vpc", "L-0EA8095F"), 60  # inbound rules of a security group
 NETWORKS = ("vpc", "L-F678F1CE")  # VPCs per region
+RESERVED_UNITS = ("elasticloadbalancing", "L-723DCCB6")  # at all network load balancers of a region; 0 by default
 
 
 @dataclass(frozen=True)
@@ -69,6 +70,24 @@ def check_plan(services: Aws, topology: Topology, made: Sequence[Resource], imag
     findings = [finding for every in in_parallel(partial(_run, services), checks, len(checks)) for finding in every]
     every = [*dict.fromkeys(findings), *((WARNED, warning) for warning in _warnings(topology))]
     return Preflight(tuple(text for sure, text in every if sure), tuple(text for sure, text in every if not sure))
+
+
+def reservation_warnings(services: Aws, topology: Topology) -> Iterator[str]:
+    """Why AWS would refuse to reserve the balancer's capacity for the largest show."""
+    cloud, needs = cloud_of(topology), crowds.of_shows(topology).values()
+    if not needs or cloud.acm_certificate:
+        return
+    if not (units := max(need.cold.reserved_units or 0 for need in needs)):
+        yield f"AWS takes no reservation for a balancer in {cloud.region}: keep the crowd warm, and rehearse its peak"
+        return
+    try:
+        if (allowed := _quota(services, *RESERVED_UNITS)) < units:
+            yield (
+                f"the account may reserve {allowed:,.0f} of {units:,} units at the balancer: request an increase in "
+                f"Service Quotas ({RESERVED_UNITS[1]}) days before the show"
+            )
+    except AwsError as error:
+        yield f"the quota of reserved units ({RESERVED_UNITS[1]}) cannot be read: {error.code}"
 
 
 def _run(services: Aws, check: Callable[[], Findings]) -> list[tuple[bool, str]]:
