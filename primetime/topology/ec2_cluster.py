@@ -231,7 +231,7 @@ def _addresses(place: Place, declared: Declared) -> Iterator[Problem]:
 _ZONES = values.list_of(Value("", {"type": "string"}), "list two or more, for example [eu-central-1a, eu-central-1b]")
 ZONES = _ZONES.where(lambda zones: 2 <= len(zones) <= 8).then(_zones)
 IMAGE = values.text(
-    "write trixie or bookworm for Debian's newest image, or an image of the region, for example ami-0123456789abcdef0",
+    "write trixie or bookworm for Debian's newest image, or the id of a Debian image, such as ami-0123456789abcdef0",
     r"((bookworm|trixie)/)?ami-[0-9a-f]{8,17}|bookworm|trixie",
 )
 NETWORK: Value = values.text("write a private network from /16 to /24, for example 10.40.0.0/20").then(_network)

@@ -7,12 +7,14 @@ A tag of the launch template records it.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from typing import Any
 
 from primetime.core import distributions
 from primetime.core.architectures import AMD64
 from primetime.core.architectures import of_size as architecture
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import ec2_filters
+from primetime.drivers.aws.errors import ImageNotFound
 from primetime.inventory.ec2.resources import IMAGE, Aws, ExistingResource, Key
 from primetime.machines.ec2.architectures import of_group
 from primetime.topology import Topology, cloud_of
@@ -40,6 +42,30 @@ def bases(
             held = latest[kind] = latest.get(kind) or newest(services, topology.image, kind)
         chosen[group.name] = held
     return chosen
+
+
+def describe(services: Aws, image: str) -> Any:
+    """EC2's description of an image; None if it does not exist."""
+    try:
+        images = services.ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet")
+    except ImageNotFound:
+        return None
+    return images[0] if images else None
+
+
+def with_root_of_image(services: Aws, topology: Topology, template: Mapping[str, Any]) -> dict[str, Any]:
+    """A launch template whose root volume has the device of an own image, and at least its size.
+
+    For any other device, EC2 adds an unused volume, and the real root keeps the image's size and encryption.
+    """
+    if topology.image in RELEASES or not (image := describe(services, template["ImageId"])):
+        return dict(template)
+    (root, *others), device = template["BlockDeviceMapping"], image["rootDeviceName"]
+    sizes = [
+        disk["ebs"]["volumeSize"] for disk in image.get("blockDeviceMapping") or [] if disk["deviceName"] == device
+    ]
+    volume = root["Ebs"] | {"VolumeSize": max([root["Ebs"]["VolumeSize"], *map(int, sizes)])}
+    return {**template, "BlockDeviceMapping": [{"DeviceName": device, "Ebs": volume}, *others]}
 
 
 def tag_value(release: str, image: str, size: str) -> str:

@@ -10,9 +10,9 @@ from typing import Any
 from primetime.drivers.aws.errors import NotFound
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key
+from primetime.machines.ec2.base_images import with_root_of_image
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.policies import iam_policy
-from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.topology import Topology, cloud_of
 
 _DETAILED: tuple[Kind, ...] = ("rules", "template", "role")
@@ -33,7 +33,8 @@ def text_lines(
         if kind == "rules":
             lines = _rules(step, existing)
         elif kind == "template":
-            lines = _changes(_template(services, existing), _declared(step.resource))
+            wanted = with_root_of_image(services, topology, step.resource.details)
+            lines = _changes(_template(services, existing), _declared(wanted))
         else:
             lines = _added_and_removed(
                 _allowed(services, existing), set(_may(_policy(services, topology, step.resource.name)))
@@ -65,8 +66,7 @@ def _changes(have: Mapping[str, str], wanted: Mapping[str, str]) -> list[str]:
     return [f"{name}: {have.get(name, 'unknown')} → {wanted[name]}" for name in changed] or ["changed by hand"]
 
 
-def _declared(resource: Resource) -> dict[str, str]:
-    data = resource.details
+def _declared(data: Mapping[str, Any]) -> dict[str, str]:
     disks = [(each["DeviceName"], each["Ebs"]["VolumeSize"]) for each in data["BlockDeviceMapping"]]
     return _described(data["ImageId"], data["InstanceType"], disks, data["boot"])
 

@@ -38,6 +38,7 @@ def _image(id: str, name: str, made: str, architecture: str = "x86_64") -> dict[
         **{key: value for key, value in amis.AMIS[0].items() if key not in ("platform", "sriov")},
         **{"ami_id": id, "owner_id": DEBIAN, "name": name, "description": name, "architecture": architecture},
         **{"image_location": f"amazon/{name}", "creation_date": made},
+        "root_device_name": "/dev/sda1" if id == OWN else "/dev/xvda",
     }
 
 

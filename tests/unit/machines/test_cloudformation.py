@@ -44,7 +44,16 @@ def of_type(kind: str) -> list[dict[str, Any]]:
 
 def test_every_reference_leads_to_a_resource_of_the_template() -> None:
     depends = {each["DependsOn"] for each in RESOURCES.values() if "DependsOn" in each}
-    assert depends | set(references(RESOURCES)) <= RESOURCES.keys()
+    assert depends | set(references(RESOURCES)) <= {*RESOURCES, *template(EVENING, [])["Parameters"]}
+
+
+def test_a_new_version_of_a_launch_template_replaces_no_fixed_node() -> None:
+    assert {node["LaunchTemplate"]["Version"] for node in of_type("EC2::Instance")} == {"1"}
+
+
+def test_the_root_device_of_an_own_image_is_a_parameter() -> None:
+    for launch in of_type("EC2::LaunchTemplate"):
+        assert launch["LaunchTemplateData"]["BlockDeviceMappings"][0]["DeviceName"] == {"Ref": "RootDevice"}
 
 
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in LEFT_OUT])

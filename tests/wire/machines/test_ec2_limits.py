@@ -15,7 +15,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.drivers.aws.errors import AwsError
 from primetime.drivers.aws.ssm_parameters import ParametersDriver
-from primetime.machines.ec2 import preview, up_down
+from primetime.machines.ec2 import base_images, preview, up_down
 from primetime.machines.ec2.policies.documents import MANAGED_CHARACTERS, characters, divided
 from primetime.machines.ec2.preflight import limits, refusals
 from primetime.machines.ec2.provider import Ec2Provider
@@ -139,5 +139,28 @@ def test_an_own_image_can_name_its_release(moto, small_bundle):
     up_down.up(services, topology, quiet, wait=False)
     planned = preview.make_plan(services, topology)
     assert planned.clear and (set(planned.images.values()), distributions.python(topology.image)) == ({OWN}, "3.13")
+    [root] = services.ec2.ex_get_launch_template_data(planned.found["template", "cache"].extra)["blockDeviceMappingSet"]
+    assert (root["deviceName"], root["ebs"]["encrypted"], root["ebs"]["volumeSize"]) == ("/dev/sda1", "true", "20")
     with pytest.raises(PrimetimeError, match="the fixed nodes run trixie"):
         up_down.up(services, parse(QUIET.replace(IMAGE, OWN), "t.yml"), quiet, wait=False)
+
+
+def test_a_root_volume_is_no_smaller_than_its_image():
+    topology = parse(QUIET, "t.yml")
+    image = {"rootDeviceName": "a", "blockDeviceMapping": [{"deviceName": "a", "ebs": {"volumeSize": "30"}}]}
+    template = next(item for item in desired_resources(topology, datetime.now(UTC)) if item.kind == "template")
+    fitted = base_images.with_root_of_image(
+        answering(lambda *_, **__: {"imagesSet": [image]}), topology, template.details
+    )
+    assert fitted["BlockDeviceMapping"][0]["Ebs"]["VolumeSize"] == 30
+
+
+@pytest.mark.parametrize(
+    ("name", "refusals_of_it"),
+    [("ubuntu/images/ubuntu-noble-24.04", [True]), ("al2023-ami", [True]), ("debian-13-ssm", [False]), ("base", [])],
+)
+def test_an_own_image_of_another_system_is_named(moto, monkeypatch, name, refusals_of_it):
+    services = up_down.services(topology := parse(QUIET, "t.yml"))
+    monkeypatch.setattr(base_images, "describe", lambda *_: {"name": name, "architecture": "x86_64"})
+    findings = refusals._sizes(services, topology, {group.name: IMAGE for group in topology.cloud.groups})
+    assert [is_refused for is_refused, text in findings if name in text] == refusals_of_it

@@ -6,9 +6,10 @@ from collections.abc import Iterable
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
+from primetime.machines.ec2.base_images import RELEASES
 from primetime.machines.ec2.cloudformation.kinds import MAKERS, SCHEDULED, dns_alias
 from primetime.machines.ec2.cloudformation.values import Json
-from primetime.machines.ec2.resources.desired_state import Resource
+from primetime.machines.ec2.resources.desired_state import ROOT_DEVICE, ROOT_GB, Resource
 from primetime.topology import Topology, cloud_of
 
 # properties of a subnet, a balancer, a target group, a group or a node
@@ -35,6 +36,9 @@ def template(topology: Topology, resources: Iterable[Resource]) -> Json:
                 raise PrimetimeError(f"two resources would have the name {', '.join(twice)}", hint="rename a group")
             every |= made
     parameters = _parameters()
+    if topology.image not in RELEASES:
+        parameters["RootDevice"] = {"Type": "String", "Default": ROOT_DEVICE, "Description": "the image's root device"}
+        parameters["RootGb"] = {"Type": "Number", "Default": ROOT_GB, "Description": "at least the image's size"}
     if cloud_of(topology).dns:
         parameters["HostedZone"] = {"Type": "AWS::Route53::HostedZone::Id", "Description": "the public zone of dns"}
         every |= dns_alias(topology)
@@ -61,6 +65,8 @@ def notes(topology: Topology) -> list[str]:
         "prints the parameters Bucket, SigningKey and OperatorKey",
         "Scheduled actions have fixed times: after the first of them, export again or create the stack with "
         "Schedule=no",
+        "An update leaves fixed nodes as they are, so converge after it. Do not add or move them by an update, and "
+        "execute no change set that replaces an instance",
         "Nodes are protected from termination: disable this for each node before you delete the stack. Disks remain",
     ]
 

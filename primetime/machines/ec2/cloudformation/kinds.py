@@ -15,6 +15,7 @@ from primetime.drivers.aws.tags import DATA_DEVICE, DECLARED_MIN, NEW, QUEUE
 from primetime.inventory.ec2 import queue_policies as policies
 from primetime.inventory.ec2.queues import NONE, of_app
 from primetime.inventory.ec2.resources import NODE
+from primetime.machines.ec2.base_images import RELEASES
 from primetime.machines.ec2.cloudformation import network as cloudformation_network
 from primetime.machines.ec2.cloudformation.network import network_id, subnet_ids
 from primetime.machines.ec2.cloudformation.values import (
@@ -56,11 +57,14 @@ def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
         for specification in details["TagSpecification"]
     ]
     settings = {**PARAMETERS_OF_MACHINES, **details["boot"], "region": cloud_of(topology).region}
+    root, *others = details["BlockDeviceMapping"]
+    if topology.image not in RELEASES:
+        root = {"DeviceName": {"Ref": "RootDevice"}, "Ebs": root["Ebs"] | {"VolumeSize": {"Ref": "RootGb"}}}
     data = {
         "ImageId": image_id(details["ImageId"], details["InstanceType"]),
         "InstanceType": details["InstanceType"],
         "MetadataOptions": details["MetadataOptions"],
-        "BlockDeviceMappings": details["BlockDeviceMapping"],
+        "BlockDeviceMappings": [root, *others],
         "TagSpecifications": volumes,
         "SecurityGroupIds": [attribute_of("security-group", resource.name, "GroupId")],
         "IamInstanceProfile": {"Arn": attribute_of("profile", resource.name, "Arn")},
@@ -254,7 +258,7 @@ def _node(topology: Topology, resource: Resource) -> dict[str, Json]:
         "DisableApiTermination": True,
         "LaunchTemplate": {
             "LaunchTemplateId": ref("template", group),
-            "Version": attribute_of("template", group, "LatestVersionNumber"),
+            "Version": "1",  # CloudFormation replaces an instance whose version changes
         },
         "SubnetId": resource.values.get("subnet") or ref("subnet", resource.values["zone"]),
         **({"PrivateIpAddress": resource.values["address"]} if "address" in resource.values else {}),

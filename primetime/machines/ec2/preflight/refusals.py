@@ -5,19 +5,22 @@ A check that cannot run (missing permission, no answer) is reported as a warning
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from primetime.core import distributions
 from primetime.core.errors import Problem
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
 from primetime.drivers.aws.acm import ISSUED
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.errors import AwsError, ImageNotFound, NotFound
+from primetime.drivers.aws.errors import AwsError, NotFound
 from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.inventory.ec2.resources import Aws
+from primetime.machines.ec2 import base_images
 from primetime.machines.ec2.policies import operator_policy
 from primetime.machines.ec2.preflight import company_account, core_quotas, limits
 from primetime.machines.ec2.resources.desired_state import Resource
@@ -31,6 +34,7 @@ SOON_S = 10.0  # these checks are not worth a longer wait
 RULES, DEFAULT_RULES = ("vpc", "L-0EA8095F"), 60  # inbound rules of a security group
 NETWORKS = ("vpc", "L-F678F1CE")  # VPCs per region
 RESERVED_UNITS = ("elasticloadbalancing", "L-723DCCB6")  # at all network load balancers of a region; 0 by default
+_OTHER_SYSTEMS = re.compile(r"(?i)ubuntu|^(al20\d\d-|amzn|rhel|centos|rocky|almalinux|fedora|suse|windows)")
 
 
 @dataclass(frozen=True)
@@ -115,12 +119,14 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
     sizes = sorted({size for group in groups for size in group.sizes})
     answer = services.ec2.connection.invoke("DescribeInstanceTypes", Filter=ec2_filters({"instance-type": sizes}))
     known = {size["instanceType"]: size for size in answer.get("instanceTypeSet") or []}
-    descriptions = {image: _image(services, image) for image in dict.fromkeys(images.values())}
+    descriptions = {image: base_images.describe(services, image) for image in dict.fromkeys(images.values())}
     for missing in (image for image, data in descriptions.items() if data is None):
         yield (
             REFUSED,
             f"image {missing} does not exist in {services.ec2.region_name}: use image: trixie, or another id",
         )
+    if own := descriptions.get(topology.image.rpartition("/")[2]):
+        yield from _system(topology, own.get("name") or "")
     for group in groups:
         image = descriptions[images[group.name]]
         for size in group.sizes:
@@ -130,12 +136,14 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
                 yield from _fits(group, size, known[size], image["architecture"] if image else "")
 
 
-def _image(services: Aws, image: str) -> Any:
-    try:
-        images = services.ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet")
-    except ImageNotFound:
-        return None
-    return images[0] if images else None
+def _system(topology: Topology, name: str) -> Findings:
+    """Whether an own image's name contradicts the declared release of Debian."""
+    declared = distributions.release(topology.image)
+    if _OTHER_SYSTEMS.search(name) and "debian" not in name.lower():
+        yield REFUSED, f"image {name} is not Debian, which hosts on EC2 need: use image: trixie, or another id"
+    for release, number in base_images.RELEASES.items():
+        if release != declared and re.search(rf"(?i){release}|debian\W?{number}\b", name):
+            yield WARNED, f"image {name} is taken for {declared}: if it is {release}, write {release}/ before its id"
 
 
 def _fits(group: CloudGroup, size: str, known: Mapping[str, Any], architecture: str) -> Findings:

@@ -40,6 +40,7 @@ HEALTHY_AT = "http"  # the endpoint of the health check, also for the member's o
 STANDARD_PORTS = {"http": 80, "https": 443}  # by endpoint; many networks let phones use no others
 # by `collector_tls_1_2`; like the collectors, only ECDHE with AEAD ciphers
 TLS_POLICIES = {True: "ELBSecurityPolicy-TLS13-1-2-Res-2021-06", False: "ELBSecurityPolicy-TLS13-1-3-2021-06"}
+ROOT_DEVICE = "/dev/xvda"  # of Debian's images
 ROOT_GB = 20  # system, jars, logs; Debian's images have 8
 Opened = list[tuple[str, Endpoint]]  # (inventory group, endpoint) open to other machines
 ANYBODY = Account("0", "aws")  # a placeholder: only AWS knows the real account
@@ -297,7 +298,7 @@ def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) ->
     The id of the security group is missing, and `boot` (what a machine must know) stands in place of the user-data.
     """
     root = {"VolumeType": "gp3", "VolumeSize": ROOT_GB, **cloud.encryption, "DeleteOnTermination": True}
-    volumes = [{"DeviceName": "/dev/xvda", "Ebs": root}]
+    volumes = [{"DeviceName": ROOT_DEVICE, "Ebs": root}]
     if group.spool_gb:
         # bootstrap changes this to False when the member's roles are verified
         spool = {"VolumeType": "gp3", "VolumeSize": group.spool_gb, **cloud.encryption, "DeleteOnTermination": True}

@@ -12,7 +12,7 @@ from primetime.drivers.aws.tags import DATA_DEVICE, NEW
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.queues import of_app
 from primetime.inventory.ec2.resources import BAKE, DIGEST, IMAGE, NODE, PROTECTED
-from primetime.machines.ec2.base_images import tag_value
+from primetime.machines.ec2.base_images import tag_value, with_root_of_image
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources.desired_state import template as template_of
 from primetime.machines.ec2.resources.make_configuration import user_data_for
@@ -25,7 +25,7 @@ RUNS_S = 300.0  # from the launch until a disk can be attached
 
 def template(context: StepContext, step: Step) -> str:
     name, digest = step.resource.name, step.resource.values["digest"]
-    details = dict(step.resource.details)
+    details = with_root_of_image(context.aws, context.topology, step.resource.details)
     base = tag_value(context.topology.image, details.pop("base"), details["InstanceType"])
     taken = {IMAGE: base, **of_app(context.topology)}
     boot = user_data_for(context, details.pop("boot"))
