@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import re
+import zlib
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
+from primetime.certificates import packed
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 
@@ -93,12 +94,28 @@ def names_of(certificate: x509.Certificate) -> list[str]:
     return [*names.get_values_for_type(x509.DNSName), *map(str, names.get_values_for_type(x509.IPAddress))]
 
 
+def fit(text: str, max_bytes: int) -> str:
+    """Return a secret's text, packed if it is too long for AWS. Raises UsageError if that is not enough."""
+    if len(text.encode()) <= max_bytes:
+        return text
+    bundle = read(text)
+    bundle.check()
+    issuer = text[: text.index(" ") + 1] if text.startswith("acme:") else ""
+    if len(short := issuer + packed.pack(bundle.certificates, _private(bundle.key))) > max_bytes:
+        raise UsageError(
+            f"the certificate and its chain have {len(short):,} bytes when packed, and AWS stores {max_bytes:,}",
+            hint="get one with fewer names or an ECDSA key, or import it into ACM and set acm_certificate. Keep a "
+            "cross-signed root in the chain, since older phones need it",
+        )
+    return short
+
+
 def read(text: str) -> Bundle:
-    """Parse PEM, PEM in a single line, or base64 of it. Raises UsageError unless it has a certificate and its key."""
+    """Parse PEM, also in one line, in base64 or packed. Raises UsageError unless it has a certificate and its key."""
     if "-----BEGIN" not in text:
         try:
-            text = base64.b64decode(text, validate=True).decode()
-        except (binascii.Error, UnicodeDecodeError):
+            text = packed.unpack(text) if packed.PREFIX in text else base64.b64decode(text, validate=True).decode()
+        except (ValueError, zlib.error):
             text = ""
     blocks = [(label, _block(label, content)) for label, content in _BLOCK.findall(text)]
     chain = tuple(block for label, block in blocks if label == "CERTIFICATE")

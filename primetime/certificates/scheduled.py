@@ -20,7 +20,7 @@ from primetime.core import files
 from primetime.core.errors import PrimetimeError
 from primetime.core.recurrence import instants
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
-from primetime.drivers.aws.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.ssm_parameters import MAX_BYTES, ParametersDriver
 from primetime.drivers.aws.tags import OWNER, is_frozen
 
 PENDING = "pending.pem"  # in the working folder; the unit installs it as root after the run
@@ -70,7 +70,7 @@ def renew(config: Config, folder: Path, work: Path) -> str:
         settings.names,
         settings.directory,
         lambda: issuer.issue(settings.names, records, settings.wait_s, print),
-        lambda text: parameters.put_parameter(config.parameter, text, {}, replace=True),
+        lambda text: parameters.put_parameter(config.parameter, pem.fit(text, MAX_BYTES), {}, replace=True),
     )
     return f"renewed until {bundle.ends:%Y-%m-%d}, because {reason}"
 

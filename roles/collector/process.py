@@ -6,7 +6,7 @@ import secrets
 from dataclasses import replace
 
 from primetime.artifacts import programs
-from primetime.certificates import own_authority
+from primetime.certificates import own_authority, pem
 from primetime.core.files import source_files
 from primetime.core.paths import search_path
 from primetime.drivers.processes.node import SPOOL, Service
@@ -53,7 +53,7 @@ def configure(node: NodeSetup) -> None:
 
 def _add_secrets(node: NodeSetup, settings: Collector) -> None:
     if settings.certificate_is_given:
-        node.files[f"{TLS}/certificate.pem"] = node.secret("collector_certificate").text
+        node.files[f"{TLS}/certificate.pem"] = pem.read(node.secret("collector_certificate").text).text
         node.files[f"{TLS}/tickets.key"] = lambda: secrets.token_hex(40)
     elif settings.certificate:
         names = [node.address, *settings.names]

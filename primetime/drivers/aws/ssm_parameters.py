@@ -73,10 +73,7 @@ class ParametersDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     def put_parameter(self, name: str, value: str, tags: Mapping[str, str], replace: bool = False) -> None:
         """Store a SecureString with the account's default key. AlreadyThere if it exists, unless `replace`."""
         if (size := len(value.encode())) > MAX_BYTES:
-            raise UsageError(
-                f"{name} has {size:,} bytes, and AWS stores at most {MAX_BYTES:,}",
-                hint="shorten it: a certificate needs no root, and an ECDSA key is shorter than an RSA key",
-            )
+            raise UsageError(f"{name} has {size:,} bytes, and AWS stores at most {MAX_BYTES:,}", hint="shorten it")
         marks = None if replace else query_protocol.tags(tags)  # AWS accepts tags only at the creation
         self.connection.invoke(
             "PutParameter", Name=name, Value=value, Type="SecureString", Overwrite=replace, Tags=marks, Tier=TIER

@@ -8,7 +8,7 @@ from functools import cached_property
 
 from primetime.core.errors import UsageError
 from primetime.drivers.aws.errors import AlreadyExists
-from primetime.drivers.aws.ssm_parameters import ParametersDriver
+from primetime.drivers.aws.ssm_parameters import MAX_BYTES, ParametersDriver
 from primetime.topology import ec2_names
 from primetime.topology.secrets.store import Entry
 from primetime.topology.secrets.value import Value
@@ -53,6 +53,9 @@ class ParameterStore:
         return [name for name, text in values.items() if self._put(name, text, replace)]
 
     def _put(self, name: str, text: str, replace: bool) -> bool:
+        from primetime.certificates import pem, renewal  # imported late, because it slows every start
+
+        text = pem.fit(text, MAX_BYTES) if name == renewal.SECRET else text
         marks = {**self._tags, "primetime:topology": self.topology, "primetime:name": name}
         try:
             self._driver.put_parameter(self.path + name, text, marks)
