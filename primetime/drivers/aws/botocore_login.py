@@ -9,6 +9,7 @@ a command would otherwise hold until it ends.
 from __future__ import annotations
 
 import json
+import shlex
 import sys
 from typing import Any
 
@@ -29,7 +30,10 @@ def resolve(region: str, timeout_s: float) -> dict[str, Any]:
     )
     profiles = session.full_config["profiles"]
     profiles.setdefault("default", {})  # read for a web identity in the environment
-    for profile in profiles.values():
+    for name, profile in profiles.items():
+        if profile.pop("login_session", None):  # botocore would need awscrt; the CLI that logged in has it
+            export = ["aws", "configure", "export-credentials", "--profile", name, "--format", "process"]
+            profile.setdefault("credential_process", shlex.join(export))
         profile.setdefault("role_session_name", SESSION_NAME)
     credentials = session.get_credentials()
     frozen = credentials.get_frozen_credentials()

@@ -1,6 +1,6 @@
-"""AWS credentials from the environment, a profile, or the instance's role (IMDSv2), renewed before they expire.
+"""AWS credentials from the environment, a profile, a container or the instance's role (IMDSv2), renewed in time.
 
-botocore resolves SSO, assumed roles, web identities and `credential_process`.
+botocore resolves SSO, assumed roles, web identities, containers and `credential_process`.
 Only the source of credentials is ever printed.
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import threading
@@ -28,6 +29,7 @@ from primetime.drivers.aws.regions import configured_region, default_region
 _REFRESH_S = 300.0  # before they expire; a role's new credentials are available 5 minutes earlier
 _CALL_S = 30.0  # of each call that botocore makes
 _LOGIN_TIMEOUT_S = 120.0  # without a terminal; a program may wait for a person to confirm a second factor
+_CONTAINER_URL, _CONTAINER_PATH = "AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"
 _SSO_HINT = "aws sso login --profile {}, then run the command again"
 _TOKEN_HINT = "check the role's trust policy, and that the token in {} has not expired"
 
@@ -69,10 +71,14 @@ class CredentialSource:
 
 
 def find(environ: Mapping[str, str] = os.environ, clock: Callable[[], float] = time.time) -> CredentialSource:
-    """The first source that has credentials: environment, profile, instance role. PrimetimeError if there is none."""
+    """The first source that has credentials: environment, profile, container, instance role. Raises PrimetimeError."""
     if keys := from_environment(environ):
         return fixed(keys)
-    if renewable := _from_web_identity(environ, clock) or _from_profile(environ, clock):
+    if (
+        renewable := _from_web_identity(environ, clock)
+        or _from_profile(environ, clock)
+        or _from_container(environ, clock)
+    ):
         return renewable
     if environ.get("AWS_EC2_METADATA_DISABLED", "").lower() == "true":
         raise PrimetimeError(
@@ -142,7 +148,7 @@ def _from_profile(environ: Mapping[str, str], clock: Callable[[], float]) -> Cre
 def _kind(profile: Mapping[str, str]) -> str:
     """The key that decides how a profile logs in; empty if it has no credentials."""
     has_keys = {"aws_access_key_id", "aws_secret_access_key"} <= profile.keys()
-    order = ("role_arn", "sso_account_id", "aws_access_key_id" if has_keys else "credential_process")
+    order = ("role_arn", "sso_account_id", "aws_access_key_id" if has_keys else "credential_process", "login_session")
     return next((key for key in order if key in profile), "")
 
 
@@ -153,7 +159,7 @@ def _read_profile(name: str, environ: Mapping[str, str]) -> Credentials:
     if not kind:
         raise UsageError(
             f"profile {name} has no credentials: {' and '.join(map(str, profiles.files))} have no aws_access_key_id, "
-            "aws_secret_access_key, role_arn, sso_session or credential_process for it"
+            "aws_secret_access_key, role_arn, sso_session, login_session or credential_process for it"
         )
     if kind == "aws_access_key_id":
         token = profile.get("aws_session_token")
@@ -162,6 +168,10 @@ def _read_profile(name: str, environ: Mapping[str, str]) -> Credentials:
         return Credentials(profile[kind], profile["aws_secret_access_key"], token, expires, f"profile {name}")
     if kind == "credential_process":
         hint = "run its credential_process by hand, and check the output"
+    elif _kind(profiles.section(origin := profiles.origin(name))) == "login_session":
+        if not shutil.which("aws", path=environ.get("PATH")):
+            raise UsageError(f"profile {origin} is from aws login, but aws is not in PATH", "install AWS's CLI")
+        hint = f"aws login --profile {shlex.quote(origin)}, then run the command again"
     elif token_file := profile.get("web_identity_token_file"):
         hint = _TOKEN_HINT.format(token_file)
     elif kind == "role_arn":
@@ -183,6 +193,14 @@ def _from_web_identity(environ: Mapping[str, str], clock: Callable[[], float]) -
     return CredentialSource(
         lambda: _from_botocore(source, without_profiles, region, _TOKEN_HINT.format(token_file)), clock
     )
+
+
+def _from_container(environ: Mapping[str, str], clock: Callable[[], float]) -> CredentialSource | None:
+    """Credentials that CloudShell, CodeBuild, ECS and EKS serve at a URL."""
+    if not (variable := next(filter(environ.get, (_CONTAINER_PATH, _CONTAINER_URL)), None)):
+        return None
+    region, hint = configured_region(environ), f"check {variable}, and the container's role"
+    return CredentialSource(lambda: _from_botocore("the container", environ, region, hint), clock)
 
 
 def _from_botocore(source: str, environ: Mapping[str, str], region: str, hint: str) -> Credentials:

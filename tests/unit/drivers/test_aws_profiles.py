@@ -57,6 +57,11 @@ role_arn = arn:aws:iam::123456789012:role/x
 role_arn = arn:aws:iam::123456789012:role/x
 source_profile = base
 mfa_serial = arn:aws:iam::123456789012:mfa/ops
+[profile console]
+login_session = arn:aws:iam::123456789012:user/ops
+[profile after-console]
+role_arn = arn:aws:iam::123456789012:role/show
+source_profile = console
 [profile chained]
 role_arn = arn:aws:iam::123456789012:role/show
 source_profile = sso
@@ -83,6 +88,8 @@ class Aws:
             made = {"accessKeyId": key, "secretAccessKey": "s", "sessionToken": "t", "expiration": int(expires * 1000)}
             return json.dumps({"roleCredentials": made})
         at = datetime.fromtimestamp(expires, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        if path == "/container":
+            return json.dumps({"AccessKeyId": key, "SecretAccessKey": "s", "Token": "t", "Expiration": at})
         told = f"<AccessKeyId>{key}</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken>"
         result = f"<{action}Result><Credentials>{told}<Expiration>{at}</Expiration></Credentials></{action}Result>"
         return f'<{action}Response xmlns="https://sts.amazonaws.com/doc/2011-06-15/">{result}</{action}Response>'
@@ -236,3 +243,24 @@ def test_a_second_factor_without_a_terminal_is_reported(environ: dict[str, str])
         start_new_session=True,
     )
     assert "needs the code of its mfa_serial: run this command in a terminal" in done.stderr
+
+
+def test_a_container_s_credentials_are_read_with_its_token_and_without_a_proxy(environ, aws) -> None:
+    environ |= {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{aws.url}/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "a"}
+    environ |= {"http_proxy": "http://127.0.0.1:0", "AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.2:0"}
+    keys = find(environ).current()
+    assert (keys.access_key, aws.asked) == ("AK1", [("/container", {"auth": "a"})]) and keys.expires
+
+
+def test_a_session_of_aws_login_is_exported_by_aws_s_command_line(environ, aws, tmp_path) -> None:
+    environ |= {"PATH": str(tmp_path), "AWS_PROFILE": "console"}
+    with pytest.raises(UsageError, match="aws is not in PATH"):
+        find(environ)
+    words = "configure export-credentials --profile console --format process"
+    (tmp_path / "aws").write_text(f'#!/bin/sh\n[ "$*" = "{words}" ] && /bin/cat "$HOME/said"\n')
+    (tmp_path / "aws").chmod(0o755)
+    find(environ | {"AWS_PROFILE": "after-console"})
+    assert "AKTOOL" in aws.asked[-1][1]["auth"]
+    (tmp_path / "said").unlink()
+    with pytest.raises(PrimetimeError, match="aws login --profile console"):
+        find(environ)
