@@ -21,6 +21,7 @@ PROBES = {
     "mount": ("the right to mount", "unshare --mount mount -t tmpfs tmpfs /tmp"),
     "namespaces": ("the right to create namespaces", "unshare --net --pid --mount-proc --fork true"),
     "raw": ("raw sockets", "\"$0\" -c 'from socket import *; socket(AF_INET, SOCK_RAW, IPPROTO_UDP)'"),
+    "landlock": ("Landlock", "\"$0\" -c 'import ctypes; assert ctypes.CDLL(None).syscall(444, None, None, 1) > 1'"),
     "loop": ("loop devices", "unshare --mount true && losetup --find"),
     "strace": ("strace, or the right to trace", "timeout -k 1 2 strace -o /dev/null -p $$ 2>&1 | grep -q attached"),
     "postgresql": ("PostgreSQL", "ls /usr/lib/postgresql/*/bin/initdb"),

@@ -300,7 +300,11 @@ VERBS = [
         is_(False),
     ),
     balancing(
-        "ex_target_group_attributes", ("arn:tg-1",), "DescribeTargetGroupAttributes", {"TargetGroupArn": "arn:tg-1"}
+        "ex_target_group_attributes",
+        ("arn:tg-1",),
+        "DescribeTargetGroupAttributes",
+        {"TargetGroupArn": "arn:tg-1"},
+        lambda attributes: attributes["preserve_client_ip.enabled"] == "false",
     ),
     balancing(
         "ex_add_tags",

@@ -8,7 +8,7 @@ from primetime.drivers.processes import landlock
 from primetime.topology import processes
 
 
-@pytest.mark.skipif(not landlock.is_available(), reason="the kernel lacks Landlock")
+@pytest.mark.needs("landlock")
 @pytest.mark.parametrize(
     ("script", "works"),
     [

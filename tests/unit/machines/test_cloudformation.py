@@ -158,7 +158,10 @@ def test_phones_use_the_standard_ports_and_the_declared_name() -> None:
         8443: 8443,
     }
     assert [each["TargetGroupAttributes"] for each in groups] == [
-        [{"Key": "preserve_client_ip.enabled", "Value": "false"}]
+        [
+            {"Key": "preserve_client_ip.enabled", "Value": "false"},
+            {"Key": "deregistration_delay.timeout_seconds", "Value": "130"},
+        ]
     ] * 2
     assert (record["Name"], record["AliasTarget"]["DNSName"]) == (
         "vote.example.org",

@@ -85,7 +85,7 @@ def test_the_plan_of_a_role_without_a_policy_adds_every_permission(exists: bool,
 
 def test_the_plan_of_a_new_template_shows_all_its_values() -> None:
     [template] = [each for each in desired_resources(EVENING, NOW) if each.key == ("template", "cache")]
-    lines = list(plan_text.text_lines(services(), EVENING, {}, (Step("make", template),)))
+    lines = list(plan_text.text_lines(services(Answers({})), EVENING, {}, (Step("make", template),)))
     assert "    size: m6i.large" in lines and not any("→" in line for line in lines)
 
 

@@ -36,8 +36,8 @@ from tests.support.aws.valid_topology import GOOD
         (
             "ami-0123456789abcdef0",
             "buster",
-            "6:8: image is 'buster': write trixie or bookworm for Debian's newest image, or an image of the region, "
-            "for example ami-0123456789abcdef0",
+            "6:8: image is 'buster': write trixie or bookworm for Debian's newest image, or the id of a Debian image, "
+            "such as ami-0123456789abcdef0",
         ),
         (
             "/32]",

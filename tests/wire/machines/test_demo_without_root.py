@@ -7,7 +7,6 @@ from xml.etree import ElementTree
 
 import pytest
 
-from primetime.drivers.processes import landlock
 from primetime.storage.hbase import rpc
 from primetime.storage.protobuf import field
 from tests.support.hosts.live_page import ask
@@ -70,7 +69,7 @@ def test_everything_listens_on_the_loopback(cluster):
     assert all(len(address) == 8 and address.endswith("7F") for address in addresses)
 
 
-@pytest.mark.skipif(not landlock.is_available(), reason="the kernel lacks Landlock")
+@pytest.mark.needs("landlock")
 def test_a_client_of_hbase_cannot_delete_the_owners_files(cluster, tmp_path):
     folder = cluster.node("store-1").folder
     site = {row[0].text: row[1].text for row in ElementTree.parse(folder / "conf/hbase-site.xml").getroot()}
