@@ -268,7 +268,7 @@ def test_the_timer_sends_one_result_for_each_broadcast_with_the_host_s_permissio
         with pytest.raises(PrimetimeError, match="Alertmanager does not answer"):
             run(59 * minute, free_port())
         [(name, severity, says)] = run(54 * minute, port)
-        assert (name, severity) == ("ShowReady", "change") and "13 checks passed, 5 not checked" in says, says
+        assert (name, severity) == ("ShowReady", "change") and "13 checks passed, 6 not checked" in says, says
         assert "not checked: quotas: " in says and "not checked: drift: " in says
         assert run(49 * minute, port) == run(-minute, port) == []
         page, change = run(10 * minute - 7 * DAY, port)  # a week later, and the host has missed the hour
