@@ -55,7 +55,7 @@ class Side:
         """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
         environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
         wait_for(_is_quiet, QUIET_WITHIN_S)  # hosts still count, flush and compile after the command before
-        before, began = self._cpu_s(), time.monotonic()
+        before, began = self.cpu_s(), time.monotonic()
         with (
             subprocess.Popen(
                 [self.code / "bin/primetime", *words, "-t", self.file],
@@ -83,9 +83,10 @@ class Side:
                 f"{self.name}: {' '.join(words)}: exit {process.returncode}: {''.join(line for _, line in lines[-20:])}"
             )
         self.progress = [(ended - when, line) for when, line in lines]
-        return ended - began, self._cpu_s() - before, output.result().decode()
+        return ended - began, self.cpu_s() - before, output.result().decode()
 
-    def _cpu_s(self) -> float:
+    def cpu_s(self) -> float:
+        """CPU seconds so far of all ended commands, and of its hosts."""
         used = resource.getrusage(resource.RUSAGE_CHILDREN)
         return used.ru_utime + used.ru_stime + cgroup.cpu_s(f"primetime/{self.network}")
 
