@@ -11,6 +11,7 @@ from functools import cache
 from typing import Any
 
 from primetime import artifacts
+from primetime.artifacts import programs
 from primetime.converge import ConvergeReport, converge
 from primetime.converge.engine.run import Runner, started
 from primetime.core.errors import NotAsDeclared, PrimetimeError
@@ -166,6 +167,8 @@ def _start_processes(topology: Topology, seed: int, reporter: Reporter) -> Demo:
 
 def _install_for_hosts(topology: Topology, reporter: Reporter) -> None:
     prerequisites.require_root("demo")
+    if reason := prerequisites.image_obstacle():
+        raise PrimetimeError(reason, programs.container_hint())
     with reporter.stage("install"):
         missing = prerequisites.missing_for(provider_of(topology), topology.all_groups())
         prerequisites.install(missing, reporter.progress)

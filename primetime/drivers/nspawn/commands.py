@@ -11,6 +11,7 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
+from primetime.core.tool_environment import tool_environment
 
 UMASK = 0o022  # for the files of hosts, whatever the caller's is: their services must read them
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
@@ -53,7 +54,7 @@ def require() -> None:
 def environment() -> dict[str, str]:
     """The caller's environment, with untranslated messages and with the sbin folders, which cron's PATH lacks."""
     sbin = SBIN if platform.system() == "Linux" else ()
-    return {**os.environ, "PATH": os.pathsep.join([*os.get_exec_path(), *sbin]), "LC_ALL": "C.UTF-8", "LANGUAGE": ""}
+    return tool_environment(PATH=os.pathsep.join([*os.get_exec_path(), *sbin]), LC_ALL="C.UTF-8", LANGUAGE="")
 
 
 def has(tool: str) -> bool:

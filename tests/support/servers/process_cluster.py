@@ -32,6 +32,7 @@ class ProcessCluster:
         self._environment = child_environment() | {
             "PRIMETIME_HOME": str(self.home),
             "PRIMETIME_TOPOLOGY": str(self.file),
+            "_JAVA_OPTIONS": "-javaagent:/of/other/work.jar",
             "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
         }
 
