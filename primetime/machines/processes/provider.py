@@ -25,7 +25,7 @@ from primetime.machines.provider import (
     PlanOptions,
     UpOptions,
 )
-from primetime.topology import optional_groups
+from primetime.topology import optional_groups, unapplied_settings
 from primetime.topology.processes import PROVIDER, limits
 
 
@@ -94,7 +94,7 @@ class ProcessesProvider(ThisMachineProvider):
         return sorted({node.name for node in self._driver.nodes()} - {node.name for node in self.topology.nodes})
 
     def _warnings(self) -> list[str]:
-        return [
+        return [*unapplied_settings.as_processes(self.topology)] + [
             f"{name} is no longer declared, and stays until {self.topology.command('down')}"
             for name in self.undeclared()
         ]

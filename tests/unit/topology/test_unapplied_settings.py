@@ -1,0 +1,35 @@
+"""A declared setting takes effect, or a warning says why not."""
+
+import resource
+from dataclasses import replace
+
+import pytest
+
+from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
+from primetime.machines.processes.provider import ProcessesProvider
+from primetime.machines.provider import PlanOptions
+from primetime.topology import as_processes, load, unapplied_settings
+
+
+@pytest.mark.parametrize(
+    ("key", "limit"),
+    [("hdfs_replication", 3), ("hdfs_min_replication", 3), ("hbase_regions_per_server", unapplied_settings.SALTS // 3)],
+)
+def test_a_value_that_the_store_limits_is_named(key, limit):
+    fitting, [warning] = (
+        list(unapplied_settings.on_hosts(replace(load("ha"), settings={key: value}))) for value in (limit, limit + 1)
+    )
+    assert fitting == [] and f"{key} is {limit + 1}, but limited to {limit}," in warning
+
+
+def test_the_plan_of_processes_names_what_they_replace(tmp_path, monkeypatch):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    demo = as_processes(load("demo"))
+    assert list(unapplied_settings.as_processes(demo)) == []
+    ProcessDriver("demo").save(ClusterRecord("127.16.0.0/24", {}, {"redis_port": 20_000}))
+    settings = {
+        "collector_spool_path": "/srv/spool",
+        "collector_open_files": resource.getrlimit(resource.RLIMIT_NOFILE)[1] + 1,
+    }
+    text = "\n".join(ProcessesProvider(replace(demo, settings=settings)).plan(PlanOptions()).lines)
+    assert all(words in text for words in (*settings, "redis_port is 20000"))
