@@ -21,7 +21,7 @@ groups:
   # the first available size is used
   collector:
     roles: [collector, shipper, guard]
-    size: [c6i.large, c5.large, m6i.large]
+    size: [c6i.large, c6a.large, m6i.large]
     cores: 2
     memory_mb: 4096
     min: 2

@@ -56,6 +56,7 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "network": inventory.network,
         "ssh_config": where.ssh_config,
         "operators": dict(inventory.topology.operators),
+        "is_hardened": inventory.topology.hardened,
         "is_member": node.name in inventory.members,
         "flows_in": [asdict(flow) for flow in into(inventory.flows, where.address)],
         "flows_out": [asdict(flow) for flow in inventory.begun_by(where.address)],

@@ -113,6 +113,7 @@ class Topology:
     extends: tuple[str, ...] = field(default=(), compare=False)  # names of the topologies that it inherits from
     conflicts: tuple[Problem, ...] = field(default=(), compare=False)  # with those; they forbid applying this one
     protect_data: bool = False  # refuse every action that would delete the data of the store or of a spool
+    hardened: bool = False  # require encrypted traffic, give controllers only ssh, and restrict sshd
     project: Path | None = field(default=None, compare=False)  # the folder of its own roles, templates and group_data
     text: str = field(default="", compare=False, repr=False)  # the YAML as it was read, with all that it inherits
     with_groups: tuple[str, ...] = field(default=(), compare=False, repr=False)  # the optional groups of --with

@@ -66,6 +66,7 @@ class Cloud:
     permissions_boundary: str = ""  # ARN of a policy, for the machines' roles
     acm_certificate: str = ""  # an ARN or REQUEST, if TLS ends at the collectors' load balancer
     ebs_key: str = ""  # for new volumes; empty for the account's default
+    hardened: bool = False  # private controllers get only ssh too
 
     @property
     def encryption(self) -> dict[str, Any]:
@@ -81,6 +82,8 @@ class Cloud:
     @property
     def ssh_only(self) -> tuple[str, ...]:
         """The controllers that get no port but ssh: several services have neither a login nor TLS."""
+        if self.hardened:
+            return self.controllers
         public = tuple(cidr for cidr in self.controllers if cidr not in self.private_controllers)
         limited = public if self.access.kind == DIRECT else self.controllers  # a jump host has other users too
         return limited if self.public_controllers == "ssh" else ()
@@ -116,6 +119,7 @@ def read(data: dict[str, Any], groups: list[Declared]) -> Cloud:
         access=ec2_account.read_access(data),
         tags=data.get("tags", {}),
         acm_certificate=data.get("acm_certificate", ""),
+        hardened=data.get("hardened", False),
         ebs_key=data.get("ebs_key", ""),
         permissions_boundary=data.get("permissions_boundary", ""),
     )

@@ -67,6 +67,7 @@ KEYS = (
     Key("keep_shows", whole(1), read=True),
     Key("protect_shows", FLAG, read=True),
     Key("protect_data", FLAG, read=True),
+    Key("hardened", FLAG, read=True),
     Key("polls", custom(polls.validate, "name each poll and its choices", type="object"), read=polls.read),
     Key("flows", flows.VALUE, read=lambda source: flows.read(source.data)),
     Key("partial", FLAG),

@@ -88,6 +88,8 @@ def check(source: Source, groups: list[Declared]) -> Iterator[Problem]:
         yield from _ports(source, group, roles[group.name], sound)
         yield from _sizes(source, group, roles[group.name])
     yield from _renewal(source, groups, sound)
+    if source.data.get("hardened") is True:
+        yield from _unencrypted(source, groups, sound)
     if source.data.get("provider") == "ec2":
         yield from _scaling(source, groups)
         if sound.get("collector_certificate") == "own":
@@ -105,6 +107,24 @@ def check(source: Source, groups: list[Declared]) -> Iterator[Problem]:
     if sound.get("base_allow") and source.data.get("provider") != "ssh":
         at = source.at("settings", "base_allow")
         yield Problem(f"{at}: base_allow is for provider ssh", "declare the port in a role of your own")
+
+
+def _unencrypted(source: Source, groups: list[Declared], settings: Mapping[str, Any]) -> Iterator[Problem]:
+    """Ways into the cluster that `hardened` forbids. AWS does not encrypt traffic that passes a load balancer."""
+    collector = overrides(["collector"], settings)
+    accepts_plain = collector.get("collector_plain", True) or not collector.get("collector_certificate")
+    if "acm_certificate" in source.data:
+        yield Problem(
+            f"{source.key('acm_certificate')}: hardened forbids acm_certificate, which leads to plain HTTP",
+            "replace it with the setting collector_certificate: given",
+        )
+    elif accepts_plain and any("collector" in group.roles for group in groups):
+        yield Problem(
+            f"{source.key('hardened')}: hardened forbids plain HTTP from phones",
+            "set collector_certificate, and collector_plain: off",
+        )
+    if source.data.get("public_controllers") == "all":
+        yield Problem(f"{source.key('public_controllers')}: hardened gives controllers only ssh", "remove this line")
 
 
 def _renewal(source: Source, groups: list[Declared], settings: Mapping[str, Any]) -> Iterator[Problem]:

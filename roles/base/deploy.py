@@ -19,7 +19,7 @@ from primetime.converge.restart import UNITS, is_active, reapply, reload_due, re
 from primetime.core.errors import NotAsDeclared
 from primetime.inventory.firewall import ANY
 from primetime.rolespec.settings import packages, settings_classes
-from roles.base import cloud_init, guest, loaded_rules, operators, outgoing, system
+from roles.base import cloud_init, guest, loaded_rules, operators, outgoing, sshd, system
 from roles.base.disk import DISK_PACKAGES, keep_on_disk
 from roles.base.loaded_rules import RULES
 from roles.base.settings import Base, BaseExporter, Clock
@@ -68,7 +68,7 @@ def base() -> None:
         _refresh_lists(settings)
     system.synchronise_clock(settings)
     if not guest.is_guest():  # the owner may start it by a socket
-        systemd.service(name="Keep sshd running", service="ssh", running=True, enabled=True)
+        sshd.keep()
     operators.keep_keys()
 
 

@@ -108,6 +108,7 @@ def inventory(
             each.baking,
             architecture=each.architecture,
             proxy_command=() if here else ec2_ssh.proxy_command(topology, each, reached[each.name]),
+            has_only_ssh=cloud.hardened,
         )
         for each in found
     }

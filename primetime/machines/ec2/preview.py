@@ -16,7 +16,7 @@ from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, aws, find
 from primetime.machines.ec2 import architectures, base_images
 from primetime.machines.ec2.plan import Plan, fingerprint, plan
-from primetime.machines.ec2.preflight import company_account
+from primetime.machines.ec2.preflight import company_account, instance_types
 from primetime.machines.ec2.prices import Bill, refresh
 from primetime.machines.ec2.resources import company_tags, dns_record
 from primetime.machines.ec2.resources.desired_state import ROOT_GB, Resource, desired_resources
@@ -107,6 +107,8 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
         *company_account.missing(services, topology, declared, found),
         *base_images.other_release(topology, found),
     )
+    if topology.hardened:
+        missing += tuple(instance_types.unencrypted(topology, instance_types.describe(services, topology)))
     made = replace(made, steps=company_tags.around(services, topology, found, made.steps), missing=missing)
     if made.undeclared:
         from primetime.machines.ec2.undeclared import removable  # imported late: it needs ssh

@@ -22,7 +22,7 @@ from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import base_images
 from primetime.machines.ec2.policies import operator_policy
-from primetime.machines.ec2.preflight import company_account, core_quotas, limits
+from primetime.machines.ec2.preflight import company_account, core_quotas, instance_types, limits
 from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import Topology, cloud_of, crowds, inventory_groups
@@ -116,9 +116,9 @@ def _warnings(topology: Topology) -> Iterator[str]:
 def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Findings:
     """Whether the images exist and fit the instance types, and these have the declared cores and memory."""
     groups = cloud_of(topology).groups
-    sizes = sorted({size for group in groups for size in group.sizes})
-    answer = services.ec2.connection.invoke("DescribeInstanceTypes", Filter=ec2_filters({"instance-type": sizes}))
-    known = {size["instanceType"]: size for size in answer.get("instanceTypeSet") or []}
+    known = instance_types.describe(services, topology)
+    if not topology.hardened:  # otherwise the plan itself refuses them
+        yield from ((WARNED, sentence) for sentence in instance_types.unencrypted(topology, known))
     descriptions = {image: base_images.describe(services, image) for image in dict.fromkeys(images.values())}
     for missing in (image for image, data in descriptions.items() if data is None):
         yield (
