@@ -26,6 +26,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     console.print()
     for line in result.having(FAILED):  # not in the table, which would wrap their commands
         console.print(f"next step for {line.check}: {line.next_step}")
+    if not topology.protect_data:
+        console.print(f"advice: add protect_data: true to {topology.given}, so that no slip deletes the stored events")
     verdict = result.verdict
     for reason in () if verdict.is_failed else verdict.reasons:
         console.print(f"a go also needs {reason}")

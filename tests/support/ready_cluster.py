@@ -45,6 +45,7 @@ from tests.support.rehearsal.whole_path import shipper
 from tests.support.servers.collector_server import Server, collector
 
 NAME, GROUP, MEMBER, MB = "vote.example.test", "evening-collector", "collector-i-0123456789abcdef0", 2**20
+ORIGIN = "https://www.example.test"
 TEXT = f"""\
 name: evening
 provider: ec2
@@ -66,7 +67,8 @@ groups:
     memory_mb: 8192
     count: 1
     disk_gb: 20
-settings: {{hdfs_replication: 1, collector_certificate: given, collector_names: [{NAME}], collector_tokens: required}}
+settings: {{hdfs_replication: 1, collector_origins: ["{ORIGIN}"],
+  collector_certificate: given, collector_names: [{NAME}], collector_tokens: required}}
 """
 HEALTHY = {
     'up{job="redis_exporter",node="store-1"}': 1,
@@ -114,7 +116,7 @@ class ReadyCluster:
         self.ports |= {443: server.settings.https_port, HbaseThrift.port: self.gateway.port}
         self.ports[Monitoring.prometheus_port] = prometheus.port
         secrets.store(self.topology).set({"collector_token_key": "first", "backup_key": KEY})
-        self.rename_show("news", f"quiz-{self.begins:%Y%m%d}")
+        self.replace_in_collector("news", f"quiz-{self.begins:%Y%m%d}")
         self.serve_certificate([NAME], 90)
         self.administrator.storage.create_container("backups")
         self.back_up(timedelta(hours=2), drilled=timedelta(days=3))
@@ -129,7 +131,7 @@ class ReadyCluster:
             code = show.run(arguments, Console(as_json=True, quiet=True))
         return code, json.loads(output.getvalue().splitlines()[-1])
 
-    def rename_show(self, old: str, new: str) -> None:
+    def replace_in_collector(self, old: str, new: str) -> None:
         config = self.server.root / "lua" / "collector" / "config.lua"
         config.write_text(config.read_text().replace(f'"{old}"', f'"{new}"'))
         self.server.stop()
@@ -186,7 +188,9 @@ class ReadyCluster:
 def ready_cluster(account: StrictAccount) -> Iterator[ReadyCluster]:
     folder: Path = account.folder
     with ExitStack() as stack:
-        server = stack.enter_context(collector(tokens="required", certificate="given", https_port=free_port()))
+        server = stack.enter_context(
+            collector(origins=(ORIGIN,), tokens="required", certificate="given", https_port=free_port())
+        )
         made = ReadyCluster(account, server, stack.enter_context(written_prometheus(folder)))
         stack.enter_context(shipper(folder, server.spool, made.gateway))
         yield made

@@ -53,6 +53,7 @@ class Declared:
     backup_every_s: int  # 0: none are scheduled
     thresholds: dict[str, float]
     routes: notifications.Routes
+    origins: tuple[str, ...] = ()  # of web pages that send events
 
 
 @dataclass(frozen=True)
@@ -118,6 +119,7 @@ def declared_by(topology: Topology) -> Declared:
         backup_every_s=topology.settings["backup_every_s"] if "backup" in hosts else 0,
         thresholds={alert.name: alert.threshold for alert in watched if alert.name in _ALERTS},
         routes=notifications.routes_of(topology),
+        origins=tuple(collector.origins),
     )
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import re
 import socket
 from collections.abc import Callable, Collection, Mapping
 from contextlib import closing
@@ -14,6 +15,7 @@ from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.core.plurals import plural
+from primetime.core.waiting import stretch
 from primetime.rehearsal import probe, show_names
 from primetime.shows.ready.declared import Occasion
 from primetime.shows.ready.result import Check, NotApplicable, NotChecked, listed
@@ -21,6 +23,7 @@ from primetime.shows.ready.result import Check, NotApplicable, NotChecked, liste
 EVENTS = 100  # for each public address
 ACCEPTED_WITHIN_S = 10.0  # phones repeat a request too
 WITHOUT_START = timedelta(days=1)  # a show without a start needs the certificate for this long
+_PAGE_HEADERS = ("authorization", "content-type")
 
 Address = tuple[str, int]
 
@@ -40,7 +43,7 @@ class Way:
     _good_names: list[str] = field(default_factory=list)
 
     def checks(self) -> dict[str, Check]:
-        return {check.__name__: check for check in (self.dns, self.certificate, self.name, self.burst)}
+        return {check.__name__: check for check in (self.dns, self.certificate, self.name, self.origins, self.burst)}
 
     def dns(self) -> str:
         names = self.occasion.declared.names
@@ -77,10 +80,8 @@ class Way:
         return f"valid until {end:%Y-%m-%d %H:%M} UTC"
 
     def name(self) -> str:
-        """A balancer chooses the collector, so it is asked twice for each one."""
-        addresses, hint = self.addresses(), f"run {self.occasion.command('converge')}"
-        repeats = max(1, 2 * self.occasion.declared.hosts.get("collector", 0) // len(addresses))
-        for entrance in [probe.Entrance(*address, *self.credentials(address)) for address in addresses] * repeats:
+        hint = f"run {self.occasion.command('converge')}"
+        for entrance in self._to_each_collector(self.addresses()):
             try:
                 answer = show_names.refusal(entrance, self.show)
             except (OSError, http.client.HTTPException) as error:  # the burst fails for that
@@ -88,6 +89,21 @@ class Way:
             if answer:
                 raise PrimetimeError(f"{entrance} refuses events of {self.show}: {answer}", hint)
         return f"the collectors accept the name {self.show}"
+
+    def origins(self) -> str:
+        if not (origins := self.occasion.declared.origins):
+            raise NotApplicable("collector_origins is empty, so a web page of another origin cannot vote")
+        converge = self.occasion.command("converge")
+        for entrance in self._to_each_collector(self._public()):
+            for origin in map(_as_browsers_send, origins):
+                try:
+                    problem = _preflight_problem(entrance, origin)
+                except (OSError, http.client.HTTPException) as error:  # the burst fails for that
+                    raise NotChecked(f"{entrance} does not answer: {error}") from None
+                if problem:
+                    hint = f"check that collector_origins has exactly this origin, and run {converge}"
+                    raise PrimetimeError(f"{entrance} answers a preflight from {origin} {problem}", hint)
+        return f"a browser's preflight passes from {', '.join(origins)}"
 
     def burst(self) -> str:
         if not all(self.occasion.declared.hosts.get(group) for group in probe.GROUPS):
@@ -98,10 +114,35 @@ class Way:
             sent = [each for entrance in entrances for each in sender.burst(entrance, EVENTS, ACCEPTED_WITHIN_S)]
         return f"{plural(len(sent), 'event')} sent to {listed(map(str, entrances))}, and read back from HBase"
 
+    def _to_each_collector(self, addresses: list[Address]) -> list[probe.Entrance]:
+        """A balancer chooses the collector, so it is listed twice for each one."""
+        repeats = max(1, 2 * self.occasion.declared.hosts.get("collector", 0) // len(addresses))
+        return [probe.Entrance(*address, *self.credentials(address)) for address in addresses] * repeats
+
     def _public(self) -> list[Address]:
         """The names if `dns` has passed. Otherwise the addresses, so that one fault fails one check."""
         addresses = self.addresses()
         return [(name, addresses[0][1]) for name in self._good_names] or addresses
+
+
+def _as_browsers_send(origin: str) -> str:
+    """Browsers omit the scheme's default port."""
+    default_port = ":443" if origin.startswith("https:") else ":80"
+    return "https://any.example" if origin == "*" else origin.removesuffix(default_port)
+
+
+def _preflight_problem(entrance: probe.Entrance, origin: str) -> str:
+    """Why a browser would not post events from a page of this origin; empty if it would."""
+    asked = {"Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": ",".join(_PAGE_HEADERS)}
+    with closing(entrance.connection(stretch(probe.RESPONSE_TIMEOUT_S))) as connection:
+        connection.request("OPTIONS", "/events", headers={"Origin": origin, **asked})
+        response = connection.getresponse()
+    if response.status // 100 != 2:
+        return f"with status {response.status}"
+    if response.getheader("Access-Control-Allow-Origin") not in (origin, "*"):
+        return "without allowing that origin"
+    allowed = re.split(r"[,\s]+", response.getheader("Access-Control-Allow-Headers", "").lower())
+    return next((f"without allowing the header {name}" for name in _PAGE_HEADERS if name not in allowed), "")
 
 
 def _resolve(name: str, hint: str) -> set[str]:

@@ -33,6 +33,7 @@ TITLES = {
     "alert": "Trial alert",
     "name": "Name of the show",
     "polls": "Polls",
+    "origins": "Voting pages",
     "burst": "Test burst",
     "counts": "Live counts",
 }

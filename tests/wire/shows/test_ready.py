@@ -40,7 +40,7 @@ from roles.monitoring.settings import Monitoring
 from tests.support.aws.account import StrictAccount
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts import noted_hosts
-from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ReadyCluster, ready_cluster
+from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ORIGIN, ReadyCluster, ready_cluster
 
 Break = Callable[[ReadyCluster], AbstractContextManager[object]]
 ELSEWHERE = {"alert", "ledger", "counts", "polls"}  # they need Alertmanager, or the control machine
@@ -147,10 +147,14 @@ BREAKS: list[tuple[Break, dict[str, str]]] = [
     ),
     (
         between(
-            lambda c: c.rename_show(f"quiz-{c.begins:%Y%m%d}", "quiz"),
-            lambda c: c.rename_show("quiz", f"quiz-{c.begins:%Y%m%d}"),
+            lambda c: c.replace_in_collector(f"quiz-{c.begins:%Y%m%d}", "quiz"),
+            lambda c: c.replace_in_collector("quiz", f"quiz-{c.begins:%Y%m%d}"),
         ),
         {"name": "has a show that is not declared"},
+    ),
+    (
+        between(lambda c: c.replace_in_collector(ORIGIN, "old"), lambda c: c.replace_in_collector("old", ORIGIN)),
+        {"origins": f"a preflight from {ORIGIN} with status 403"},
     ),
     (backups(2 * DAY, DAY), {"backup": "the newest backup is 2 d old"}),
     (backups(DAY / 12, None), {"drill": "no restore drill is recorded"}),
@@ -268,7 +272,7 @@ def test_the_timer_sends_one_result_for_each_broadcast_with_the_host_s_permissio
         with pytest.raises(PrimetimeError, match="Alertmanager does not answer"):
             run(59 * minute, free_port())
         [(name, severity, says)] = run(54 * minute, port)
-        assert (name, severity) == ("ShowReady", "change") and "13 checks passed, 6 not checked" in says, says
+        assert (name, severity) == ("ShowReady", "change") and "14 checks passed, 6 not checked" in says, says
         assert "not checked: quotas: " in says and "not checked: drift: " in says
         assert run(49 * minute, port) == run(-minute, port) == []
         page, change = run(10 * minute - 7 * DAY, port)  # a week later, and the host has missed the hour
