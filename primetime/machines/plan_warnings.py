@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from primetime.core.paths import page
+from primetime.inventory import phones
+from primetime.machines import notifications
 from primetime.topology import Topology
 from primetime.topology.shared_hosts import app_warnings
 from primetime.topology.weak_spots import warning
@@ -9,4 +12,28 @@ from primetime.topology.weak_spots import warning
 
 def plan_warnings(topology: Topology) -> list[str]:
     weak = warning(topology)
-    return [*([f"{topology.name} {weak}"] if weak else []), *app_warnings(topology)]
+    return [*([f"{topology.name} {weak}"] if weak else []), *app_warnings(topology), *show_gaps(topology)]
+
+
+def show_gaps(topology: Topology) -> list[str]:
+    """Lines that name the keys which a topology with a timed show still lacks."""
+    if not topology.timed:
+        return []
+    collector, routes = phones.settings(topology), notifications.routes_of(topology)
+    purposes: dict[str, dict[str, object]] = {
+        "to page someone": {"notify": routes.page or routes.has_webhook},
+        "for phones and web pages": {
+            "collector_certificate": phones.has_https(topology),
+            "collector_origins": collector.origins,
+            "collector_tokens": collector.checks_tokens,
+        },
+        "against loss and slips": {
+            "backup": "backup" in topology.all_groups(),
+            "protect_shows": topology.protect_shows,
+            "protect_data": topology.protect_data,
+        },
+        "to limit access": {"operators": topology.operators, "hardened": topology.hardened},
+    }
+    lacking = {purpose: [key for key, value in keys.items() if not value] for purpose, keys in purposes.items()}
+    lines = [f"  {purpose}: {', '.join(keys)}" for purpose, keys in lacking.items() if keys]
+    return lines and [f"for a real show, {topology.name} still lacks ({page('run/first-show.md')}):", *lines]

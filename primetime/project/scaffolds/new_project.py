@@ -55,8 +55,23 @@ DRILLS = Path(__file__).with_name("drills")
 PROTECTED = "protect_shows: true  # on air, also down and restore need --during-show\n"
 PLAIN_OFF = "  collector_plain: off  # with a certificate, accept HTTPS only: docs/run/https.md\n"
 
+REAL_SHOW = """\
+# Before the first real show, uncomment and fill in these keys and the settings below: docs/run/first-show.md.
+# notify: {page: pagerduty, ticket: slack, changes: slack, heartbeat: true}
+# backup: {to: "s3://company-backups/shows", every: 1d}
+# operators: {first: ssh-ed25519 AAAAC3Nz...}  # the line of each person's .pub file
+# protect_data: true  # down and other deletions of the data are refused
+# hardened: true  # encrypted traffic, and only ssh for controllers
+"""
+REAL_SHOW_SETTINGS = """\
+  # collector_certificate: given
+  # collector_names: [vote.example.org]
+  # collector_origins: ["https://www.example.org"]  # of your voting pages
+  # collector_tokens: marked
+"""
+
 TIMED_SHOW = """\
-  # With a time and an audience, `show ready saturday` judges the capacity. Changes are then refused on air.
+  # With a time and an audience, `show ready saturday` judges the capacity. Changes on air then get a warning.
   # - {name: saturday, start: "2026-11-28 20:15", time_zone: UTC, repeat: weekly, lasts: 90m, updates: 5e4, within: 5s}
 """
 
@@ -149,7 +164,7 @@ def _production(name: str, given: Mapping[str, str]) -> str:
     zones = ", ".join(f"{region}{zone}" for zone in "abc")
     text = _with(text, region=region, zones=f"[{zones}]", image=given["image"], controllers=f"[{', '.join(networks)}]")
     text = text.replace("\ngroups:\n", f"\n  - {DRILL_SHOW}  # drills send only to this show\n{PROTECTED}groups:\n")
-    return f"{text}settings:\n{PLAIN_OFF}"
+    return f"{text}{REAL_SHOW}settings:\n{PLAIN_OFF}{REAL_SHOW_SETTINGS}"
 
 
 def _with(text: str, **values: str) -> str:

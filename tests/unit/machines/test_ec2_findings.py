@@ -168,7 +168,11 @@ def test_undeclared_nodes_stop_up_with_the_command_that_removes_only_them() -> N
 
 def test_a_plan_tells_certain_refusals_from_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     """The root user needs no simulation of permissions: `iam` has none here."""
-    small = {"processorInfo": {"supportedArchitectures": ["x86_64"]}, "vCpuInfo": {"defaultVCpus": "2"}}
+    small = {
+        "processorInfo": {"supportedArchitectures": ["x86_64"]},
+        "networkInfo": {"encryptionInTransitSupported": "true"},
+        "vCpuInfo": {"defaultVCpus": "2"},
+    }
     types = [
         {**small, "instanceType": size, "memoryInfo": {"sizeInMiB": "4096"}} for size in ("c6i.large", "m6i.large")
     ]

@@ -1,0 +1,62 @@
+"""The complete topologies of the manual and of `init --ec2`, and the keys that `plan` misses in others."""
+
+import re
+
+import pytest
+import yaml
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+from primetime.core.errors import UsageError
+from primetime.core.paths import REPO
+from primetime.machines.plan_warnings import plan_warnings, show_gaps
+from primetime.project.scaffolds.new_project import files_of
+from primetime.shows.ready.declared import declared_by
+from primetime.topology import load, parse
+from primetime.topology.secrets import topology as secrets
+from tests.support.docs.documented import texts
+
+PAGE = "docs/run/first-show.md"
+KEY = Ed25519PrivateKey.generate().public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode()
+EC2, SERVERS = texts(PAGE, "yaml")
+
+
+def filled_in(text):
+    return parse(text.replace("ssh-ed25519 AAAAC3Nz...", KEY), "t.yml")
+
+
+@pytest.mark.parametrize("text", [EC2, SERVERS], ids=["ec2", "servers"])
+def test_a_complete_topology_gets_no_warning_and_the_page_sets_its_secrets(text):
+    declared = declared_by(topology := filled_in(text))
+    assert plan_warnings(topology) == [] and declared.collectors["quiz"] < declared.hosts["collector"]
+    given = {name for name, (_, secret) in secrets.declared(topology).items() if not secret.random_bytes}
+    assert {name for name in given if name not in (REPO / PAGE).read_text()} <= {"backup_key"}
+
+
+def test_plan_names_each_key_of_the_page_that_a_timed_show_lacks():
+    keys = re.findall(r"`(\w+)`", "".join(re.findall(r"(?m)^\| \[.*?\]", (REPO / PAGE).read_text())))
+    _, *lines = plan_warnings(load("production"))
+    assert sorted(key for line in lines for key in line.partition(": ")[2].split(", ")) == sorted(keys)
+    assert show_gaps(load("demo")) == []
+
+
+def test_the_comments_of_a_new_project_complete_it():
+    files = files_of("tv", {"region": "eu-west-1", "image": "trixie", "controllers": "203.0.113.7/32"})
+    text = re.sub(r"(?m)^( *)# (?=[a-z_]+: )", r"\1", files["inventories/tv-production.yml"])
+    assert plan_warnings(filled_in(text)) == []
+
+
+@pytest.mark.parametrize(
+    ("change", "problem"),
+    [
+        ({"acm_certificate": "request"}, "forbids acm_certificate"),
+        ({"settings": {"collector_certificate": "given"}}, "forbids plain HTTP"),
+        ({"settings": {"collector_plain": False}}, "forbids plain HTTP"),
+        ({"public_controllers": "all"}, "gives controllers only ssh"),
+    ],
+)
+def test_only_hardened_refuses_an_unencrypted_way_in(change, problem):
+    data = yaml.safe_load(EC2) | change
+    filled_in(yaml.safe_dump(data | {"hardened": False}))
+    with pytest.raises(UsageError, match=problem):
+        filled_in(yaml.safe_dump(data))
