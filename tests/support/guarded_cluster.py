@@ -162,8 +162,8 @@ class GuardedCluster:
         output, self.stderr = self._capsys.readouterr()
         if not self.exit_code:
             return json.loads(output) if output else ADMITTED
-        error = json.loads(output.splitlines()[-1])["error"]
-        return error.get("code", error["message"])
+        result = json.loads(output.splitlines()[-1])
+        return result["error"].get("code", result["error"]["message"]) if "error" in result else result
 
 
 def _shrink(*arguments):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.certificates import own_authority, pem
+from primetime.certificates import own_authority, pem, renewal
 from primetime.certificates.own_authority import Authority
 from primetime.core.errors import UsageError
 from primetime.inventory import phones
@@ -76,3 +76,13 @@ def test_a_certificate_that_no_phone_can_use_is_refused_on_ec2(tmp_path: Path, w
     (tmp_path / "production.yml").write_text(f"{production}settings:\n  collector_certificate: {written}\n")
     with pytest.raises(UsageError, match=problem):
         load(str(tmp_path / "production.yml"))
+
+
+@pytest.mark.parametrize("days", [90, 6])
+def test_a_renewal_is_due_30_days_before_the_end_but_not_before_half_the_lifetime(authority, days):
+    text = authority.issue(["vote.test"], days)
+    leaf = pem.read(text).certificates[0]
+    half = (leaf.not_valid_after_utc - leaf.not_valid_before_utc) / 2
+    due = leaf.not_valid_after_utc - (timedelta(30) if days == 90 else half)
+    assert renewal.reason(text, ["vote.test"], "", due - timedelta(seconds=1)) is None
+    assert "expires on" in renewal.reason(text, ["vote.test"], "", due)

@@ -167,3 +167,14 @@ def test_a_purge_spares_the_data_and_users_that_a_server_had_before(tmp_path: Pa
     assert (new.exists(), list(empty.iterdir()), (filled / "theirs").exists()) == (False, [], True)
     with pytest.raises(PrimetimeError, match="unknown which data the server had before"):
         purge(lambda _: "")
+
+
+@pytest.mark.parametrize("purge", [False, True])
+def test_the_data_of_a_removed_role_stays_without_purge_and_a_spool_with_events_always(purge):
+    before = Record({"own": Placed(data=("/srv/own",))}, {"old": Placed(data=("/srv/old",))}, spool="/srv/spool")
+    found = change(before, {}, "redis", purge)
+    assert (sorted(deleted(found)), len(found.after.left)) == ((["/srv/old", "/srv/own"], 0) if purge else ([], 2))
+    refused = refusals(
+        declaring(a="redis"), {"a-1": before}, lambda _, line: "1.sealed" * (before.spool in line), purge
+    )
+    assert ["not being stored" in reason for _, reason in refused] == [True] * purge

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
+from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -134,3 +135,32 @@ def test_a_server_with_a_claim_under_another_name_is_not_called_released(renamed
     status = Site("racks", Login(), [SERVER])._parsed(SERVER, "", f"claim {json.dumps(claim)}")
     _, [failure] = claims.release(load("demo"), [status], True, len)
     assert problem in failure
+
+
+@pytest.mark.parametrize("purge", [False, True])
+def test_a_released_server_loses_its_data_only_with_purge_and_never_the_owners(tmp_path, monkeypatch, purge):
+    for step in ("run", "output", "stop", "restore_sysctls", "restore_files", "restore_services", "remove_operators"):
+        monkeypatch.setattr(on_server, f"_{step}", lambda *_: "")  # they would change this machine
+    monkeypatch.setattr(on_server, "_remove_packages", lambda _, asked: asked == purge or pytest.fail("packages"))
+    monkeypatch.setattr(on_server, "OUR_DATA", ())
+    monkeypatch.setattr(on_server, "STATE", tmp_path / "state")
+    _, empty, filled = folders = [tmp_path / name for name in ("new", "empty", "filled")]
+    empty.mkdir()
+    (filled / "theirs").mkdir(parents=True)
+    on_server.claim("racks", "store-1")
+    on_server.keep(defaultdict(list, data=list(map(str, folders))))
+    for path in folders:
+        (path / "events").mkdir(parents=True)
+    with pytest.raises(SystemExit, match="belongs to the topology racks"):
+        on_server.release("another", "store-1", purge)
+    staying = [filled] if purge else sorted(folders)
+    assert on_server.release("racks", "store-1", purge) == list(map(str, staying))
+    assert sorted(path.parent for path in tmp_path.glob("*/events")) == staying
+    assert (empty.exists(), on_server.STATE.exists()) == (True, not purge)
+
+
+def test_a_record_gets_a_higher_number_than_that_of_an_operator_with_a_later_clock(site, tmp_path):
+    (tmp_path / "records").write_text(json.dumps({"roll": [2**40, "theirs"]}))
+    missed = site.survey()
+    site.write("roll", "ours")
+    assert newest([*missed, *site.survey()])["roll"][1] == "ours"

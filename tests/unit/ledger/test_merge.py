@@ -11,6 +11,7 @@ from primetime.backup.taking import Shrunk
 from primetime.backup.vault import Vault
 from primetime.shows import retention
 from primetime.storage.tables import digests, forgotten, ledger_merge, spool_records
+from primetime.storage.tables.ledger import scan_rows
 from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
 from tests.support.backups import KEY, SHOWS, Store, back_up
 from tests.support.ledger_checks import checked, kinds, restore, ship
@@ -104,3 +105,30 @@ def test_after_a_complete_forget_a_backup_reads_only_the_viewers_shows(vault):
     store.scans.clear()
     assert back_up(store, vault).backup.events == 2
     assert {start[1:-5].decode() for start, _ in store.events_scans()} == {SHOWS[1]}
+
+
+@pytest.mark.parametrize("method", ["put_if", "get"], ids=["for the lease", "after the lease has ended"])
+def test_of_two_shippers_that_race_only_one_merges(store, method):
+    def overtaken(*arguments):
+        delattr(store, method)
+        merged.append(merge(store, 1 + (method == "get")))
+        return getattr(store, method)(*arguments)
+
+    totals, merged = checked(store).totals(), []
+    setattr(store, method, overtaken)
+    assert (merge(store), merged, checked(store).totals()) == (0, [3], totals)
+
+
+def test_rows_of_a_store_that_has_returned_to_a_snapshot_meanwhile_are_not_merged(store):
+    store.before_scan = lambda table: table == "ledger" and setattr(store, "created", "later")
+    assert merge(store) == 0
+
+
+@pytest.mark.parametrize("age_ms", [ledger_merge.MIN_AGE_MS, ledger_merge.UNRECORDED_AGE_MS])
+@pytest.mark.parametrize("early_ms", [0, 1])
+def test_a_row_is_merged_from_a_certain_age_on(tmp_path, age_ms, early_ms):
+    store = add(tmp_path, Store(), 1)
+    if age_ms == ledger_merge.UNRECORDED_AGE_MS:
+        spool_records.delete(store, [SPOOL])
+    [(_, _, written_ms)] = scan_rows(store)
+    assert ledger_merge.merge_if_due(store, written_ms + age_ms - early_ms, min_rows=1) == (not early_ms)

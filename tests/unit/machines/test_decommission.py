@@ -60,14 +60,19 @@ class Rack:
         self.topology = parse(RACK, "t.yml")
         self.records = {node.name: Record(dict.fromkeys(node.groups, Placed())) for node in self.topology.nodes}
         self.surveys, self.scripts, self.deleted, self.failing, self.trouble = ["0 0"], [], [], "\0", ""
+        self.live_datanodes = 2
         located = {name: HostAccess("127.0.0.1", "", "", "") for name in self.records}
         driver = SimpleNamespace(list_nodes=lambda: self.topology.nodes, destroy_node=self.deleted.append)
         monkeypatch.setattr(leaving, "driver_for", lambda _: driver)
         monkeypatch.setattr(leaving, "live", lambda topology: Inventory(topology, located, "127.0.0.0/24", ()))
         monkeypatch.setattr(leaving.hosts, "existing_states", lambda _: dict.fromkeys(self.records, "running"))
         monkeypatch.setattr(leaving.changes, "read_records", lambda _, names: {n: self.records[n] for n in names})
-        monkeypatch.setattr(health, "await_health", lambda *_: self.trouble)
-        monkeypatch.setattr(health, "bean", lambda *_: {"State": "active", "NumLiveDataNodes": 2})
+        monkeypatch.setattr(
+            health,
+            "await_health",
+            lambda peers, _: self.trouble * any(node.name == "name-1" for node in peers.topology.nodes),
+        )
+        monkeypatch.setattr(health, "bean", lambda *_: {"State": "active", "NumLiveDataNodes": self.live_datanodes})
         monkeypatch.setattr(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))
         for limit in ("REPORTED_S", "POLL_S"):
             monkeypatch.setattr(block_copies, limit, 0)
@@ -76,6 +81,7 @@ class Rack:
         self.scripts.append(script)
         output = self.records[name].text() if record.READ in script else ""
         if ".java" in script:
+            assert script.endswith((" data-3", " edge-2")), "HDFS must be asked about the host that leaves"
             output = self.surveys.pop(0) if self.surveys[1:] else self.surveys[0]
         return CompletedProcess(script, int(self.failing in script), output.encode(), b"")
 
@@ -134,3 +140,19 @@ def test_the_recorded_spool_is_drained_and_not_the_declared_one(rack: Rack) -> N
 def test_no_host_leaves_a_degraded_cluster(rack: Rack) -> None:
     rack.trouble = "2 blocks have too few copies"
     rack.refuses("data-3", "the cluster is degraded")
+    leave(rack.topology, ["edge-2"], len)  # the store takes nothing over from it
+
+
+@pytest.mark.parametrize("live_datanodes", [0, 3])
+def test_a_datanode_stays_until_hdfs_has_noticed_its_stop(rack, monkeypatch, live_datanodes):
+    monkeypatch.setattr(block_copies, "COPIED_S", 0)
+    rack.live_datanodes = live_datanodes
+    rack.refuses("data-3", "too few copies")
+
+
+def test_purge_gives_up_the_last_copy_of_a_role_but_never_of_the_events(rack):
+    rack.records["edge-2"] = Record({"hdfs_journalnode": Placed()})
+    rack.refuses("edge-2", "last copy of stored events")
+    rack.records["edge-2"] = Record({"warehouse": Placed()}, left={"monitoring": Placed()})
+    leave(rack.topology, ["edge-2"], len, purge=True)
+    assert [node.name for node in rack.deleted] == ["edge-2"]

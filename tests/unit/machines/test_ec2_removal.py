@@ -20,7 +20,7 @@ from primetime.machines.ec2.resources import resize
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import StepContext
 from primetime.machines.maintenance import block_copies, decommission, handover, health
-from primetime.topology import Topology
+from primetime.topology import NodeSpec, Topology
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology, world
 
@@ -56,7 +56,7 @@ class Cluster:
     """Has one undeclared node. `calls` lists what was done with it, and each look at the cluster's health."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.calls, self.patch = list[str](), monkeypatch
+        self.calls, self.patch, self.node = list[str](), monkeypatch, "cache-1"
         self.troubles, self.drained = Answers([]), Answers("")
         monkeypatch.setattr(live, "inventory", self._inventory)
         monkeypatch.setattr(health, "troubles", self._noted("health", lambda: iter(self.troubles())))
@@ -70,7 +70,8 @@ class Cluster:
         monkeypatch.setattr(block_copies, "await_copies", self._noted("await copies"))
 
     def _noted(self, name: str, result: Callable[[], Any] = lambda: None) -> Callable[..., Any]:
-        def call(*_: Any, **__: Any) -> Any:
+        def call(*arguments: Any, **_: Any) -> Any:
+            assert all(node.name == self.node for node in arguments if isinstance(node, NodeSpec)), name
             self.calls.append(name)
             return result()
 
@@ -82,8 +83,10 @@ class Cluster:
 
     def remove(self, name: str, *groups: str, declared: Topology = CLUSTER, purge: bool = False) -> None:
         """`groups` are those in the user-data of its launch template."""
+        self.node = name
         things = [ExistingResource(kind, name, f"{kind}-1", extra="running") for kind in ("node", "disk")]
         things.append(ExistingResource("template", name.rpartition("-")[0], "lt-1"))
+        things += [ExistingResource(kind, "data-1", "staying", extra="running") for kind in ("node", "disk")]
         self.patch.setattr(undeclared, "find", lambda *_: {thing.key: thing for thing in things})
         self.patch.setattr(plan_text, "settings", lambda _: {"groups": groups})
         aws = services()
@@ -117,7 +120,7 @@ def test_a_node_that_the_cluster_may_need_is_not_touched(
 @pytest.mark.parametrize(("group", "purge"), [("monitoring", True), ("redis", False), ("base", False)])
 def test_a_node_without_needed_data_is_deleted(cluster: Cluster, group: str, purge: bool) -> None:
     cluster.remove("old-1", group, purge=purge)
-    assert cluster.calls[-2:] == ["delete node", "delete disk"]
+    assert [call for call in cluster.calls if "delete" in call] == ["delete node", "delete disk"]
 
 
 def test_a_datanode_leaves_a_healthy_cluster_and_stays_until_its_blocks_are_copied(cluster: Cluster) -> None:

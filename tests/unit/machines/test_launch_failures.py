@@ -70,8 +70,12 @@ def test_the_checks_run_after_a_converge_without_failures(
     monkeypatch.setattr(self_converge, "load", lambda name: SimpleNamespace(name=name))
     monkeypatch.setattr(self_converge, "cloud_of", lambda declared: SimpleNamespace(region="eu-west-1"))
     monkeypatch.setattr(self_converge, "aws", lambda region: None)
-    monkeypatch.setattr(self_converge.live, "machines", lambda services, declared: [mine])
+    monkeypatch.setattr(
+        self_converge.live, "machines", lambda services, declared: [SimpleNamespace(id="i-2", name="redis-2"), mine]
+    )
     monkeypatch.setattr(self_converge.live, "inventory", lambda declared, services, here: None)
-    monkeypatch.setattr(self_converge, "converge", lambda *_, **__: ConvergeReport(0, 1, (), failures))
-    monkeypatch.setattr(self_converge, "verify", lambda *_, **__: found)
+    monkeypatch.setattr(
+        self_converge, "converge", lambda *_, here, **__: {mine.name: ConvergeReport(0, 1, (), failures)}[here]
+    )
+    monkeypatch.setattr(self_converge, "verify", lambda *_, here: {mine.name: found}[here])
     assert attempt("evening", "i-1", print) == complaints

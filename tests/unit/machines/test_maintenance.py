@@ -186,3 +186,30 @@ def test_a_host_in_maintenance_is_selected_only_by_its_name_until_its_time_ends(
 def test_phones_avoid_a_collector_in_maintenance() -> None:
     maintenance.record(HA, "collector-1", Window(time.time() + 3600, paused=(maintain.PAUSED["collector"],)))
     assert [address for address, _ in phones.way_in(CLUSTER, plain=True)[0]] == ["collector-2"]
+
+
+@pytest.mark.parametrize(
+    ("hdfs", "masters", "trouble"),
+    [
+        ({}, [(True, 0, 0), (False, 3, 0)], ""),
+        ({"FSState": "safeMode"}, [(True, 0, 0)], "safe mode"),
+        ({"NumLiveDataNodes": len(HA.in_group("hdfs_datanode")) - 1}, [(True, 0, 0)], "DataNodes"),
+        ({"UnderReplicatedBlocks": 1}, [(True, 0, 0)], "too few copies"),
+        ({}, [(True, 1, 0)], "RegionServers"),
+        ({}, [(True, 0, 1)], "in transition"),
+        *(({}, [(is_active, 0, 0)] * 2, "masters are active") for is_active in (False, True)),
+    ],
+)
+def test_a_store_that_lacks_one_of_anything_is_not_healthy(monkeypatch, hdfs, masters, trouble):
+    """A master is (whether it is active, missing RegionServers, regions in transition)."""
+    hosts = len(HA.in_group("hdfs_datanode"))
+    state = {"FSState": "Operational", "NumLiveDataNodes": hosts, "UnderReplicatedBlocks": 0} | hdfs
+    answers = (health.Master(is_active, hosts - missing, moving) for is_active, missing, moving in masters)
+    monkeypatch.setattr(health, "_services", lambda *_: ())
+    monkeypatch.setattr(health, "bean", lambda *_: state)
+    monkeypatch.setattr(health, "master", lambda *_: next(answers, None))
+    assert {trouble in text for text in health.troubles(CLUSTER)} == ({True} if trouble else set())
+
+
+def test_a_host_can_be_spared_while_exactly_enough_others_remain():
+    maintain.require_spare(CLUSTER, replace(NODES["store-2"], groups=("hdfs_datanode",)), {"store-1": "is down"})

@@ -46,8 +46,8 @@ class Hosts:
         self._restart(limit[0], "new")
         return ConvergeReport(1, 1, (), ())
 
-    def troubles(self, _: Inventory) -> Iterator[str]:
-        if self.ill in self.changed():
+    def troubles(self, asked: Inventory) -> Iterator[str]:
+        if self.ill in self.changed() & {node.name for node in asked.topology.nodes}:
             yield f"{self.ill} is ill"
 
     def changed(self) -> set[str]:

@@ -14,12 +14,15 @@ from primetime.machines.ec2 import provider as ec2
 from primetime.machines.local import ownership
 from primetime.machines.local.provider import LocalProvider
 from primetime.machines.maintenance.snapshots import Snapshot
+from primetime.machines.processes.provider import ProcessesProvider
 from primetime.machines.provider import DeletionPlan, DownOptions
 from primetime.machines.servers.provider import ServersProvider
 from primetime.workflows.cluster import down
 from tests.support.guarded_cluster import ADMITTED, NAME, Admitted, GuardedCluster, admit
 
-REAL_CHECKS = {provider: provider.check_down for provider in (ec2.Ec2Provider, ServersProvider, LocalProvider)}
+REAL_CHECKS = {
+    provider: provider.check_down for provider in (ec2.Ec2Provider, ServersProvider, LocalProvider, ProcessesProvider)
+}
 
 
 @pytest.fixture
@@ -66,8 +69,9 @@ def test_only_the_topology_s_name_confirms_at_the_prompt(cluster_on):
         down(topology, DownOptions(ask=lambda _: NAME))
 
 
-def test_hosts_of_another_file_are_not_deleted(cluster_on, tmp_path, monkeypatch):
-    cluster, note = cluster_on("nspawn"), tmp_path / "made-from.json"
+@pytest.mark.parametrize("provider", ["nspawn", "processes"])
+def test_hosts_of_another_file_are_not_deleted(cluster_on, tmp_path, monkeypatch, provider):
+    cluster, note = cluster_on(provider), tmp_path / "made-from.json"
     note.write_text(json.dumps({"file": __file__}))
     monkeypatch.setattr(ownership, "_note", lambda _: note)
     monkeypatch.setattr("primetime.machines.doctor.prerequisites.require_root", lambda _: None)
