@@ -1,6 +1,6 @@
-"""Roles in start order, one line each. `bin/primetime converge` runs this, and so does plain pyinfra:
+"""Roles in start order, one line each. `bin/primetime converge` runs this.
 
-pyinfra inventories/demo.py deploy.py
+Plain pyinfra can run it on converged hosts. On new ones, it would not keep this order between hosts.
 
 JVMs take seconds to start: each begins in the first line of its role, beside others, and runs after `..._runs`. The
 shipper starts while HBase's tables are created, because it waits for them by itself.

@@ -1,4 +1,4 @@
-"""The demo's live nodes as a plain pyinfra inventory: `pyinfra inventories/demo.py deploy.py`."""
+"""The demo's live nodes as a plain pyinfra inventory: `pyinfra inventories/demo.py exec -- uptime`."""
 
 from primetime.inventory import pyinfra_groups as _pyinfra_groups
 

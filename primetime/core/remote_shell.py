@@ -14,7 +14,8 @@ class ShellEnded(OSError):
 class RemoteShell:
     """Runs commands in a `sh`, over `write` and `read`. `read` returns nothing when the shell has ended.
 
-    Standard error goes to a file on the host, so that a single stream carries all output.
+    Standard error goes to a file on the host, so that a single stream carries all output. All commands share that
+    stream, so none may leave a process behind that writes to it.
     """
 
     def __init__(self, write: Callable[[bytes], object], read: Callable[[], bytes]) -> None:
