@@ -1,6 +1,6 @@
 """Measures a converge: of a project's role beside plain pyinfra, or of the unchanged demo beside an earlier revision.
 
-The contenders alternate. pyinfra runs the role alone, while a converge also checks `base`.
+The contenders alternate. A converge also checks `base`, so pyinfra runs once with that role and once without.
 """
 
 from __future__ import annotations
@@ -39,13 +39,12 @@ for number in host.loop(range(6)):
 CONTENDERS = ("then", "now")
 
 
-def plain_pyinfra(side: Side) -> tuple[float, float]:
-    """Apply the role; returns (seconds, CPU seconds)."""
-    command = [sys.executable, "-m", "pyinfra", "-y", "inventory.py", "roles/site/deploy.py"]
+def plain_pyinfra(side: Side, *before_it: str) -> tuple[float, float]:
+    """Apply the role, after other deploy files; returns (seconds, CPU seconds)."""
+    inventory, role = (str(side.file.parent / name) for name in ("inventory.py", "roles/site/deploy.py"))
+    command = [sys.executable, "-m", "pyinfra", "-y", inventory, *before_it, role]
     before, began, environment = side.cpu_s(), time.monotonic(), child_environment() | side.variables
-    done = subprocess.run(
-        command, cwd=side.file.parent, env=environment, capture_output=True, text=True, timeout=COMMAND_S
-    )
+    done = subprocess.run(command, cwd=REPO, env=environment, capture_output=True, text=True, timeout=COMMAND_S)
     if done.returncode:
         raise PrimetimeError(f"pyinfra failed: {done.stderr[-2000:]}")
     return time.monotonic() - began, side.cpu_s() - before
@@ -67,6 +66,8 @@ def beside_pyinfra(scratch: Path, hosts: int, rounds: int, found: Found) -> None
                 for what in ("30 changes", "30 operations without changes"):
                     took = side.command("converge")[:2] if contender == "now" else plain_pyinfra(side)
                     found[f"{what} on {hosts} hosts"][contender].append(took)
+                with_base = took if contender == "now" else plain_pyinfra(side, "deploy.py")
+                found["the same, if pyinfra checks base too"][contender].append(with_base)
 
 
 def beside_revision(scratch: Path, name: str, rounds: int, found: Found) -> None:
