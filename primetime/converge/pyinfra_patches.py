@@ -110,14 +110,14 @@ def _replaced(module: Any, name: str, replacement: object) -> Iterator[None]:
         _replace(module, name, before)
 
 
-def run_operation(state: State, op_hash: str, on_exception: Callable[[Host, Exception], None]) -> None:
+def run_operation(state: State, op_hash: str, on_exception: Callable[[Host, BaseException], None]) -> None:
     """Run an operation on all hosts, in pyinfra's own loop. That raises an exception without naming its host."""
     run = operations._run_host_op_with_context
 
     def observed(state: State, host: Host, op_hash: str) -> Any:
         try:
             return run(state, host, op_hash)
-        except Exception as error:
+        except (Exception, SystemExit) as error:
             on_exception(host, error)
             raise
 

@@ -52,6 +52,16 @@ class Vault(RoleSettings):
 
 SETTINGS = (Vault,)
 """
+SESSIONS = """from pyinfra.operations import python, server
+results = [
+    server.shell("cat", _stdin="a"),
+    server.shell("sleep 5; echo slow", _timeout=1, _ignore_errors=True),
+    server.shell("(sleep 0.5; echo late) &"),
+    server.shell("id -un", _stdin="unread" * 100_000),
+    server.shell("test -t 1 && printf terminal", _get_pty=True),
+]
+python.call(lambda: print([each.stdout for each in results]))
+"""
 CHANGE_SSHD = """from io import StringIO
 from pyinfra.operations import files
 files.put(name="Configure sshd", src=StringIO("{line}\\n"), dest="/etc/ssh/sshd_config.d/own.conf")
@@ -204,6 +214,11 @@ def test_a_change_of_sshd_stays_only_if_a_new_login_succeeds(operator: Operator,
         output = operator.refusal("converge", "--node", "edge-1", code=code)
     assert ("the change of /etc/ssh is undone" in output) == bool(code)
     assert (line.lower() in operator.company.console(FIRST, "sshd -T")) == (not code)
+
+
+def test_each_command_of_a_deploy_has_its_own_session(operator: Operator) -> None:
+    with operator.with_file("deploy.py", SESSIONS):
+        assert operator.declare().run("converge").stdout.count("['a', '', 'late', 'root', 'terminal']") == 2
 
 
 def test_another_topology_or_name_is_refused_and_changes_nothing(operator: Operator) -> None:

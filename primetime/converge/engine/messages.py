@@ -51,7 +51,7 @@ class Messages:
 
     @contextmanager
     def showing_log(self, is_wanted: Callable[[], bool]) -> Iterator[None]:
-        """Treat standard error as output too, and while `is_wanted` a role's log and pyinfra's warnings."""
+        """Treat standard error as output too, and while `is_wanted` a role's log and pyinfra's complaints."""
         handler = logging.StreamHandler(sys.stdout)
         handler.addFilter(lambda record: is_wanted() and _is_news(record))
         logging.getLogger().addHandler(handler)
@@ -83,5 +83,5 @@ class Messages:
 
 
 def _is_news(record: logging.LogRecord) -> bool:
-    """Progress and failures are reported in other ways. `log` is the method of a host."""
-    return record.levelno == logging.WARNING or record.funcName == "log" or not record.pathname.startswith(_PYINFRA)
+    """Progress is reported in another way. `log` is the method of a host."""
+    return record.levelno >= logging.WARNING or record.funcName == "log" or not record.pathname.startswith(_PYINFRA)

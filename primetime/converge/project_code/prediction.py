@@ -57,13 +57,14 @@ class ProjectPredictor(Predictor):
             return super()._evaluate(op_hash, host)
         try:
             return self._evaluate_own(op_hash, host)
-        except Exception as error:
+        except (Exception, SystemExit) as error:
             reason = describe(error, self._state.declared_at[op_hash])
             if host in self._state.failed_hosts:
                 return None
             if isinstance(error, PrimetimeError):
                 raise
-            if not self._earlier:
+            is_typo = isinstance(error, NameError) or str(error).startswith("Error in template")
+            if not self._earlier or (is_typo and not self._opaque):
                 raise PrimetimeError(reason) from error
             logger.warning(
                 f"{host.print_prefix}{operation_name(self._state, op_hash)} cannot be evaluated yet: {reason}"

@@ -8,6 +8,7 @@ from itertools import groupby
 from types import SimpleNamespace
 from typing import Any
 
+import gevent
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
@@ -43,6 +44,10 @@ def _in_pyinfra_order(state: State, parts: Mapping[str, str]) -> list[str]:
 
 def run(state: ProjectState, watch: Watch, dependants: Dependants) -> bool:
     """Run them all. False if the run must end, as pyinfra's does after an exception or with FAIL_PERCENT."""
+    gevent.get_hub().SYSTEM_ERROR = (
+        KeyboardInterrupt,
+        SystemError,
+    )  # else a role's sys.exit() would prevent the report
     with state.plain():
         for number, op_hash in enumerate(state.project_order):
             if reason := _too_many_failed(state) or _run_one(state, op_hash, watch):
@@ -63,15 +68,13 @@ def _run_one(state: ProjectState, op_hash: str, watch: Watch) -> str:
     """Returns the reason if no other operation may follow."""
     place = state.declared_at[op_hash]
 
-    def note(host: Host, error: Exception) -> None:
+    def note(host: Host, error: BaseException) -> None:
         if host not in state.failed_hosts:  # else a fact has failed, and the log has the cause
             watch.note_failure(host, operation_name(state, op_hash), [describe(error, place)])
 
     try:
         pyinfra_patches.run_operation(state, op_hash, note)
-    except SystemExit as error:
-        raise PrimetimeError(describe(error, place)) from None
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         state.pool.join()
         watch.operation_end(state, op_hash)
         if not watch.failures:

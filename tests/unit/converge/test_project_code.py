@@ -116,6 +116,14 @@ def test_only_a_role_with_services_stops_a_serial_operation_at_a_failure(project
     assert (project.folder / "reached").exists() != has_service
 
 
+@pytest.mark.parametrize(("second", "expected"), [("hbase_master", "aabb"), ("redis", "abab")])
+def test_roles_of_one_file_alternate_unless_one_needs_the_other(project, second, expected):
+    title = f'host.current_deploy_name = "zookeeper" if host.name == "a" else "{second}"'
+    steps = [f'if host.name == "{name}": server.shell("printf {name} >>log")' for name in "aabb"]
+    run(prepared(project, title, *steps))
+    assert (project.folder / "log").read_text() == expected
+
+
 def test_fail_percent_counts_a_host_that_has_failed_before(project):
     state = prepared(project, 'server.shell("touch reached")')
     state.project_config.FAIL_PERCENT = 0
@@ -160,6 +168,7 @@ def test_a_dry_run_without_changes_is_certain(project):
         "dict()[1]",
         "raise SystemExit('no')",
         "files.file(wrong=1)",
+        'import io; files.file("new"); files.template(io.StringIO("{{ typo }}"), "text")',
         'files.put("absent", "copy")',
         'server.shell("true", _if=lambda: 1 / 0)',
         'for is_a in (host.name == "a", host.name == "b"): server.shell("a") if is_a else (\nserver.shell("b"))',
@@ -170,7 +179,10 @@ def test_a_dry_run_names_the_line_of_a_mistake(project, line):
         outcomes(prepared(project, line))
 
 
-@pytest.mark.parametrize("line", ['files.put("absent", "copy")', "python.call(lambda: 1 / 0)"])
+@pytest.mark.parametrize(
+    "line",
+    ['files.put("absent", "copy")', "python.call(lambda: 1 / 0)", "import sys; python.call(lambda: sys.exit(4))"],
+)
 def test_a_converge_names_the_line_of_a_mistake_for_each_host(project, line):
     failures, _ = run(prepared(project, line))
     assert sorted(each["host"] for each in failures if "roles/trial/deploy.py:2: " in each["said"]) == ["a", "b"]
