@@ -20,6 +20,7 @@ from primetime.shows.audience import friends
 from primetime.storage.warehouse import csv_output
 from primetime.topology import Topology, load
 from primetime.workflows import audience
+from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
     import psycopg
@@ -64,7 +65,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     pairs = read_friends(arguments, console) if arguments.action == "friends" else []
     with warehouse_of(live(topology)) as postgres:
         if arguments.action == "friends":
-            return import_friends(postgres, pairs, console, arguments.allow_fewer)
+            with changing(topology, "audience friends"):
+                return import_friends(postgres, pairs, console, arguments.allow_fewer)
         counts = audience.member_counts(postgres)
         if arguments.action == "list":
             return print_all(topology, counts, console, audience.is_computed(postgres))

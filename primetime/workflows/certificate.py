@@ -67,7 +67,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         change.check_commit()
     except CheckoutBehind as error:
         return str(error)
-    report = converge(change.provider.topology.given, limit=[collector], progress=reporter.progress)
+    report = converge(change.provider.topology, limit=[collector], progress=reporter.progress)
     change.record_commit()
     return report.complaint() if report.failures else None
 

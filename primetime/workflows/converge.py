@@ -69,7 +69,7 @@ def converge(
         undeclared = provider.undeclared()
         changes.require_drained(topology, undeclared)
         report = run_deploy(
-            topology.given,
+            topology,
             dry=dry,
             use_cache=use_cache,
             limit=limit,

@@ -61,7 +61,8 @@ def delete_shows(
             applied = guard_record.as_applied(topology)
             if show is not None and retention.may_receive(applied, show, datetime.now(UTC)):
                 problem = f"{show} is declared in the last applied topology, so phones may still send its events"
-                raise UsageError(problem, hint=f"if {topology.given} is current, run {_apply_command(topology)} first")
+                hint = f"if {topology.given} is current, run {_apply_command(topology)} first"
+                confirm_risk(topology, problem, hint, yes=dry)
             old = _old_by_both(stores.hbase, topology, applied) if show is None else []
             shows = [survey(past.show) for past in old] if show is None else [survey(show)]
         announce(old, shows)

@@ -206,7 +206,7 @@ def _converge_and_compute_seed(
             reporter.progress(text)
             compute()
 
-        return converge(topology.given, progress=progress, runner=runner), compute().result()
+        return converge(topology, progress=progress, runner=runner), compute().result()
 
 
 def _verify_and_plant(inventory: Inventory, seeded: Seeded, reporter: Reporter) -> tuple[VerifyReport, Planted]:
@@ -301,7 +301,7 @@ def _reseed(inventory: Inventory, seeded: Future[Seeded], reporter: Reporter) ->
 
     Not side by side: a table is disabled for clearing, and a converge enables disabled tables.
     """
-    report = converge(inventory.topology.given, progress=reporter.progress)
+    report = converge(inventory.topology, progress=reporter.progress)
     if report.failures:
         return 0, None, report
     keys = demo_reset.clear_data(inventory, plant_seed.after(demo_reset.SERVES_S * load_factor()), reporter.progress)

@@ -12,6 +12,7 @@ from primetime.machines.ec2.prices import cost
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_schedule import calendar
 from primetime.topology.schedule import Broadcast, Change
+from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
     from primetime.machines.ec2.launch_times import Launches
@@ -57,7 +58,8 @@ def freeze(topology: Topology, is_frozen: bool) -> list[str]:
     """Begin or lift a freeze, and return the groups that have changed."""
     from primetime.machines.ec2 import change_freeze, up_down
 
-    return change_freeze.freeze(up_down.services(topology), topology, is_frozen)
+    with changing(topology, "show freeze"):
+        return change_freeze.freeze(up_down.services(topology), topology, is_frozen)
 
 
 def _peak_changes(changes: Iterable[Change]) -> dict[str, Change]:

@@ -48,7 +48,7 @@ def find_drift(topology: Topology, selection: Selection, reporter: Reporter) -> 
     nodes = selected(topology, selection)
     exceptions = read(exceptions_file(live(topology).topology.file))
     with changing(topology, "verify"), reporter.stage("verify"):
-        report = converge(topology.given, dry=True, limit=nodes, progress=reporter.progress)
+        report = converge(topology, dry=True, limit=nodes, progress=reporter.progress)
     if report.errors:
         raise PrimetimeError(report.complaint())
     differences = drift(report.plan, exceptions, datetime.now().astimezone().date())

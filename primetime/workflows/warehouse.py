@@ -25,6 +25,7 @@ from primetime.rolespec.settings import from_data, settings_classes
 from primetime.storage.polls import in_hbase, in_warehouse
 from primetime.storage.tables.events import events
 from primetime.topology.secrets import topology as secrets
+from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
     from primetime.ledger.warehouse.check import Comparison
@@ -99,6 +100,7 @@ def refill(
     connect = partial(hbase_of, inventory)
     added, is_complete = {}, True
     with (
+        changing(inventory.topology, "warehouse rebuild"),
         closing(connect()) as hbase,
         applying_new_erasures(inventory, hbase, reporter.progress),
         warehouse_of(inventory) as postgres,

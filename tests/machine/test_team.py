@@ -217,6 +217,16 @@ def test_removing_a_line_revokes_the_key(team: Team) -> None:
     assert team.first.json("converge")["changed"] == 0
 
 
+def test_protected_data_stays_until_a_converge_without_the_key(team: Team) -> None:
+    plain = team.first.topology.read_text()
+    team.first.topology.write_text(f"{plain}protect_data: true\n")
+    team.first.run("converge")
+    team.first.topology.write_text(plain)
+    assert "has protect_data" in team.first.run("down", "--purge", "--yes", code=1)
+    with team.without(FIRST):
+        assert "protect_data is now off" in team.first.run("converge", code=3)
+
+
 def test_the_history_and_the_keys_stay_until_a_purge(team: Team) -> None:
     team.first.run("down", "--yes")
     assert team.first.json("history")["history"][-1]["command"] == "down --yes"

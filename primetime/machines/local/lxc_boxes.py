@@ -86,7 +86,7 @@ def _plain_machines(topology: Topology, progress: Progress) -> Iterator[None]:
         artifacts.ensure(topology.all_groups(), topology.image, progress)
         hosts.up(topology, progress)
         _on_each(topology, jvm_class_archive.record)
-        report = converge(topology.file, progress=progress)
+        report = converge(topology, progress=progress)
         if report.failures:
             raise PrimetimeError(report.complaint())
         verified = verify(live(topology), topology.file, progress)

@@ -86,7 +86,7 @@ def _roll_one(inventory: Inventory, node: NodeSpec, record: Record, progress: Pr
     _write(topology, record)
     progress(f"{node.name}: moving its regions and leader roles to other hosts")
     handover.hand_over(inventory, node)
-    report = converge(topology.given, limit=[node.name], progress=lambda text: progress(f"{node.name}: {text}"))
+    report = converge(topology, limit=[node.name], progress=lambda text: progress(f"{node.name}: {text}"))
     if report.failures:
         raise _stopped(topology, f"at {node.name}", report.complaint())
     handover.return_regions(inventory, node)

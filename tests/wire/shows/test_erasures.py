@@ -5,6 +5,7 @@ The warehouse's host only notes its jobs, and no server's files are cleared.
 
 import json
 import sys
+from dataclasses import replace
 from importlib import import_module
 
 import psycopg
@@ -15,6 +16,8 @@ from primetime.archive.places import Folder
 from primetime.cli import _parser
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.refusals import DataProtected
+from primetime.inventory import guard_record
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.ledger import dead_letters, reconcile
 from primetime.ledger.warehouse import rebuild
@@ -226,3 +229,13 @@ def test_forget_waits_for_an_import_of_friends(cluster):
         with importing.transaction(), pytest.raises(psycopg.errors.LockNotAvailable):
             friends.store(importing, [("ben", "anna")])
             forget_viewer.list_in_warehouse(forgetting, forgotten.add(cluster.hbase, "t", "anna"))
+
+
+def test_protect_data_keeps_a_recorded_show_but_not_a_viewer(cluster):
+    def record(topology, *_):
+        return guard_record.GuardRecord.declared_by(replace(topology, shows=(OLD, SHOW), protect_data=True))
+
+    cluster.patch.setattr(guard_record, "read", record)
+    with pytest.raises(DataProtected, match="last applied topology"):
+        cluster.run(DELETE)
+    assert cluster.run(FORGET)["exit"] == 0 and cluster.stored() == REMAINS[FORGET]
