@@ -30,6 +30,7 @@ def with_poll_actions(room: Room, audience: Audience, control: Callable[[str], P
         poll = room.upcoming()
         if not poll:
             raise PrimetimeError(act.text("all_closed"))
+        act.cluster.require_same()
         control(poll.name).open()
         act.wait(lambda: room.takes_votes(poll.name), "waiting for the opening")
         return act.text("opened")
@@ -38,6 +39,7 @@ def with_poll_actions(room: Room, audience: Audience, control: Callable[[str], P
         current = room.current()
         if current.state(now_ms()) == "unopened":
             raise PrimetimeError(act.text("not_opened"))
+        act.cluster.require_same()
         with audience.paused():  # until the room knows of the closing, so that no saved vote is late
             poll = control(current.name)
             poll.close()
@@ -71,6 +73,7 @@ def _final_line(act: ActionContext, tally: Tally) -> str:
 
 def _invent_votes(act: ActionContext, room: Room, audience: Audience) -> str:
     """New phones vote with each call, and repeat a vote until it is saved. The line reveals no secret count."""
+    act.cluster.require_same()
     poll = room.current()
     choices = list(poll.spec.choices)
     popularity = [1 / rank for rank in random.sample(range(2, len(choices) + 2), len(choices))]

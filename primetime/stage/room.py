@@ -13,6 +13,7 @@ import redis
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.poll_spec import LIVE, PollSpec
+from primetime.inventory import guard_record
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
@@ -22,6 +23,7 @@ from primetime.storage.counts.encoding import vote_keys
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.polls.records import Poll, Records, parse_polls
+from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 
 REDIS_S, HBASE_S, TIMEOUT_S = 0.25, 2.0, 2.0
@@ -99,16 +101,30 @@ class Room:
         self._from_hbase = in_hbase.read(hbase, self.show)
 
 
-def room_of(inventory: Inventory, show: str, *, is_demo: bool) -> Room:
+def room_of(inventory: Inventory, show: str) -> Room:
     """The room votes without a login, so it gets the declared polls only on local hosts."""
     topology = inventory.topology
     declared = topology.poll_specs if topology.can(Ability.RUN_HERE) else {}
     hbase = hbase_of(inventory, TIMEOUT_S, keep_silent=True) if topology.in_group("hbase_thrift") else None
-    specs, can_open = (
-        declared or {ROOM: room_spec(topology.brand.texts)},
-        bool(hbase) and topology.can(Ability.RUN_HERE),
+    specs = declared or {ROOM: room_spec(topology.brand.texts)}
+    can_open = bool(hbase) and topology.can(Ability.RUN_HERE)
+    return Room(
+        show,
+        specs,
+        client_of(inventory, TIMEOUT_S),
+        hbase,
+        needs_opening=can_open,
+        is_demo=can_open and _is_demo(topology),
     )
-    return Room(show, specs, client_of(inventory, TIMEOUT_S), hbase, needs_opening=can_open, is_demo=is_demo)
+
+
+def _is_demo(topology: Topology) -> bool:
+    """Only the cluster's record can say so: invented votes must never reach a real poll."""
+    try:
+        record = guard_record.read(topology)
+    except PrimetimeError:
+        return False
+    return bool(record and record.is_demo)
 
 
 class _Reader:

@@ -123,7 +123,7 @@ def _serve(
     read = readers(inventory)
     signed = partial(phones.headers, inventory.topology, billing.show)
     collectors = inventory.every_endpoint("collector", "http")
-    room = room_of(inventory, billing.show, is_demo=False)
+    room = room_of(inventory, billing.show)
 
     def follow(present: Inventory) -> None:
         for reader in (read.counts, read.spools, read.hosts):

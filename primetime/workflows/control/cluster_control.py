@@ -123,9 +123,13 @@ class ClusterControl:
         self.identity.require(topology)
         expiry.schedule(topology, at_s + more_s)
 
+    def require_same(self) -> None:
+        """Raise OtherCluster if another cluster has taken the name."""
+        self.identity.require(self._declared.topology)
+
     def check_fault(self) -> None:
         """Raise a Refusal during a protected show, or if another cluster has taken the name."""
-        self.identity.require(self._declared.topology)
+        self.require_same()
         check_fault(self._declared.topology)
 
     def kill(self, node: str) -> None:
@@ -177,7 +181,7 @@ class ClusterControl:
         """
         began = drained = time.monotonic()
         if host := self._find_node(node):
-            self.identity.require(self._declared.topology)
+            self.require_same()
             with changing(self._declared.topology, "down --node", Overrides(during_show=True), take_over=True):
                 self._the_driver().start_node(host)
                 self._the_driver().ex_link_up(host)

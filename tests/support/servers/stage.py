@@ -98,7 +98,7 @@ class _FakeReader:
 class FakeCluster:
     """Records its calls in `did`. A burst continues while `hold` is set."""
 
-    local = True
+    local, is_replaced = True, False
     cannot_break = no_hosts = no_small_disk = ""
 
     def __init__(self) -> None:
@@ -120,6 +120,10 @@ class FakeCluster:
 
     def nodes(self, group: str) -> list[str]:
         return list(dict.fromkeys(node.name for node in NODES if group in node.groups))
+
+    def require_same(self):
+        if self.is_replaced:
+            raise PrimetimeError("another cluster has this name")
 
     def at_work(self) -> str:
         return self.busy

@@ -98,3 +98,11 @@ def test_invented_phones_vote_in_the_open_poll_of_a_demo_only(page, counted):
     for action in ("vote", "open", "vote", "vote"):
         page.press(action)
     assert page.press("close").endswith(f"Counted: {counted}.")
+
+
+@pytest.mark.parametrize("page", [True], indirect=True)
+def test_the_poll_of_a_cluster_that_has_replaced_the_demo_is_left_alone(page):
+    page.press("open")
+    page.director.cluster.is_replaced = True
+    assert {page.press(action) for action in ("open", "vote", "close")} == {"another cluster has this name"}
+    assert page.requests == 0 and page.vote(1) == 204

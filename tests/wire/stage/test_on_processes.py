@@ -35,6 +35,11 @@ def demo(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cli]:
         yield Cli(cluster.file)
 
 
+@pytest.fixture(name="home")
+def home_of_the_demo(demo: Cli) -> None:
+    """Replaces this folder's empty PRIMETIME_HOME, in which the cluster would not be found."""
+
+
 @pytest.fixture
 def url(demo: Cli) -> Iterator[str]:
     with by_hand(demo) as found:
@@ -106,3 +111,29 @@ def test_a_vote_moves_the_poll_each_time_and_each_phone_counts_once(demo: Cli, u
         assert sum(users for _, users in poll["choices"]) == 2_000
         polls.add(poll["name"])
     assert len(polls) == 2, polls
+
+
+def with_a_kill(url, action):
+    """The last line of an action during which a collector is killed."""
+    ask(url, f"/moments/{action}", "POST")
+    played(url, "kill")
+
+    def lines():
+        moments = ask(url, "/snapshot")["moments"]
+        return [moment["line"] for moment in moments if moment["id"] == action and moment["state"] != "running"]
+
+    return wait_for(lines, f"{action} ends", 240)[0]
+
+
+def test_the_certificate_of_a_burst_has_its_deliberate_kill(demo, url):
+    line = with_a_kill(url, "burst")
+    assert line.endswith("with a collector killed on purpose. 0 missing.")
+    certificate = demo.json("status")["certificate"]
+    assert certificate["faults"]["kill"] >= 3
+    assert demo.json("rehearse", "--check", certificate["run"])["faults"] == certificate["faults"]
+
+
+def test_the_final_result_has_every_invented_vote_despite_a_kill(url):
+    played(url, "open")
+    assert with_a_kill(url, "vote") == "Saved votes of invented phones: 2,000."
+    assert played(url, "close")["line"].endswith("Counted: 2,000.")
