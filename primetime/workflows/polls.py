@@ -248,6 +248,8 @@ class PollControl:
             HBASE: f"Redis has it for round {poll.round}, and {self._command('result')} copies it",
             REDIS: f"HBase has it; live counts may be off until {command('ledger', 'reconcile', '--apply')}",
         }
+        if any(mark.revision and "" in mark.tokens for _, mark in poll.marks[-1:]):
+            notices.send(f"warning: phones and live counts ignore corrections and rounds until {command('converge')}")
         for store, cause in stores.failures.items():
             notices.send(f"warning: {store} has not recorded the time ({cause}). {effects[store]}")
 

@@ -96,11 +96,15 @@ def _compare_segments(
 ) -> tuple[list[str], list[str], bool]:
     """Return (losses, unknowns, whether events were written off) for the segments that overlap the window."""
     listed, window = Digests(), poll.window
-    for origin, summary in summaries.items():
-        if summary.first_ms < window.closed_ms and summary.last_ms >= window.opened_ms:
-            listed.add(digests.read_list(hbase, poll.show, origin))
+    overlapping = {
+        origin: summary.first_ms
+        for origin, summary in summaries.items()
+        if summary.first_ms < window.closed_ms and summary.last_ms >= window.opened_ms
+    }
+    for part in digests.read_lists(hbase, poll.show, overlapping):
+        listed.add(part)
     absent = Digests(listed.without(Digests(count.identities)))
-    if missing := len(absent) and len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
+    if missing := len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
         digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too
         events = plural(missing, "event of the poll's time is", "events of the poll's time are")
         hint = "run `restore` or `snapshot restore`, or give them up with `ledger accept`"

@@ -87,8 +87,15 @@ def read(hbase: Hbase, show: str, after_ms: int) -> Iterator[tuple[bytes, int]]:
             yield (value, 0) if name == b"digests" else (b"", int(value))
 
 
-def read_list(hbase: Hbase, show: str, origin: str) -> bytes:
-    return b"".join(value for _, _, value, _ in evidence.scan(hbase, key_of(_DIGESTS, show) + origin.encode() + b"/"))
+def read_lists(hbase: Hbase, show: str, first_ms: Mapping[str, int]) -> Iterator[bytes]:
+    """Yield the digests of some lists, with one scan. `first_ms`: origin → the time of its list."""
+    if not first_ms:
+        return
+    prefix, period = key_of(_DIGESTS, show), (min(first_ms.values()), max(first_ms.values()) + 1)
+    for page in hbase.versions(evidence.TABLE, prefix, prefix[:-1] + b"\1", *period):
+        for row, name, value, _ in page.cells():
+            if name == b"digests" and row.removeprefix(prefix).rpartition(b"/")[0].decode() in first_ms:
+                yield value
 
 
 def origin_of(segment: SegmentId, crc: int) -> str:

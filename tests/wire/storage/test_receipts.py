@@ -9,6 +9,7 @@ from primetime.storage.hbase import Hbase, admin
 from primetime.storage.hbase.reading_client import ReadingHbase
 from primetime.storage.hbase.thrift_gateway import Gateway
 from primetime.storage.polls import in_hbase
+from primetime.storage.tables import digests
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot
 from tests.support.shipping import SHOW
 
@@ -53,5 +54,11 @@ def test_a_repeat_after_the_closing_leaves_a_vote_valid(real_hbase, monkeypatch,
         assert (result.is_final, result.tally.votes["a"], result.tally.late) == (True, 1, 0)
         in_hbase.add(hbase, {f"{SHOW}:final:result": "of a second command"})
         assert operator.result() == result
+        in_hbase.add_unless(hbase, {f"{SHOW}:final:result": "of a third"}, f"{SHOW}:final:revision-1")
+        assert operator.result() == result
+        lists = {"a/1": 5, "b/1": 6, "c/1": 7}
+        for origin, first_ms in lists.items():
+            digests.add(hbase, origin, "", {"other": digests.DigestList(first_ms, b"%8d" % first_ms)}, {})
+        assert list(map(int, digests.read_lists(direct, "other", {"a/1": 5, "c/1": 7}))) == [5, 7]
         admin.drop_table(*gateway, "polls")
         assert in_hbase.read(hbase) == {}
