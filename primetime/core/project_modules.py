@@ -20,12 +20,17 @@ def make_importable() -> None:
         sys.path.append(str(project()))
 
 
+def has_config() -> bool:
+    """Whether the project has a config.py for pyinfra. Another program's must not be run, or sent to hosts."""
+    file = project() / "config.py"
+    return file.is_file() and b"pyinfra" in file.read_bytes().replace(b"\0", b"")  # also in UTF-16
+
+
 def used() -> list[str]:
     """Names of the files and folders at the project's top level that are such code. Computed imports are not found."""
     if project() == REPO:
         return []
-    has_deploys = (project() / "deploy.py").exists() or any(project().glob("roles/*/deploy.py"))
-    waiting, found = [*_ENTRIES, *(["config.py"] if has_deploys else [])], set[str]()
+    waiting, found = [*_ENTRIES, *(["config.py"] if has_config() else [])], set[str]()
     while waiting:
         name = waiting.pop()
         if name not in found and (files := source_files(project() / name, "**/*.py")):

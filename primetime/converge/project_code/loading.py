@@ -14,8 +14,10 @@ from pyinfra.context import ctx_host
 
 from primetime.converge.project_code.mistakes import cause_of, describe
 from primetime.converge.project_code.state import ProjectState
+from primetime.core import project_modules
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO, project
+from primetime.core.text_files import decoded
 from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import needing, needs_no_line
 
@@ -32,16 +34,23 @@ def load(state: ProjectState) -> None:
     """Add the project's operations, without evaluating them. Raises PrimetimeError with file and line."""
     from pyinfra_cli.util import exec_file, load_func  # imported late: it lets gevent patch the process
 
-    config, deploy = project() / "config.py", project() / "deploy.py"
-    if config.is_file():
-        with state.plain():
-            _run(state, config, partial(exec_file, str(config)))
-    with state.plain():  # again, for the PARALLEL of that file
+    load_config(state)
+    deploy = project() / "deploy.py"
+    with state.plain():
         if deploy.is_file():
             state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
             load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
         for apply in remaining(state):
             load_func(state, call, apply)
+
+
+def load_config(state: ProjectState) -> None:
+    """Let the project's config.py change `state.project_config`."""
+    if project_modules.has_config():
+        file = project() / "config.py"
+        text, names = decoded(file.read_bytes(), str(file)), {"__file__": str(file)}
+        with state.plain():
+            _run(state, file, lambda: exec(compile(text, str(file), "exec", dont_inherit=True), names))
 
 
 def remaining(state: ProjectState) -> Iterator[Callable[[], None]]:

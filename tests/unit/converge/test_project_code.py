@@ -126,7 +126,10 @@ def test_roles_of_one_file_alternate_unless_one_needs_the_other(project, second,
 
 def test_fail_percent_counts_a_host_that_has_failed_before(project):
     state = prepared(project, 'server.shell("touch reached")')
-    state.project_config.FAIL_PERCENT = 0
+    project.write("config.py", "raise SystemExit('of another program')")
+    loading.load_config(state)
+    project.write("config.py", "\ufefffrom pyinfra import config\r\nconfig.FAIL_PERCENT = 0")
+    loading.load_config(state)
     state.fail_hosts({state.inventory.get_host("a")})
     assert run(state)[1] == ["skipped trial on b, because over 0% of the hosts failed (FAIL_PERCENT in config.py)"]
     assert not (project.folder / "reached").exists()
@@ -227,7 +230,7 @@ def test_a_value_that_group_data_computes_outdates_the_last_converge(project, mo
 
 def test_instances_get_the_modules_that_roles_import(project):
     texts = {"roles/trial/deploy.py": "from lib.a import b", "lib/a.py": "import names, json", "names.py": ""}
-    for name, text in (texts | {"config.py": "", "private.py": ""}).items():
+    for name, text in (texts | {"config.py": "import pyinfra", "private.py": ""}).items():
         project.write(name, text)
     assert project_modules.used() == ["config.py", "lib", "names.py"]
     assert "project/lib" in config_bundle._tops()
