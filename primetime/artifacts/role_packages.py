@@ -20,6 +20,7 @@ from primetime.core.paths import REPO, cache, project
 
 FILE = "roles/requirements.txt"
 OWN_LOCK = REPO / "requirements" / "run.lock"
+_INCLUDED = re.compile(r"(?m)^\s*(?:-[rc]|--requirement|--constraint)[\s=]*(\S+)")
 
 
 def activate() -> None:
@@ -56,10 +57,21 @@ def _is_listed() -> bool:
     return file.is_file() and bool(re.search(r"(?m)^\s*[^#\s]", file.read_text("utf-8-sig", "replace")))
 
 
+def _content(file: Path) -> bytes:
+    """A file of requirements, and those that it includes with -r or -c."""
+    files = [file.resolve()]
+    for including in files:
+        names = _INCLUDED.findall(including.read_text("utf-8-sig", "replace"))
+        files += [
+            path for name in names if (path := (including.parent / name).resolve()).is_file() and path not in files
+        ]
+    return b"".join(path.read_bytes() for path in files)
+
+
 def _ensure() -> Path:
     """The folder with their wheels, their versions, and `site`, where they are unpacked for this machine."""
     file, own = project() / FILE, OWN_LOCK.read_text()
-    digest = hashlib.sha256(f"{sysconfig.get_config_var('SOABI')} {own}".encode() + file.read_bytes()).hexdigest()[:12]
+    digest = hashlib.sha256(f"{sysconfig.get_config_var('SOABI')} {own}".encode() + _content(file)).hexdigest()[:12]
 
     def build(scratch: Path) -> Path:
         made = scratch / "made"

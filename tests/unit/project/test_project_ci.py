@@ -17,6 +17,7 @@ import pytest
 import yaml
 
 import roles
+from primetime.artifacts import role_packages
 from primetime.cli import _parser
 from primetime.converge.removal.record import Placed
 from primetime.core import program
@@ -175,6 +176,15 @@ def test_a_role_is_selected_for_each_file_that_it_may_read(project, run, file, c
     project.commit()
     project.write(changed, "new")
     assert selected(run, "--changed-since", "HEAD") == expected
+
+
+def test_packages_are_installed_again_when_an_included_list_changes(project, monkeypatch):
+    monkeypatch.setattr(role_packages, "build_once", lambda folder, _: folder)
+    project.write(role_packages.FILE, "-r ../common.txt")
+    project.write("common.txt", "a==1")
+    before = role_packages._ensure()
+    project.write("common.txt", "a==2")
+    assert role_packages._ensure() != before
 
 
 def test_later_commits_of_main_select_nothing(project: Project, run: Run) -> None:
