@@ -12,6 +12,8 @@ from pyinfra.facts.server import Command
 from primetime.drivers.ssh import on_server, packaged_services
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 
+__all__ = ["keeps"]
+
 
 def before() -> on_server.Before:
     """The server before primetime came."""

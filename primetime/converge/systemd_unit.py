@@ -6,13 +6,13 @@ role calls `keep`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import files, systemd
 
-from primetime.converge.restart import UNITS, any_reload_due, reload_due, restart_due
+from primetime.converge.restart import UNITS, any_reload_due, reload_due, restart_due, was_started
 from primetime.core.unit_files import unit_word
 
 __all__ = ["keep", "unit_word"]
@@ -25,28 +25,32 @@ def keep(
     src: str,
     new: str = "unit",
     reads: str | Sequence[str] = "",
+    _serial: bool = False,
+    _names: Mapping[str, str] | None = None,
     **values: Any,
-) -> None:
+) -> Callable[[], bool]:
     """Keep `service` running, with a unit from the template `src` and `values`.
 
     Operation names include `called`, for example "the guard". The service restarts after any of `changes`, or if
     `reads` (files or folders) is newer than the process; `new` names the reason in "Restart the guard on its new unit".
+    `_serial` restarts one host at a time. `_names` renames the operations `write` and `reload`.
+
+    Returns a condition for `_if`: whether this converge has started or restarted the service.
     """
-    unit = files.template(
-        name=f"Write the unit of {called}",
-        src=src,
-        dest=f"{UNITS}/{service}.service",
-        mode="644",
-        **values,
-    )
-    systemd.daemon_reload(name=f"Read the changed unit of {called}", _if=reload_due(service, unit))
-    systemd.service(
+    names = {"write": f"Write the unit of {called}", "reload": f"Read the changed unit of {called}", **(_names or {})}
+    order: dict[str, Any] = {"_serial": True} if _serial else {}  # False would override the deploy's own argument
+    unit = files.template(name=names["write"], src=src, dest=f"{UNITS}/{service}.service", mode="644", **values)
+    systemd.daemon_reload(name=names["reload"], _if=reload_due(service, unit))
+    restarted = systemd.service(
         name=f"Restart {called} on its new {new}",
         service=service,
         restarted=True,
         _if=restart_due(service, *changes, unit, reads=reads),
+        **order,
     )
-    systemd.service(name=f"Keep {called} running", service=service, running=True, enabled=True)
+    kept = systemd.service(name=f"Keep {called} running", service=service, running=True, enabled=True)
+    started = was_started(service, kept)
+    return lambda: restarted.did_change() or started()
 
 
 def timer(

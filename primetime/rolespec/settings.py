@@ -7,18 +7,19 @@ role's setting.
 
 from __future__ import annotations
 
+import difflib
 import importlib
 import re
 import types
 import typing
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import MISSING, Field, dataclass, fields
 from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
 from primetime.core.errors import Problem, UsageError, prefixed
-from primetime.core.paths import role_files, search_path
+from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import role_folders
@@ -144,7 +145,7 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
         name = key.removeprefix(f"{cls.group}_")
         names = {field.name: field for field in fields(cls)}
         if name not in names:
-            hint = suggestion(name, names) or f"choose from {', '.join(names) or 'none'}"
+            hint = _hint_for_unknown(cls.group, name, names)
             found.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))
             continue
         try:
@@ -152,6 +153,17 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
         except UsageError as error:
             found.append(prefixed(f"{where}: ", error))
     return found
+
+
+def _hint_for_unknown(group: str, name: str, names: Collection[str]) -> str:
+    """The nearest key, or else all keys and the way to configure something that has none."""
+    if nearest := difflib.get_close_matches(name, names, n=1):  # without the prefix, which makes all keys similar
+        return f"did you mean {group}_{nearest[0]}?"
+    hint = f"choose from {', '.join(f'{group}_{known}' for known in names) or 'none'}"
+    if "extra_lines" in names:
+        return f"{hint}; write any other directive in {group}_extra_lines"
+    templates = f"templates/{group.partition('_')[0]}/"
+    return f"{hint}; or replace a file of {templates} in your project" if (REPO / templates).is_dir() else hint
 
 
 @cache

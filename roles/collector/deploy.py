@@ -2,12 +2,13 @@
 
 from pyinfra import host
 from pyinfra.api import deploy
+from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, this_host
+from primetime.converge import server_owner, systemd_unit, this_host
 from primetime.converge.operations import system_group, system_user
-from primetime.converge.restart import load_due, reload_due, restart_due, was_started
-from roles.collector import certificate
+from primetime.converge.restart import load_due
+from roles.collector import certificate, values
 from roles.collector.settings import Collector
 from roles.collector.volume import SERVICE, mount_spool
 
@@ -20,6 +21,13 @@ LOADED = f"{RUN}/loaded"  # its mtime is the time of the last reload
 @deploy("Collector")
 def collector() -> None:
     settings = this_host.settings(Collector)
+    _install(settings)
+    changes = _configure(settings)
+    secrets = certificate.kept(settings, TLS)
+    _activate(settings, changes, secrets)
+
+
+def _install(settings: Collector) -> None:
     if not server_owner.keeps("nginx"):
         files.link(  # masked before the installation, so that it never opens port 80
             name="Mask the distribution's nginx",
@@ -40,6 +48,10 @@ def collector() -> None:
         group="primetime-spool",
         mode="2770",
     )
+
+
+def _configure(settings: Collector) -> list[OperationMeta]:
+    """Return the operations whose changes need a restart."""
     lua = files.sync(
         name="Copy the Lua modules",
         src="templates/collector/lua",
@@ -55,49 +67,37 @@ def collector() -> None:
         src="templates/collector/lua/config.lua.j2",
         dest=f"{CONF}/lua/collector/config.lua",
         mode="644",
-        collector=settings,
-        shows=host.data.accepted_shows,
-        series=host.data.series,
-        run_path=RUN,
-        tls_path=TLS,
+        **values.config_lua(settings, host.data.accepted_shows, host.data.series, RUN, TLS),
     )
     config = files.template(
         name="Write nginx.conf",
         src="templates/collector/nginx.conf.j2",
         dest=f"{CONF}/nginx.conf",
         mode="644",
-        collector=settings,
-        address=this_host.address(),
-        run_path=RUN,
-        lua_path=f"{CONF}/lua",
-        tls_path=TLS,
-        admits=settings.handshake_wait_ms,
+        **values.nginx_conf(settings, this_host.address(), RUN, TLS, f"{CONF}/lua"),
     )
-    shown = certificate.kept(settings, TLS)
-    unit = files.template(
-        name="Write the collector's unit",
+    return [lua, lua_config, config]
+
+
+def _activate(settings: Collector, changes: list[OperationMeta], secrets: list[OperationMeta]) -> None:
+    has_started = systemd_unit.keep(
+        "primetime-collector",
+        "the collector",
+        *changes,
         src="templates/collector/primetime-collector.service.j2",
-        dest="/etc/systemd/system/primetime-collector.service",
-        mode="644",
+        new="configuration",
+        reads=CONF,
+        _names={"write": "Write the collector's unit", "reload": "Read the collector's changed unit"},
         collector=settings,
         config=f"{CONF}/nginx.conf",
         loaded=LOADED,
         after=f"{SERVICE}.service" if this_host.spool_volume() else "",
     )
-    systemd.daemon_reload(name="Read the collector's changed unit", _if=reload_due("primetime-collector", unit))
-    restarted = systemd.service(
-        name="Restart the collector on its new configuration",
-        service="primetime-collector",
-        restarted=True,
-        _if=restart_due("primetime-collector", lua, lua_config, config, unit, reads=CONF),
-    )
-    kept = systemd.service(name="Keep the collector running", service="primetime-collector", running=True, enabled=True)
-    if shown:
-        started = was_started("primetime-collector", kept)
-        due = [load_due(written, reads=TLS, loaded=LOADED) for written in shown]
+    if secrets:
+        due = load_due(*secrets, reads=TLS, loaded=LOADED)
         systemd.service(  # open requests are answered; then each phone reconnects
             name="Load the collector's changed certificate",
             service="primetime-collector",
             reloaded=True,
-            _if=lambda: any(one() for one in due) and not restarted.did_change() and not started(),
+            _if=lambda: due() and not has_started(),
         )

@@ -12,6 +12,7 @@ from primetime.core.paths import search_path
 from primetime.drivers.processes.node import SPOOL, Service
 from primetime.machines.processes.setup import NodeSetup
 from primetime.topology import series
+from roles.collector import values
 from roles.collector.settings import Collector
 
 RUN, TLS = "collector", "tls"
@@ -26,21 +27,12 @@ def configure(node: NodeSetup) -> None:
             node.files[f"lua/collector/{module.name}"] = module.read_text()
     node.files["lua/collector/config.lua"] = node.render(
         "templates/collector/lua/config.lua.j2",
-        collector=settings,
-        shows=series.accepted_shows(topology),
-        series=series.calendars(topology),
-        run_path=RUN,
-        tls_path=TLS,
+        **values.config_lua(settings, series.accepted_shows(topology), series.calendars(topology), RUN, TLS),
     )
     node.files["nginx.conf"] = node.render(
         "templates/collector/nginx.conf.j2",
-        collector=settings,
-        address=node.address,
-        run_path=RUN,
-        lua_path="lua",
-        tls_path=TLS,
+        **values.nginx_conf(settings, node.address, RUN, TLS, "lua"),
         modules_path="modules",
-        admits=settings.handshake_wait_ms,
     )
     node.files["modules"] = programs.SERVERS.folder / programs.NGINX_MODULES
     _add_secrets(node, settings)

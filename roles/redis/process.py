@@ -8,20 +8,18 @@ from primetime.artifacts import programs
 from primetime.drivers.processes.node import Service
 from primetime.machines.processes.setup import NodeSetup
 from primetime.storage.counts.client import Login, connect
+from roles.redis import values
 from roles.redis.settings import Redis
 
 
 def configure(node: NodeSetup) -> None:
     settings = node.settings(Redis)
-    hashes = {secret.name.removeprefix("redis_"): node.secret(secret.name).sha256 for secret in Redis.secrets}
+    hashes, memory = values.password_hashes(node.secret), (node.spec.memory_mb, "hbase" in node.spec.groups)
     users = node.render("templates/redis/users.acl.j2", **hashes, replica="", sentinel="")
     node.files["users.acl"] = "".join(line for line in users.splitlines(keepends=True) if line.startswith("user "))
     node.files["redis.conf"] = node.render(
         "templates/redis/redis.conf.j2",
-        redis=settings,
-        address=node.address,
-        maxmemory_mb=settings.bound_mb(node.spec.memory_mb, shared="hbase" in node.spec.groups),
-        replicas=0,
+        **values.redis_conf(settings, node.address, memory, replicas=0),
         run_path=".",
         data_path=".",
     )

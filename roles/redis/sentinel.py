@@ -26,6 +26,10 @@ def is_replicated() -> bool:
     return bool(this_host.peers("redis_sentinel"))
 
 
+def replicas() -> int:
+    return len(this_host.peers("redis")) - 1 if is_replicated() else 0
+
+
 def hashes() -> dict[str, str]:
     """Return {user: SHA-256 of the password} for the users with which hosts of Redis log in to each other."""
     if not is_replicated():

@@ -1,12 +1,21 @@
 """Redis: its settings and ports."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import ClassVar, Literal
 
 from primetime.rolespec import Endpoint, RoleSettings, Secret
 
 RELOADED = "Redis loads its users without a restart"
+# Firewall, checks and failover rely on these directives.
+_MANAGED = (
+    *("bind", "port", "dir", "daemonize", "supervised", "aclfile", "user", "requirepass", "replicaof", "slaveof"),
+    *("maxmemory", "maxmemory-policy", "appendonly", "appendfsync", "appenddirname", "appendfilename"),
+)
+_EXTRA_LINE = {
+    "pattern": rf"(?is)(?!\s*({'|'.join(_MANAGED)})\s).*",
+    "like": "a directive that the role does not manage",
+}
 
 
 @dataclass(frozen=True)
@@ -49,6 +58,9 @@ class Redis(RoleSettings):
     appendfsync: Literal["always", "everysec", "no"] = "everysec"
     # days after the date in a show's name for which each viewer's vote is kept; then only tallies stay. 0: for ever
     ballot_days: int = 3
+    # More lines for the end of redis.conf, such as `timeout 300`. Directives for addresses, users, the data's files and
+    # the memory limit are refused.
+    extra_lines: tuple[str, ...] = field(default=(), metadata=_EXTRA_LINE)
 
     def bound_mb(self, host_mb: int, shared: bool) -> int:
         """Return the memory limit of its data in MiB, on a host with `host_mb` that may be `shared` with JVMs."""

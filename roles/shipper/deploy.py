@@ -6,18 +6,20 @@ from zlib import crc32
 
 from pyinfra import host
 from pyinfra.api import deploy
-from pyinfra.operations import apt, files, systemd
+from pyinfra.api.operation import OperationMeta
+from pyinfra.operations import apt, files
 
-from primetime.converge import aws_keys, this_host
+from primetime.converge import aws_keys, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_group, system_user, unpack_tar
-from primetime.converge.restart import reload_due, restart_due
 from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from primetime.topology.flows import stream_of
+from primetime.topology.secrets.value import Value
 from roles.collector.settings import Collector
 from roles.hbase.settings import HbaseThrift
 from roles.redis.settings import Redis, RedisSentinel
+from roles.shipper import values
 from roles.shipper.settings import Shipper, ShipperKinesis, ShipperPostgresql
 from roles.warehouse.settings import Warehouse
 
@@ -34,58 +36,45 @@ def shipper() -> None:
     settings = this_host.settings(Shipper)
     tar = this_host.artifacts("shipper")
     bundle = f"/opt/primetime/{Path(tar).stem}"
+    spool_path = this_host.settings(Collector).spool_path
+    _install(tar, bundle, spool_path)
+    changes = _configure(settings, spool_path)
+    _activate(settings, changes, bundle, spool_path)
+    remove_other_versions(name="Remove earlier bundles", current=bundle)
+
+
+def _install(tar: str, bundle: str, spool_path: str) -> None:
     system_group(name="Make the group that shares the spool", group=SPOOL_GROUP)
     system_user(name="Make the shipper's user", user="shipper", groups=[SPOOL_GROUP])
     allow_user(name="Let the shipper's user through the firewall", user="shipper")
     apt.packages(name="Install the shipper's Python", packages=this_host.packages(Shipper))
     unpack_tar(name="Unpack the shipper's bundle", tar=tar, into=bundle)
-    spool_path = from_data(Collector, host.data).spool_path
     files.directory(
         name="Create the spool folder",  # the unit's sandbox needs the folder
         path=spool_path,
         group=SPOOL_GROUP,
         mode="2770",
     )
-    if this_host.peers("redis"):
-        secret_file(  # read at each login, so a new one needs no restart
-            name="Write the shipper's password for Redis",
-            content=this_host.secret("redis_shipper"),
-            dest=REDIS_PASSWORD,
-            user="shipper",
-            group="shipper",
-            mode="400",
-        )
     if this_host.peers("warehouse"):
         apt.packages(name="Install the shipper's client of PostgreSQL", packages=this_host.packages(ShipperPostgresql))
-        secret_file(
-            name="Write the shipper's password for the warehouse",
-            content=this_host.secret("warehouse_shipper"),
-            dest=WAREHOUSE_PASSWORD,
-            user="shipper",
-            group="shipper",
-            mode="400",
-        )
-    streams, keys = "shipper_kinesis" in host.groups, []
-    if streams and this_host.settings(ShipperKinesis).keys_are_given:
-        keys += [
-            secret_file(
-                name="Write the shipper's keys for streams",
-                content=aws_keys.profile(this_host.secret("shipper_kinesis_keys")),
-                dest=STREAM_KEYS,
-                user="shipper",
-                group="shipper",
-                mode="400",
-            )
-        ]
+
+
+def _configure(settings: Shipper, spool_path: str) -> list[OperationMeta]:
+    """Return the operations whose changes need a restart. Passwords need none: they are read at each login."""
+    if this_host.peers("redis"):
+        _write_secret("password for Redis", this_host.secret("redis_shipper"), REDIS_PASSWORD)
+    if this_host.peers("warehouse"):
+        _write_secret("password for the warehouse", this_host.secret("warehouse_shipper"), WAREHOUSE_PASSWORD)
+    keys = []
+    if "shipper_kinesis" in host.groups and this_host.settings(ShipperKinesis).keys_are_given:
+        profile = aws_keys.profile(this_host.secret("shipper_kinesis_keys"))
+        keys.append(_write_secret("keys for streams", profile, STREAM_KEYS))
     config = files.template(
         name="Write shipper.toml",
         src="templates/shipper/shipper.toml.j2",
         dest=CONFIG,
         mode="644",
-        shipper=settings,
-        spool_path=spool_path,
-        sinks=_sinks(settings),
-        address=this_host.address(),
+        **values.shipper_toml(settings, this_host.address(), spool_path, _sinks(settings)),
     )
     files.template(  # read while the shipper runs, so a new poll needs no restart
         name="Write the declared polls",
@@ -94,11 +83,19 @@ def shipper() -> None:
         mode="644",
         declared=host.data.polls,
     )
-    unit = files.template(
-        name="Write the shipper's unit",
+    return [config, *keys]
+
+
+def _activate(settings: Shipper, changes: list[OperationMeta], bundle: str, spool_path: str) -> None:
+    streams = "shipper_kinesis" in host.groups
+    systemd_unit.keep(
+        "primetime-shipper",
+        "the shipper",
+        *changes,
         src="templates/shipper/primetime-shipper.service.j2",
-        dest="/etc/systemd/system/primetime-shipper.service",
-        mode="644",
+        new="configuration",
+        reads=(CONFIG, STREAM_KEYS),
+        _names={"write": "Write the shipper's unit", "reload": "Read the shipper's changed unit"},
         shipper=settings,
         address=this_host.address(),
         bundle=bundle,
@@ -109,28 +106,25 @@ def shipper() -> None:
         within=[] if streams else this_host.network(),
         environment=_environment() if streams else {},
     )
-    systemd.daemon_reload(name="Read the shipper's changed unit", _if=reload_due("primetime-shipper", unit))
-    systemd.service(
-        name="Restart the shipper on its new configuration",
-        service="primetime-shipper",
-        restarted=True,
-        _if=restart_due("primetime-shipper", config, unit, *keys, reads=(CONFIG, STREAM_KEYS)),
-    )
-    systemd.service(name="Keep the shipper running", service="primetime-shipper", running=True, enabled=True)
-    remove_other_versions(name="Remove earlier bundles", current=bundle)
+
+
+def _write_secret(called: str, content: Value, dest: str) -> OperationMeta:
+    name = f"Write the shipper's {called}"
+    return secret_file(name=name, content=content, dest=dest, user="shipper", group="shipper", mode="400")
 
 
 def _sinks(settings: Shipper) -> dict[str, dict[str, Any]]:
     """Return a table of shipper.toml for each sink of this topology (primetime/agents/shipper/sink_kinds.py)."""
-    sinks = {"hbase": settings.of_sink("hbase") | {"dead_letters": settings.dead_letters} | _hbase()}
+    sinks = {"hbase": values.hbase_sink(settings, **_hbase())}
     if "hbase_thrift" not in this_host.all_groups():
         sinks["hbase"]["is_declared"] = False
     if peers := this_host.peers("redis"):
-        port = from_data(Redis, host.data).port
-        redis = {"host": peers[0].address, "port": port, "user": "shipper", "password": REDIS_PASSWORD}
-        if sentinels := [peer.address for peer in this_host.peers("redis_sentinel")]:
-            redis |= {"sentinels": sentinels, "sentinel_port": from_data(RedisSentinel, host.data).port}
-        sinks["redis"] = settings.of_sink("redis") | redis | ({} if sentinels else {"keep_s": 0.0})
+        sentinels = [peer.address for peer in this_host.peers("redis_sentinel")]
+        primary, sentinel_port = (
+            (peers[0].address, from_data(Redis, host.data).port),
+            from_data(RedisSentinel, host.data).port,
+        )
+        sinks["redis"] = values.redis_sink(settings, primary, REDIS_PASSWORD, sentinels, sentinel_port)
     if peers := this_host.peers("warehouse"):
         port = from_data(Warehouse, host.data).port
         warehouse = {"host": peers[0].address, "port": port, "user": "shipper", "password": WAREHOUSE_PASSWORD}

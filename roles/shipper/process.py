@@ -8,6 +8,7 @@ from primetime.inventory.host_data import declared_polls
 from primetime.machines.processes.setup import NodeSetup
 from roles.collector.process import RUN as COLLECTOR_RUN
 from roles.hbase.settings import HbaseThrift
+from roles.shipper import values
 from roles.shipper.settings import Shipper
 
 REDIS_PASSWORD = "redis.password"
@@ -15,21 +16,16 @@ REDIS_PASSWORD = "redis.password"
 
 def configure(node: NodeSetup) -> None:
     settings = node.settings(Shipper)
-    sinks = {"hbase": settings.of_sink("hbase") | {"dead_letters": settings.dead_letters} | _hbase(node)}
+    sinks = {"hbase": values.hbase_sink(settings, **_hbase(node))}
     if node.inventory.topology.in_group("redis"):
-        host, port = node.inventory.endpoint("redis", "redis")
-        login = {"host": host, "port": port, "user": "shipper", "password": REDIS_PASSWORD}
-        sinks["redis"] = settings.of_sink("redis") | login | {"keep_s": 0.0}
+        sinks["redis"] = values.redis_sink(settings, node.inventory.endpoint("redis", "redis"), REDIS_PASSWORD)
         node.files[REDIS_PASSWORD] = node.secret("redis_shipper").text
     node.files[SHIPPER_CONFIG] = node.render(
         "templates/shipper/shipper.toml.j2",
-        shipper=settings,
-        spool_path=SPOOL,
+        **values.shipper_toml(settings, node.address, SPOOL, sinks),
         run_path=SHIPPER_RUN,
         drain_file=f"{COLLECTOR_RUN}/draining",
         node_name=node.spec.name,
-        sinks=sinks,
-        address=node.address,
     )
     node.files["polls.json"] = declared_polls(node.inventory.topology)
     node.folders.append(SPOOL)

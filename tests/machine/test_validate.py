@@ -40,8 +40,8 @@ DEFECTS = {
         (
             (
                 "roles/redis/deploy.py",
-                '        _if=restart_due("primetime-redis", config, unit, script, *following, reads=CONFIG),\n',
-                "",
+                "        *changes,\n",
+                '        files.file(name="Touch", path=CONFIG, touch=True),\n',
             ),
         ),
         "idempotence",
@@ -64,7 +64,7 @@ DEFECTS = {
         "zookeeper-1: zookeeper: data is private",
     ),
     "shipper": Defect(
-        (("roles/shipper/deploy.py", "running=True, enabled=True)", "running=True, enabled=False)"),),
+        (("primetime/converge/systemd_unit.py", "enabled=True)", 'enabled=service != "primetime-shipper")'),),
         "verify",
         "shipper-1: shipper: primetime-shipper is enabled (it is disabled)",
     ),
@@ -132,7 +132,7 @@ def test_a_leaked_secret_is_reported_and_its_host_can_be_kept(tmp_path: Path) ->
     deploy, put = "roles/redis/deploy.py", '    config = files.template(\n        name="Write redis.conf"'
     leak = 'src=StringIO(this_host.secret("redis_controller").text), dest="/etc/leak", mode="644"'
     plant(repository, deploy, put, f'    files.put(name="Leak", {leak})\n{put}')
-    plant(repository, deploy, "import json", "import json\nfrom io import StringIO")
+    plant(repository, deploy, "\nDATA =", "\nfrom io import StringIO\nDATA =")
     try:
         code, found, _ = validate(repository, "redis", "--keep")
         told = {each["name"]: each["said"] for each in found["redis"]["steps"]}

@@ -20,7 +20,7 @@ def test_an_override_is_a_flat_key_with_the_group_s_prefix() -> None:
 
 def test_an_unknown_key_is_named_with_the_nearest_known_one() -> None:
     assert list(map(str, problems({"redis_maxmemoy_mb": 1}, "group_data/redis.py"))) == [
-        "group_data/redis.py: redis_maxmemoy_mb: Redis has no such setting (did you mean maxmemory_mb?)"
+        "group_data/redis.py: redis_maxmemoy_mb: Redis has no such setting (did you mean redis_maxmemory_mb?)"
     ]
 
 
@@ -95,3 +95,18 @@ def test_an_option_reaches_java_as_it_was_written(text: str, word: str) -> None:
     from primetime.converge.systemd_unit import unit_word
 
     assert unit_word(text) == word
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "hint"),
+    [
+        ("hdfs_replicaton", 1, "did you mean hdfs_replication?"),
+        ("redis_timeout_s", 1, "any other directive in redis_extra_lines"),
+        ("collector_gzip", 1, "replace a file of templates/collector/"),
+        ("redis_extra_lines", ["maxmemory-samples 3", " Port 1"], "' Port 1': write a directive that the role does"),
+        ("redis_extra_lines", ["hz 1\nport 1"], "write one line"),
+    ],
+)
+def test_a_refused_setting_has_a_hint_that_can_be_followed(key, value, hint):
+    [problem] = problems({key: value}, "t.yml")
+    assert hint in str(problem)

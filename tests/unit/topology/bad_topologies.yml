@@ -262,7 +262,7 @@
 - claim: a misspelt setting
   replace: ["redis_maxmemory_mb: 64", "redis_maxmemoy_mb: 64"]
   says:
-    - 't.yml:12:22: redis_maxmemoy_mb: Redis has no such setting (did you mean maxmemory_mb?)'
+    - 't.yml:12:22: redis_maxmemoy_mb: Redis has no such setting (did you mean redis_maxmemory_mb?)'
 - claim: a setting of a misspelt role
   replace: ["redis_maxmemory_mb: 64", "rediss_port: 1"]
   says:
@@ -374,7 +374,7 @@
     - 't.yml:6:15: role reddis of group a is unknown: did you mean redis?'
     - 't.yml:6:31: count of group a is the number 0: write a whole number from 1 to 245'
     - 't.yml:6:45: memory_mb of group a is the number 1: write a whole number from 64 to 1048576'
-    - 't.yml:7:24: redis_prot: Redis has no such setting (did you mean port?)'
+    - 't.yml:7:24: redis_prot: Redis has no such setting (did you mean redis_port?)'
 - claim: audiences that are a list
   append: "audiences: [loyal]\n"
   says:

@@ -104,3 +104,9 @@ def test_commands_that_need_hosts_say_how_to_get_them(cluster, tmp_path):
     for line in ("converge", "verify", f"ssh redis-1 -- touch {trace}", f"exec -- touch {trace}", "patch --yes"):
         assert "--privileged" in cluster.run(*line.split(), code=2).stderr
     assert not trace.exists()
+
+
+def test_extra_lines_reach_redis(cluster):
+    cluster.declare(settings={"redis_extra_lines": ["timeout 300", "pidfile extra.pid"]})
+    cluster.run("up")
+    assert (cluster.node("redis-1").folder / "extra.pid").exists()

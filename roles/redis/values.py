@@ -1,0 +1,17 @@
+"""The values of templates that both deploy.py and process.py render."""
+
+from collections.abc import Callable
+from typing import Any
+
+from primetime.topology.secrets.value import Value
+from roles.redis.settings import Redis
+
+
+def redis_conf(settings: Redis, address: str, memory: tuple[int, bool], replicas: int) -> dict[str, Any]:
+    """For redis.conf.j2. `memory` is the host's in MiB, and whether JVMs share it."""
+    return {"redis": settings, "address": address, "maxmemory_mb": settings.bound_mb(*memory), "replicas": replicas}
+
+
+def password_hashes(secret: Callable[[str], Value]) -> dict[str, str]:
+    """For users.acl.j2: {user: SHA-256 of the password}."""
+    return {declared.name.removeprefix("redis_"): secret(declared.name).sha256 for declared in Redis.secrets}
