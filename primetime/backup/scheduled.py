@@ -6,6 +6,7 @@ failed or interrupted run is continued soon, by any of them.
 
 from __future__ import annotations
 
+import logging
 import sys
 import time
 from contextlib import closing
@@ -21,6 +22,7 @@ from primetime.backup.lock import Busy
 from primetime.backup.pruning import Retention
 from primetime.backup.taking import Options
 from primetime.backup.vault import Vault
+from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
 from primetime.core.plurals import plural
@@ -54,7 +56,7 @@ def run(folder: Path, metrics: Path) -> int:
         try:
             warnings = _back_up(vault, config, folder, began_s)
         except Busy as error:
-            print(error.message)
+            journal.write(error.message)
         _export(vault, config, metrics)
     return 3 if warnings else 0
 
@@ -72,13 +74,13 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
         known_places.recording(hbase, vault.place, config.topology, config.to, config.region),
     ):
         known_places.check(hbase, vault.place, config.topology, config.to, warnings.append)
-        result = snapshot.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, print)
+        result = snapshot.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, journal.write)
     warnings += result.taken.warnings
     notes = history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
     for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *warnings, *notes):
-        print(line)
+        journal.write(line, logging.WARNING)
     backup = result.taken.backup
-    print(f"{backup.name}: {plural(backup.events, 'event')}; {plural(result.removed, 'old backup')} deleted")
+    journal.write(f"{backup.name}: {plural(backup.events, 'event')}; {plural(result.removed, 'old backup')} deleted")
     return warnings
 
 

@@ -16,7 +16,7 @@ from typing import Any
 from libcloud.common.types import LibcloudError
 
 from primetime.certificates import pem, renewal, serving
-from primetime.core import files
+from primetime.core import files, journal
 from primetime.core.errors import PrimetimeError
 from primetime.core.recurrence import instants
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
@@ -59,7 +59,7 @@ def renew(config: Config, folder: Path, work: Path) -> str:
     keys = (folder / DNS_SECRET).read_text().split() if (folder / DNS_SECRET).exists() else []
     records = dns.records(settings.dns, dict(zip((dns.KEY, dns.SECRET), keys, strict=False)))
     issuer = acme.Issuer(settings.directory, work, settings.email)
-    issuer.remove_leftovers(settings.names, records, print)
+    issuer.remove_leftovers(settings.names, records, journal.write)
     reason = renewal.reason(parameters.get_parameter(config.parameter), settings.names, settings.directory)
     if not reason:
         return "the certificate is up to date"
@@ -69,7 +69,7 @@ def renew(config: Config, folder: Path, work: Path) -> str:
         work,
         settings.names,
         settings.directory,
-        lambda: issuer.issue(settings.names, records, settings.wait_s, print),
+        lambda: issuer.issue(settings.names, records, settings.wait_s, journal.write),
         lambda text: parameters.put_parameter(config.parameter, pem.fit(text, MAX_BYTES), {}, replace=True),
     )
     return f"renewed until {bundle.ends:%Y-%m-%d}, because {reason}"
@@ -108,7 +108,7 @@ def main(folder: Path) -> int:
     config = Config(**json.loads((folder / "config.json").read_text()))
     Path("metrics.prom").touch()  # the unit passes it on; the alert about expiry needs no metric of these jobs
     try:
-        print(renew(config, folder, Path.cwd()) if config.acme else fetch(config, Path.cwd()))
+        journal.write(renew(config, folder, Path.cwd()) if config.acme else fetch(config, Path.cwd()))
     except (PrimetimeError, LibcloudError, OSError) as error:
         print(error, file=sys.stderr)
         return 1

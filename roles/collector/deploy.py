@@ -75,6 +75,7 @@ def _configure(settings: Collector) -> list[OperationMeta]:
         dest=f"{CONF}/nginx.conf",
         mode="644",
         **values.nginx_conf(settings, this_host.address(), RUN, TLS, f"{CONF}/lua"),
+        has_journal=True,
     )
     return [lua, lua_config, config]
 

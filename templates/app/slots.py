@@ -328,7 +328,7 @@ def watch(process: Process) -> None:
             if time.time() >= record["until"]:
                 process.end(standby)
                 app_releases.remove_old()
-                print(f"{process.version(serving)} is stable: {standby} was stopped", flush=True)
+                print(f"<6>{process.version(serving)} is stable: {standby} was stopped", flush=True)
                 return
         time.sleep(0.5)
 

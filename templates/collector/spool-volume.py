@@ -62,10 +62,10 @@ def main() -> int:
         if there:
             return NEVER_USED
         subprocess.run(["mkfs.ext4", "-q", "-m", "0", "-e", "remount-ro", "-L", "primetime-spool", device], check=True)
-        print(f"{volume}: file system made on {device}", flush=True)
+        print(f"<6>{volume}: file system made on {device}", flush=True)
     place.mkdir(parents=True, exist_ok=True)
     mount(device, folder)
-    print(f"{volume}: {device} is mounted under {folder}", flush=True)
+    print(f"<6>{volume}: {device} is mounted under {folder}", flush=True)
     return 0
 
 

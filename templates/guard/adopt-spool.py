@@ -115,7 +115,7 @@ def main() -> int:
             print(f"retrying: {error}", flush=True)
             troubles += 1
             continue
-        print(f"{found[1]}: {result}", flush=True)
+        print(f"<{6 if result == 'shipped' else 3}>{found[1]}: {result}", flush=True)
         draft = RESULTS / f".{asked}"
         draft.write_text(f"{result}\n")
         draft.rename(RESULTS / asked)

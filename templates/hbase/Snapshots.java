@@ -98,7 +98,7 @@ public class Snapshots {
         admin.snapshot(part(name, table), TableName.valueOf(table), Map.of("TTL", Duration.ofDays(days).toSeconds()));
       }
     }
-    System.out.println("taken " + name);
+    System.out.println((System.getenv("JOURNAL_STREAM") == null ? "" : "<6>") + "taken " + name);
   }
 
   void restore(String name, int days) throws IOException {

@@ -12,6 +12,7 @@ import msgspec
 
 from primetime.agents.audience import read
 from primetime.agents.audience.read import FORMATS
+from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.storage.warehouse.audiences import Config, load
 
@@ -41,7 +42,7 @@ def main() -> int:
     serve.add_argument("--token", type=Path, required=True, help="the file with the bearer token")
     serve.add_argument("--workers", type=int, default=2)
     options = parser.parse_args()
-    logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(message)s")
+    journal.log_to(sys.stderr)
     try:
         if options.verb == "serve":
             return _serve(options)

@@ -12,6 +12,7 @@ from primetime.agents.guard.agent import Agent, HostPaths
 from primetime.agents.guard.decision import CONNECTION_TAIL_S
 from primetime.agents.guard.member import Member
 from primetime.agents.signals import stop_at_sigterm
+from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ebs_volumes import VolumesDriver
@@ -52,7 +53,7 @@ def main() -> int:
         "--sent-on", type=float, default=CONNECTION_TAIL_S, help="seconds of traffic after deregistration"
     )
     options = parser.parse_args()
-    logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
+    journal.log_to(sys.stdout)
     stop = stop_at_sigterm()
     try:
         metadata = Metadata()

@@ -12,6 +12,7 @@ from primetime.agents.shipper.config import load
 from primetime.agents.shipper.poll_publisher import DECLARED_FILE
 from primetime.agents.shipper.supervisor import Supervisor
 from primetime.agents.signals import stop_at_sigterm
+from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.storage.spool.directory import exclusive_lock
 
@@ -26,7 +27,7 @@ def main() -> int:
     )
     options = parser.parse_args()
     multiprocessing.current_process().name = "shipper"  # log prefix; each lane uses its own name
-    logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(processName)s: %(message)s")
+    journal.log_to(sys.stdout, "%(processName)s: %(message)s")
     try:
         config = load(options.config)
         if not config.spool.is_dir():
@@ -36,7 +37,7 @@ def main() -> int:
             polls = None if options.drain else options.config.with_name(DECLARED_FILE)
             return Supervisor(config, polls, options.drain).run(stop_at_sigterm())
     except PrimetimeError as error:
-        print(error, file=sys.stderr)
+        journal.write(str(error), logging.ERROR, sys.stderr)
         return error.exit_code
 
 

@@ -25,6 +25,7 @@ from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.stream_reader.checkpoints import Checkpoints
 from primetime.agents.stream_reader.collector import Collector, Stopped
 from primetime.agents.stream_reader.reader import Reader, read
+from primetime.core import journal
 from primetime.core.files import sync_folder
 from primetime.drivers.aws.kinesis import StreamsDriver
 
@@ -122,7 +123,7 @@ def main() -> int:
     )
     parser.add_argument("--config", type=Path, required=True, help="the file that the stream role writes")
     options = parser.parse_args()
-    logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
+    journal.log_to(sys.stdout)
     config = tomllib.loads(options.config.read_text())
     stop = stop_at_sigterm()
     flows = {name: _create_flow(name, flow, config, stop) for name, flow in config.items() if isinstance(flow, dict)}

@@ -13,6 +13,7 @@ from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.worker import config, timer
 from primetime.agents.worker.consumer import Consumer
 from primetime.agents.worker.member import InstanceLifecycle
+from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.sqs import QueuesDriver
 
@@ -23,7 +24,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="primetime.agents.worker", description="Run an app's queued jobs.")
     parser.add_argument("--config", type=Path, default=Path("/etc/primetime/app/jobs.toml"))
     options = parser.parse_args()
-    logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
+    journal.log_to(sys.stdout)
     stop = stop_at_sigterm()
     try:
         run(config.load(options.config), stop)

@@ -20,13 +20,20 @@ from pathlib import Path
 from typing import IO
 
 from primetime.core import file_lock, files
+from primetime.core.journal import STREAM_VARIABLE, stream_id
 from primetime.drivers.processes.node import JOURNAL, LOCK, OLD_JOURNAL, SESSION, ProcessNode, Service
 
 POLL_S = 0.5  # also the pause before a restart
 JOURNAL_BYTES = 16 << 20  # of each of its two files
 ERROR, WARNING, INFO = 3, 4, 6  # syslog's numbers
 _PREFIX = re.compile(r"<([0-7])>")  # a priority for systemd's journal
-_LEVELS = {ERROR: re.compile(r"^(ERROR|FATAL) |\[(emerg|alert|crit|error)\]"), WARNING: re.compile(r"^WARN |\[warn\]")}
+_LEVELS = {
+    ERROR: re.compile(r"^(ERROR|FATAL|Traceback|Exception in thread) |\[(emerg|alert|crit|error)\]"),
+    WARNING: re.compile(r"^WARN |\[warn\]"),
+}
+_STACK_TRACE = re.compile(
+    r"\s|$|Caused by: |stack traceback:|coroutine \d|[\w$]+(\.[\w$]+)+(:|$)|\w*(Error|Exception)\b"
+)
 _journal_lock = threading.Lock()
 
 
@@ -39,13 +46,16 @@ def log(service: str, message: str, priority: int) -> None:
 
 
 def _log_output(service: str, output: IO[bytes]) -> None:
+    priority = INFO
     with output:
         for line in output:
             message = line.decode(errors="replace").rstrip()
             if prefix := _PREFIX.match(message):
-                log(service, message[prefix.end() :], int(prefix[1]))
+                message, priority = message[prefix.end() :], int(prefix[1])
             else:
-                log(service, message, next((level for level, sign in _LEVELS.items() if sign.search(message)), INFO))
+                unnamed = priority if _STACK_TRACE.match(message) else INFO
+                priority = next((level for level, sign in _LEVELS.items() if sign.search(message)), unnamed)
+            log(service, message, priority)
 
 
 class Supervised:
@@ -80,11 +90,14 @@ class Supervised:
         if folder := self.service.runtime_folder:
             shutil.rmtree(folder, ignore_errors=True)
             Path(folder).mkdir(exist_ok=True)
-        self.process = subprocess.Popen(
-            self.service.command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, process_group=0
-        )
+        reading, writing = os.pipe()
+        threading.Thread(target=_log_output, args=(self.service.name, os.fdopen(reading, "rb")), daemon=True).start()
+        environment = os.environ | {STREAM_VARIABLE: stream_id(writing)}
+        with os.fdopen(writing, "wb") as output:
+            self.process = subprocess.Popen(
+                self.service.command, stdout=output, stderr=output, env=environment, process_group=0
+            )
         log(self.service.name, "started", INFO)
-        threading.Thread(target=_log_output, args=(self.service.name, self.process.stdout), daemon=True).start()
 
 
 def _record(services: list[Supervised]) -> None:

@@ -5,6 +5,7 @@ The timer starts it every few minutes. It checks each broadcast once, and again 
 
 from __future__ import annotations
 
+import logging
 import sys
 import time
 from dataclasses import dataclass
@@ -18,7 +19,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from primetime.certificates import serving
 from primetime.certificates.trust import Trust
-from primetime.core import files, program
+from primetime.core import files, journal, program
 from primetime.core.errors import PrimetimeError
 from primetime.inventory import phones
 from primetime.machines.notifications import Alertmanager
@@ -64,7 +65,8 @@ def run(folder: Path, work: Path, now: datetime) -> None:
         if sent.get(name) != broadcast.begins.isoformat():  # a show that was moved is checked again
             result = _check(config, folder, Occasion(config.declared, broadcast, now, command), alertmanager)
             for line in result.lines:
-                print(f"{name}: {line.state}: {line.check}: {line.text}")
+                level = logging.ERROR if line.state == FAILED else logging.INFO
+                journal.write(f"{name}: {line.state}: {line.check}: {line.text}", level)
             alertmanager.post(_alerts(result, broadcast, alertmanager))
             sent[name] = broadcast.begins.isoformat()
             files.write_json(work / SENT, sent)
