@@ -76,7 +76,7 @@ def _misspelt_replacement(file: Path) -> Iterator[str]:
 def _calls(source: Path, parsed: dict[Path, nodes.Template]) -> Iterator[str]:
     module = ast.parse(source.read_bytes())
     for call in (node for node in ast.walk(module) if isinstance(node, ast.Call)):
-        values = {keyword.arg: keyword.value for keyword in call.keywords}
+        values = dict(pair for keyword in call.keywords for pair in _arguments(keyword, source))
         function = ast.unparse(call.func).rpartition(".")[2]
         path = values.get("src", call.args[0] if call.args and function in RENDERING else None)
         if not (isinstance(path, ast.Constant) and str(path.value).startswith("templates/")):
@@ -87,6 +87,19 @@ def _calls(source: Path, parsed: dict[Path, nodes.Template]) -> Iterator[str]:
         elif file in parsed and function in RENDERING and not values.keys() & {None, OWN_SYNTAX}:  # None: `**values`
             given = {str(name): _settings_class(value, module) for name, value in values.items()}
             yield from _undefined(file, parsed[file], given, f"{source}:{call.lineno}")
+
+
+def _arguments(keyword: ast.keyword, source: Path) -> list[tuple[str | None, ast.expr]]:
+    """A keyword's name and value. For `**values.NAME(...)`, those of the literal that the role's values.py returns."""
+    file = source.with_name("values.py")
+    if keyword.arg is None and file.exists():
+        for function in ast.parse(file.read_bytes()).body:
+            match function:
+                case ast.FunctionDef(name=name, body=[*_, ast.Return(ast.Dict(keys, values))]):
+                    if ast.unparse(keyword.value).startswith(f"values.{name}("):
+                        names = [str(key.value) if isinstance(key, ast.Constant) else None for key in keys]
+                        return list(zip(names, values, strict=True))
+    return [(keyword.arg, keyword.value)]
 
 
 def _undefined(file: Path, template: nodes.Template, given: dict[str, type | None], call: str) -> Iterator[str]:
