@@ -95,6 +95,10 @@ def converge(
     words += ["--here", here] if here else []
     words += ["--plan", str(Path(plan).resolve())] if plan else []
     with nullcontext(runner) if runner else started() as (process, log):
+        if not here and (listed or not dry):  # while the runner imports pyinfra
+            from primetime.inventory import lowered_limits  # imported late: an unchanged converge must be quick
+
+            lowered_limits.confirm(declared, limit, dry=dry, yes=bool(plan))
         assert process.stdin is not None and process.stdout is not None
         with suppress(BrokenPipeError), process.stdin:  # if it has ended, its log has the reason
             json.dump(words, process.stdin)

@@ -17,7 +17,7 @@ from typing import Any
 from primetime.converge import converge
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
-from primetime.inventory import cluster_record
+from primetime.inventory import cluster_record, lowered_limits
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.machines.maintenance import handover, health
@@ -57,6 +57,7 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     if not (resume and record):
         record = Record([node.name for node in _fixed_hosts(inventory, group)])
     _require_serving(inventory, progress, "before the first host")
+    lowered_limits.confirm(topology, record.nodes, yes=True)  # a refusal must come before a host has handed over
     began = len(record.done)
     while left := [
         node for node in inventory.topology.nodes if node.name in record.nodes and node.name not in record.done

@@ -8,6 +8,7 @@ from primetime.artifacts import jvm_class_archive, programs
 from primetime.core.progress import Progress
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.processes.node import SPOOL
+from primetime.inventory import lowered_limits
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.processes.addresses import allocate
 from primetime.machines.processes.setup import NodeSetup
@@ -28,10 +29,11 @@ def plan(topology: Topology) -> list[str]:
     driver = ProcessDriver(topology.name)
     if not driver.nodes():
         return [f"create {node.name}" for node in topology.nodes]
+    lowered_limits.confirm(as_processes(topology), dry=True)
     return [step for setup in _setups(topology, driver, allocate(topology, driver).addresses) if (step := _step(setup))]
 
 
-def up(topology: Topology, progress: Progress, *, only_stores: bool = False) -> int:
+def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes: bool = False) -> int:
     """Start all nodes, wait until they serve, and return how many were started.
 
     After an error or Ctrl-C, those are stopped again. Their data stays.
@@ -40,6 +42,7 @@ def up(topology: Topology, progress: Progress, *, only_stores: bool = False) -> 
     fetch_programs(topology, progress)
     secrets.make_missing(topology)
     driver.ex_heal()
+    lowered_limits.confirm(as_processes(topology), yes=yes)
     for node in driver.nodes():
         if not node.is_running:
             node.kill()  # services that have outlived their supervisor would hold the ports

@@ -60,7 +60,7 @@ class ProcessesProvider(ThisMachineProvider):
             if options.prepare:
                 process_nodes.fetch_programs(topology, reporter.progress)
                 return Created()
-            changed = process_nodes.up(topology, reporter.progress)
+            changed = process_nodes.up(topology, reporter.progress, yes=options.yes)
         summary = f"{topology.name}: {plural(len(topology.nodes), 'node')} up as processes, {changed} started"
         return Created(changed=changed, lines=[summary, *limits(), *self._warnings()])
 

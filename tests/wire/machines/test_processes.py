@@ -10,6 +10,9 @@ import pytest
 
 from primetime.core import files
 from primetime.drivers.processes.node import SESSION, ProcessNode
+from primetime.inventory.live import live
+from primetime.inventory.redis_client import client_of
+from primetime.topology import load
 from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.waiting import wait_for
 
@@ -110,3 +113,22 @@ def test_extra_lines_reach_redis(cluster):
     cluster.declare(settings={"redis_extra_lines": ["timeout 300", "pidfile extra.pid"]})
     cluster.run("up")
     assert (cluster.node("redis-1").folder / "extra.pid").exists()
+
+
+def test_a_memory_limit_below_the_data_is_announced_and_with_protect_data_refused(cluster, monkeypatch):
+    monkeypatch.setenv("PRIMETIME_HOME", str(cluster.home))
+    with client_of(live(load(str(cluster.file)))) as client:
+        client.set("large", "x" * (4 << 20))
+    cluster.declare(settings={"redis_maxmemory_mb": 32})
+    assert "falls" not in cluster.run("plan").stderr
+    cluster.declare(settings={"redis_maxmemory_mb": 2})
+    warning = "redis_maxmemory_mb falls from 48 to 2 MiB, but"
+    assert warning in cluster.run("plan").stderr
+    cluster.declare(protect_data=True)
+    try:
+        assert warning in cluster.run("up", code=1).stderr
+    finally:
+        cluster.declare(protect_data=None)
+        applied = cluster.run("up")
+    assert warning in applied.stderr
+    assert "falls" not in cluster.run("up").stderr

@@ -1,0 +1,141 @@
+"""Finds size limits that a change would lower below what a host uses now."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from primetime.core import notices
+from primetime.core.errors import PrimetimeError, Problem
+from primetime.core.parallel import in_parallel
+from primetime.inventory.locator import locator_of
+from primetime.inventory.model import Inventory
+from primetime.inventory.protection import confirm_risk
+from primetime.rolespec.settings import from_data, settings_classes
+from primetime.topology import NodeSpec, Topology
+from primetime.topology.secrets import topology as secrets
+
+AT_ONCE = 32
+
+
+class Limit(NamedTuple):
+    """A setting in MiB. The patterns find its applied value and the data's folder in `file`."""
+
+    group: str
+    setting: str
+    effect: str
+    file: str
+    applied: str
+    folder: str = ""  # empty for Redis, which is asked
+    file_of_process: str = ""
+
+
+LIMITS = (
+    Limit(
+        "redis",
+        "maxmemory_mb",
+        "live counts would stop",
+        "/etc/primetime/redis/redis.conf",
+        r"\nmaxmemory (\d+)mb",
+        file_of_process="redis.conf",
+    ),
+    Limit(
+        "collector",
+        "spool_budget_mb",
+        "phones would get a 503",
+        "/etc/primetime/collector/lua/collector/config.lua",
+        r"budget_bytes = (\d+)",
+        r' spool = "(.+)"',
+        "lua/collector/config.lua",
+    ),
+    Limit(
+        "logs_store",
+        "max_mb",
+        "the oldest logs would be deleted",
+        "/etc/primetime/logs/sweep",
+        r"kb > (\d+)",
+        r"find (/\S+)",
+    ),
+    Limit(
+        "monitoring",
+        "retention_mb",
+        "the oldest metrics would be deleted",
+        "/etc/systemd/system/primetime-prometheus.service",
+        r"retention\.size=(\d+)MB",
+        r"tsdb\.path=(\S+)",
+    ),
+)
+
+
+def confirm(topology: Topology, names: Collection[str] = (), *, dry: bool = False, yes: bool = False) -> None:
+    """Ask, warn or refuse as `confirm_risk` does, for the hosts in `names` or for all. A `dry` run only warns."""
+    if not any(limit.group in topology.all_groups() for limit in LIMITS):
+        return
+    try:
+        inventory = locator_of(topology).inventory(False)
+    except PrimetimeError:  # no host runs, or the change itself reports this
+        return
+    nodes = [node for node in inventory.topology.nodes if not names or node.name in names]
+    running = [node for node in nodes if node.name not in inventory.down]
+    for problems in in_parallel(lambda node: list(_problems(inventory, node)), running, AT_ONCE):
+        for problem in problems:
+            if dry:
+                notices.send(f"warning: {problem}")
+            else:
+                confirm_risk(topology, problem.message, problem.hint, yes=yes)
+
+
+def _problems(inventory: Inventory, node: NodeSpec) -> Iterator[Problem]:
+    process = inventory.processes(node.name)
+
+    def output(*command: str) -> str:
+        with suppress(PrimetimeError, OSError):
+            if process:
+                return subprocess.run(command, cwd=process.folder, capture_output=True, text=True).stdout
+            return inventory.host(node.name).attempt(shlex.join(command)).stdout.decode(errors="replace")
+        return ""
+
+    for limit in (limit for limit in LIMITS if limit.group in node.groups):
+        text = output("cat", limit.file_of_process if process else limit.file)
+        applied, declared_mb = re.search(limit.applied, text), _declared_mb(inventory, node, limit)
+        if not applied or not 0 < declared_mb < int(applied[1]):
+            continue
+        used_mb = _folder_mb(output, limit, text) if limit.folder else _redis_mb(inventory, node)
+        key = f"{limit.group}_{limit.setting}"
+        change = f"{node.name}: {key} falls from {applied[1]} to {declared_mb} MiB"
+        if used_mb is None:
+            notices.send(f"warning: {change}, and the present use could not be read")
+        elif used_mb > declared_mb:
+            yield Problem(f"{change}, but {used_mb:.1f} MiB are in use, so {limit.effect}", f"raise {key}")
+
+
+def _declared_mb(inventory: Inventory, node: NodeSpec, limit: Limit) -> int:
+    classes = settings_classes()
+    settings: Any = from_data(classes[limit.group], inventory.settings(node))
+    if limit.group == "redis":  # its default follows from the host's memory
+        has_jvms = any(classes[group].heap_weight for group in node.groups if group in classes)
+        return int(settings.bound_mb(node.memory_mb, has_jvms))
+    return int(getattr(settings, limit.setting))
+
+
+def _folder_mb(output: Callable[..., str], limit: Limit, text: str) -> float | None:
+    folder = re.search(limit.folder, text)
+    words = output("du", "-sk", f"{folder[1]}/").split() if folder else []
+    return int(words[0]) / 1024 if words else None
+
+
+def _redis_mb(inventory: Inventory, node: NodeSpec) -> float | None:
+    from redis import RedisError  # imported late: few changes need it
+
+    from primetime.storage.counts.client import Login, connect
+
+    [(host, port)] = inventory.endpoints_on([node], "redis", "redis")
+    login = Login("controller", lambda: secrets.value(inventory.topology, "redis_controller").text)
+    with suppress(RedisError, PrimetimeError), connect(login, host=host, port=port) as client:
+        memory: Any = client.info("memory")
+        return float(memory["used_memory"] - memory["mem_not_counted_for_evict"]) / (1 << 20)
+    return None
