@@ -50,14 +50,14 @@ def run_checks(
     away = frozenset(() if here else maintenance.windows(inventory.topology))
     nodes = [live_node(inventory, spec, away) for spec in inventory.topology.nodes if here in ("", spec.name)]
     modules = collect.modules(group for node in nodes for group in node.groups)
-    results, reached, network = _with_explained_assertions(
+    results, reached, network = with_explained_assertions(
         modules, lambda: _run_built_in(inventory, nodes, names, wanted)
     )
     before_pytest()
     return results + pytest_runner.run_roles(inventory, reached, network, wanted, only_verify_py=bool(here))
 
 
-def _with_explained_assertions(modules: list[str], work: Callable[[], R]) -> R:
+def with_explained_assertions(modules: list[str], work: Callable[[], R]) -> R:
     """Run `work` while pytest rewrites the assertions of these modules, so that failures include the values."""
     import pytest  # imported here, since most commands that load this module do not need it
 
@@ -90,7 +90,7 @@ def _run_built_in(
 ) -> tuple[list[Result], list[LiveNode], Network]:
     """The results, the nodes among `names` that answer, and the network."""
     workers = min(AT_ONCE, ssh_backend.SHELLS * len(nodes))
-    with ThreadPoolExecutor(workers) as pool, _hosts(nodes, pool, inventory.down) as seen:
+    with ThreadPoolExecutor(workers) as pool, connected(nodes, pool, inventory.down) as seen:
         answering = [node for node in nodes if not isinstance(seen[node.name], ssh_backend.Unreachable)]
         results = [_ssh_result(node, seen[node.name]) for node in nodes if node.name in names]
         results = [each for each in results if wanted("base") or not each.passed]
@@ -106,7 +106,7 @@ def _run_built_in(
             try:
                 for node, check in checks:  # those that need no shell do not wait for one
                     threads = pool if "host" in check.arguments else clients
-                    running.append(threads.submit(_run, node, check, seen[node.name], network))
+                    running.append(threads.submit(run_check, node, check, seen[node.name], network))
                 results += [each.result() for each in running]
             finally:  # after Ctrl-C
                 for each in running:
@@ -132,7 +132,7 @@ def _checks_of(
 
 
 @contextmanager
-def _hosts(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str, str]) -> Iterator[dict[str, Any]]:
+def connected(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str, str]) -> Iterator[dict[str, Any]]:
     """Node name → testinfra's host, or Unreachable."""
     shells = min(ssh_backend.SHELLS, math.ceil(AT_ONCE / len(nodes)))  # more would only cost their logins
 
@@ -156,7 +156,7 @@ def _ssh_result(node: LiveNode, host: Any) -> Result:
     return Result(node.name, "base", SSH_CHECK, not gone, str(host) if gone else "", depth=0)
 
 
-def _run(node: LiveNode, check: Check, host: Any, network: Future[Network]) -> Result:
+def run_check(node: LiveNode, check: Check, host: Any, network: Future[Network]) -> Result:
     import pytest
 
     given = {"host": host, "node": node, "group": check.group, **check.given}

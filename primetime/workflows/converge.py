@@ -83,6 +83,10 @@ def converge(
         if not dry:
             change.record_commit()
             provider.after_converge(reporter.progress, has_failed=bool(report.failures))
+        if report.changed and not dry:
+            from primetime.verify import readiness  # imported late: an unchanged converge must be quick
+
+            readiness.wait_after(report, topology, reporter.progress, limit)
     if report.errors and not dry:
         from primetime.machines import notifications  # imported late: it loads an HTTP client
 

@@ -35,7 +35,7 @@ from primetime.storage.warehouse.audiences import Suggestions
 from primetime.topology import Topology, as_processes, load
 from primetime.topology.abilities import Ability
 from primetime.topology.series import rehearsal_show
-from primetime.verify import VerifyReport, verify
+from primetime.verify import VerifyReport, readiness, verify
 from primetime.workflows import demo_reset
 from primetime.workflows.changing import Change, changing, require_quiet
 from primetime.workflows.cluster import creating
@@ -190,7 +190,7 @@ def _start_hosts(topology: Topology, seed: int, reporter: Reporter) -> Demo:
 
         with reporter.stage("app"):
             release = first_release(topology, reporter)
-    verified, planted = _verify_and_plant(inventory, seeded, reporter)
+    verified, planted = _verify_and_plant(inventory, converged, seeded, reporter)
     viewer = _prepare_suggestions(inventory, seeded, reporter) if planted else ""
     return Demo(inventory, count, planted, converged, verified, release, viewer)
 
@@ -209,13 +209,16 @@ def _converge_and_compute_seed(
         return converge(topology, progress=progress, runner=runner), compute().result()
 
 
-def _verify_and_plant(inventory: Inventory, seeded: Seeded, reporter: Reporter) -> tuple[VerifyReport, Planted]:
+def _verify_and_plant(
+    inventory: Inventory, converged: ConvergeReport, seeded: Seeded, reporter: Reporter
+) -> tuple[VerifyReport, Planted]:
     """Verify and seed in parallel, since seeding mostly waits. Raises NotAsDeclared if a check fails."""
     give_up = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
         planted = pool.submit(_plant, inventory, seeded, SILENT, give_up.is_set)
         try:
             with reporter.stage("verify"):
+                readiness.wait_after(converged, inventory.topology, reporter.progress)
                 verified = verify(inventory, inventory.topology.given, reporter.progress)
             if verified.failed:
                 raise NotAsDeclared("\n".join(f"failed: {finding}" for finding in verified.failed))

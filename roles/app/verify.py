@@ -10,6 +10,7 @@ from primetime.core import http_client
 from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.app.settings import AppWeb
 
 TOOL = "/opt/primetime/bin/app-slots"
@@ -20,6 +21,7 @@ def _status(host: Host, process: str) -> Any:
 
 
 @pytest.mark.daemon("app_web")
+@awaited
 def test_the_deployed_release_is_active(host: Host, node: LiveNode) -> None:
     """Before the first deploy, it reports that there is no release."""
     recorded = node.data["app_release"].get("version", "")

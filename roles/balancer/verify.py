@@ -9,6 +9,7 @@ from primetime.inventory import phones
 from primetime.topology import load
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.balancer.settings import Balancer
 
 GROUP = "balancer"
@@ -21,12 +22,14 @@ def _get(node: LiveNode, port: int, path: str) -> str:
         return str(answer.read().decode())
 
 
+@awaited
 def test_forwards_to_a_collector(node: LiveNode) -> None:
     if "collector" not in node.settings(Balancer).passes_to:
         return
     assert _get(node, node.settings(Balancer).port, "/ready") == "ready\n"
 
 
+@awaited
 def test_forwards_to_the_app(node: LiveNode) -> None:
     """The app itself reports whether a release is active."""
     if "app" not in node.settings(Balancer).passes_to:
@@ -38,6 +41,7 @@ def test_forwards_to_the_app(node: LiveNode) -> None:
     assert said in ("ready\n", "no release answers\n", "nothing was deployed yet\n"), f"it answers {said!r}"
 
 
+@awaited
 def test_every_collector_is_a_healthy_backend(node: LiveNode) -> None:
     found = _STATE.findall(_get(node, node.settings(Balancer).metrics_port, "/metrics"))
     settings = node.settings(Balancer)
@@ -47,6 +51,7 @@ def test_every_collector_is_a_healthy_backend(node: LiveNode) -> None:
     assert {(way, name): state for way, name, state in found if name not in node.in_maintenance} == wanted
 
 
+@awaited
 def test_forwards_https_to_a_collector(node: LiveNode) -> None:
     trust = phones.trust(load(node.data["topology"]))
     if trust is None:

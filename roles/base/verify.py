@@ -12,6 +12,7 @@ from primetime.verify import LiveNode, server_owner
 from primetime.verify.collect import Skipped
 from primetime.verify.host import Host
 from primetime.verify.listeners import listeners
+from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
 from roles.base import loaded_rules, revoked_keys
 from roles.base.settings import Base, BaseExporter, is_managed
@@ -96,6 +97,7 @@ def test_automatic_upgrades_are_off(host: Host, node: LiveNode) -> None:
         assert interval == "0", f"APT::Periodic::Unattended-Upgrade is {interval or 'not set'} in /etc/apt/apt.conf.d"
 
 
+@awaited
 def test_the_clock_is_synchronised(host: Host, node: LiveNode) -> None:
     """A container is compared with this machine. So is a server whose own time service reports nothing."""
     is_container = host.run("test -s /run/systemd/container || systemd-detect-virt --container --quiet").rc == 0

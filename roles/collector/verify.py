@@ -10,6 +10,7 @@ from primetime.topology import load, series
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
 from primetime.verify.prometheus_text import samples
+from primetime.verify.readiness import awaited
 from roles.collector.settings import Collector
 
 GROUP = "collector"
@@ -35,6 +36,7 @@ def test_is_live(node: LiveNode) -> None:
     assert _request(node, "GET", "/live") == (200, "live\n")
 
 
+@awaited
 def test_is_ready_for_traffic(node: LiveNode) -> None:
     assert _request(node, "GET", "/ready") == (200, "ready\n")
 
@@ -92,6 +94,7 @@ def test_the_configuration_is_valid(host: Host) -> None:
     assert host.run(command).rc == 0
 
 
+@awaited
 def test_has_the_declared_number_of_workers(host: Host, node: LiveNode) -> None:
     declared = node.settings(Collector).workers or int(host.check_output("nproc"))
     assert int(host.check_output("pgrep -c -P %s", _main_pid(host))) == declared
@@ -122,6 +125,7 @@ def test_the_spool_is_on_its_declared_volume(host: Host, node: LiveNode) -> None
     assert mounted == ("ext4" if node.data["spool_volume"] else "")
 
 
+@awaited
 def test_the_spool_has_a_ulid(host: Host, node: LiveNode) -> None:
     ulid = host.file(f"{node.settings(Collector).spool_path}/spool.ulid").content_string
     assert ULID.fullmatch(ulid.removesuffix("\n"))

@@ -2,6 +2,7 @@
 
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.collector.settings import Collector
 
 GROUP = "guard"
@@ -21,6 +22,7 @@ def test_can_read_the_spool(host: Host, node: LiveNode) -> None:
     assert _as_guard(host, "test", "-r", node.settings(Collector).spool_path) == 0
 
 
+@awaited
 def test_can_read_the_shipper_s_status(host: Host) -> None:
     assert _as_guard(host, "test", "-r", "/run/primetime-shipper/status.json") == 0
 

@@ -10,6 +10,7 @@ from primetime.core.waiting import wait_for
 from primetime.storage.hbase import admin
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase, HbaseMaster, HbaseRegionserver, HbaseThrift
 from roles.hdfs.settings import Hdfs
@@ -48,12 +49,14 @@ def gateway(node: LiveNode) -> tuple[str, int]:
 
 
 @master
+@awaited
 def test_one_master_is_active(node: LiveNode) -> None:
     active = cluster_metrics(node)["master_name"]["server_name"].split(",")[0]
     assert active in {peer.name for peer in node.peers("hbase_master")}
 
 
 @master
+@awaited
 def test_every_regionserver_is_live(node: LiveNode) -> None:
     live = {server["server_name"]["server_name"].split(",")[0] for server in cluster_metrics(node, "/live_servers")}
     assert live - node.in_maintenance == {peer.name for peer in node.serving_peers("hbase_regionserver")}
@@ -108,6 +111,7 @@ def test_is_registered_under_its_host_name(node: LiveNode) -> None:
 
 
 @thrift
+@awaited
 def test_lists_all_tables(node: LiveNode) -> None:
     found = admin.tables(node.address, node.settings(HbaseThrift).port)
     assert {"events", "deadletters", "ledger"} <= set(found)

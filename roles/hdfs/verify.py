@@ -7,6 +7,7 @@ import pytest
 
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.hdfs.settings import Hdfs, HdfsDatanode, HdfsJournalnode, HdfsNamenode
 from roles.java import promises as java
 
@@ -44,6 +45,7 @@ def webhdfs(where: tuple[str, int], node: LiveNode) -> int:
 
 
 @journalnode
+@awaited
 def test_has_all_edits(node: LiveNode) -> None:
     name = "Hadoop:service=JournalNode,name=Journal-*"
     state = java.bean((node.address, node.settings(HdfsJournalnode).http_port), name)
@@ -51,6 +53,7 @@ def test_has_all_edits(node: LiveNode) -> None:
 
 
 @zkfc
+@awaited
 def test_one_namenode_is_active(node: LiveNode) -> None:
     port = node.settings(HdfsNamenode).http_port
     beans = [
@@ -61,12 +64,14 @@ def test_one_namenode_is_active(node: LiveNode) -> None:
 
 
 @namenode
+@awaited
 def test_accepts_writes(node: LiveNode) -> None:
     state = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=FSNamesystemState")
     assert state["FSState"] == "Operational"
 
 
 @namenode
+@awaited
 def test_every_datanode_is_live(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
     live = {name.rsplit(":", 1)[0] for name in json.loads(info["LiveNodes"])}
@@ -74,6 +79,7 @@ def test_every_datanode_is_live(node: LiveNode) -> None:
 
 
 @namenode
+@awaited
 def test_no_blocks_are_missing(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
     files = [block.rpartition("\t")[2] for block in json.loads(info["CorruptFiles"])]  # the first 100 blocks
@@ -90,6 +96,7 @@ def test_has_the_declared_minimum_replication(node: LiveNode) -> None:
 
 
 @datanode
+@awaited
 def test_is_registered_with_every_namenode(node: LiveNode) -> None:
     info = java.bean(datanode_web(node), "Hadoop:service=DataNode,name=DataNodeInfo")
     states = [actor["ActorState"] for actor in json.loads(info["BPServiceActorInfo"])]

@@ -8,6 +8,7 @@ from primetime.core.waiting import wait_while
 from primetime.logs.query import STORE_FOLDER, in_log_store
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 
 GROUP = "logs_store"
 WITHIN_S = 30
@@ -31,5 +32,6 @@ def test_logs_are_private(host: Host) -> None:
 
 
 @pytest.mark.daemon("logs_sender")
+@awaited
 def test_has_saved_its_position(host: Host) -> None:
     assert host.file("/var/lib/primetime-logs-sender/cursor").exists

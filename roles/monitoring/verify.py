@@ -18,6 +18,7 @@ from primetime.topology import load
 from primetime.topology.schedule import broadcasts
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
 from roles.monitoring.settings import Monitoring, MonitoringCalendar
 
@@ -106,6 +107,7 @@ def test_probes_every_endpoint_open_to_it(node: LiveNode) -> None:
     assert not (wrong := _last_findings(node, unasked)), f"no probes of {', '.join(wrong)}"
 
 
+@awaited
 def test_alerting_rules_match_the_declaration(node: LiveNode) -> None:
     overrides = node.settings(Monitoring).alerts
     wanted = {(alert.name, alert.lasts_s) for alert in alerts.of(node.data["cluster"], overrides)}

@@ -13,6 +13,7 @@ from primetime.core.waiting import scale_by_load, wait_while
 from primetime.rolespec.endpoints import Endpoint
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from roles.nagios.settings import Nagios
 
 GROUP = "nagios"
@@ -59,10 +60,12 @@ def test_the_configuration_is_valid(host: Host) -> None:
     assert done.rc == 0, "; ".join(line for line in done.stdout.splitlines() if line.startswith("Error"))
 
 
+@awaited
 def test_lists_every_host(host: Host, node: LiveNode) -> None:
     assert set(_query(host, node, "hostlist")["hostlist"]) == {peer.name for peer in node.peers("base")}
 
 
+@awaited
 def test_service_checks_match_the_declaration(host: Host, node: LiveNode) -> None:
     wanted = {(check["node"], check["service"]) for check in node.data["checks"]}
     differing = sorted(f"{name} {service}" for name, service in wanted ^ set(_services(host, node)))

@@ -14,6 +14,7 @@ from primetime.storage.counts.client import Login, connect, routed
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.collect import Skipped
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
 from roles.redis.settings import Redis, RedisExporter, RedisSentinel
 
@@ -58,6 +59,24 @@ def _refused(client: Any, *words: str) -> bool:
 def test_answers_ping(node: LiveNode) -> None:
     with _as(node, "controller") as controller:
         assert controller.ping()
+
+
+@awaited
+def test_accepts_writes(node: LiveNode) -> None:
+    """Redis refuses them if its memory or disk is full, or replicas are missing. With XX, no key is created."""
+    with _as(node, "controller") as controller:
+        if controller.info("replication")["role"] == "master":
+            try:
+                controller.set("verify", "", xx=True)
+            except redis.ResponseError as error:
+                raise AssertionError(f"live counts stand still: {error}") from None
+
+
+@awaited
+def has_copied_the_primary(node: LiveNode) -> None:
+    """Only then can it take over. This is no check, because Redis repairs a lost link by itself."""
+    with _as(node, "controller") as controller:
+        assert controller.info("replication").get("master_link_status", "up") == "up", "its link is down"
 
 
 def test_evicts_no_keys(node: LiveNode) -> None:
@@ -129,6 +148,7 @@ def test_the_distribution_s_redis_service_is_disabled(host: Host, node: LiveNode
 
 
 @pytest.mark.daemon("redis_sentinel")
+@awaited
 def test_sees_every_redis_and_sentinel(node: LiveNode) -> None:
     login = Login("controller", lambda: str(node.secret("redis_controller").text))
     with closing(connect(login, host=node.address, port=node.settings(RedisSentinel).port)) as sentinel:
@@ -136,10 +156,12 @@ def test_sees_every_redis_and_sentinel(node: LiveNode) -> None:
     told = masters[REDIS_PRIMARY]
     assert told["flags"] == "master", f"it reports the primary {told['ip']} as {told['flags']}"
     seen = told["num-slaves"] + 1, told["num-other-sentinels"] + 1
-    assert seen == (len(node.peers("redis")), len(node.peers("redis_sentinel")))
+    declared = len(node.peers("redis")), len(node.peers("redis_sentinel"))
+    assert seen == declared, f"it sees {seen[0]} of {declared[0]} Redis hosts and {seen[1]} of {declared[1]} Sentinels"
 
 
 @pytest.mark.daemon("redis_exporter")
+@awaited
 def test_exports_redis_metrics(host: Host, node: LiveNode) -> None:
     """Read from the host itself, since the port is open to monitoring only."""
     url = f"http://{node.address}:{node.settings(RedisExporter).port}/metrics"

@@ -9,6 +9,7 @@ from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
 from primetime.verify.prometheus_text import samples
+from primetime.verify.readiness import awaited
 from roles.shipper.settings import Shipper, ShipperKinesis
 
 GROUP = "shipper"
@@ -51,6 +52,7 @@ def test_has_its_declared_cpu_priority(host: Host, node: LiveNode) -> None:
     assert host.check_output("ps -o ni= -p %s", _main_pid(host)).strip() == str(node.settings(Shipper).nice)
 
 
+@awaited
 def test_each_lane_has_a_process(host: Host, node: LiveNode) -> None:
     """One more process serves the metrics, and one publishes polls."""
     settings = node.settings(Shipper)
@@ -69,10 +71,12 @@ def test_the_status_file_is_up_to_date(host: Host) -> None:
         assert time.monotonic() < deadline, "the last update is more than 5 s old"
 
 
+@awaited
 def test_the_status_file_lists_every_sink(host: Host, node: LiveNode) -> None:
     assert _status(host)["sinks"].keys() == {*ALONE, *_flows(node)}
 
 
+@awaited
 def test_metrics_match_the_status_file(host: Host, node: LiveNode) -> None:
     told = samples(node.address, node.settings(Shipper).metrics_port)
     said = _status(host)

@@ -15,6 +15,7 @@ from primetime.inventory.warehouse_client import libpq_host
 from primetime.storage.warehouse.client import Login
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
 from roles.warehouse.settings import Warehouse, WarehouseAudience, WarehouseExporter
 
@@ -126,6 +127,7 @@ def test_old_shows_are_dropped_every_night(host: Host) -> None:
 
 
 @pytest.mark.daemon("warehouse_exporter")
+@awaited
 def test_exports_postgresql_metrics(host: Host, node: LiveNode) -> None:
     """Read from the host itself, since the port is open to monitoring only."""
     told = read(host, f"http://{node.address}:{node.settings(WarehouseExporter).port}/metrics")
@@ -134,6 +136,7 @@ def test_exports_postgresql_metrics(host: Host, node: LiveNode) -> None:
 
 
 @pytest.mark.daemon("warehouse_audience")
+@awaited
 def test_answers_requests_with_the_token(node: LiveNode) -> None:
     assert _request_status(node, str(node.secret("warehouse_audience_token").text)) == 200
 

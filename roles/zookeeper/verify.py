@@ -5,6 +5,7 @@ import pytest
 from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
+from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
 from roles.java import promises as java
 from roles.zookeeper.settings import Zookeeper, ZookeeperExporter
@@ -30,6 +31,7 @@ def test_answers_ruok(host: Host, node: LiveNode) -> None:
     assert send_command(host, node, "ruok").strip() == "imok"
 
 
+@awaited
 def test_is_leader_or_follower(host: Host, node: LiveNode) -> None:
     answer = send_command(host, node, "srvr")
     assert "Mode: leader" in answer or "Mode: follower" in answer, answer
@@ -59,6 +61,7 @@ def test_data_is_private(host: Host) -> None:
 
 
 @pytest.mark.daemon("zookeeper_exporter")
+@awaited
 def test_exports_zookeeper_metrics(host: Host, node: LiveNode) -> None:
     """Read from the host itself, since the port is open to monitoring only."""
     shown = read(host, f"http://{node.address}:{node.settings(ZookeeperExporter).port}/metrics")

@@ -33,7 +33,7 @@ from primetime.inventory.providers import driver_for
 from primetime.machines.local import hosts, lxc_box
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
-from primetime.verify import verify
+from primetime.verify import readiness, verify
 
 PROVIDER = "vagrant:lxc"
 SUFFIX = "-bake"
@@ -89,6 +89,7 @@ def _plain_machines(topology: Topology, progress: Progress) -> Iterator[None]:
         report = converge(topology, progress=progress)
         if report.failures:
             raise PrimetimeError(report.complaint())
+        readiness.wait_after(report, topology, progress)
         verified = verify(live(topology), topology.file, progress)
         if verified.failed:
             raise NotAsDeclared(

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from primetime.core.paths import REPO
 from primetime.rolespec.settings import settings_classes
 from primetime.verify.collect import Check, all_checks
+from primetime.verify.readiness import awaited_checks
 from primetime.verify.runner import SSH_CHECK
 from tests.checks.breaking import CONVERGED, table, way
 
@@ -45,3 +47,10 @@ def test_an_operation_of_each_daemon_can_be_undone(group: str) -> None:
 def test_a_table_only_has_existing_checks(group: str) -> None:
     promised = {promise.text for promise in ALL if promise.group == group} | {SSH_CHECK, CONVERGED.rstrip(": ")}
     assert set(table(group)) - promised == set(), f"{where(group)} names promises that nobody makes (any more)"
+
+
+def test_each_awaited_check_runs_in_a_group_and_needs_no_network():
+    checks = [check for group in settings_classes() for check in awaited_checks(group)]
+    marks = sum(file.read_text().count("@awaited") for file in REPO.glob("roles/*/verify.py"))
+    assert len({check.function for check in checks}) == marks > 0
+    assert [check.text for check in checks if "network" in check.arguments] == []

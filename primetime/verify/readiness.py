@@ -1,0 +1,76 @@
+"""Waits after a converge for states that services reach some time after their start, such as a quorum."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+
+from primetime.converge import ConvergeReport
+from primetime.core import notices
+from primetime.core.progress import Progress
+from primetime.core.waiting import attempts, load_factor
+from primetime.inventory import maintenance
+from primetime.inventory.live import live
+from primetime.rolespec.dependencies import role
+from primetime.topology import Topology
+from primetime.verify import collect, runner
+from primetime.verify.check_files import BUILT_IN, check_text, groups_of
+from primetime.verify.collect import Check
+from primetime.verify.live_node import LiveNode, live_node
+from primetime.verify.run import Finding
+from primetime.verify.ssh_backend import Unreachable
+
+WITHIN_S = 30.0  # on an idle machine. A Sentinel looks for replicas every 10 s, and Hadoop updates metrics as often
+LONGEST_S = 120.0  # the converge holds the lock meanwhile
+POLL_S = 0.5
+
+
+def awaited(function: Callable[..., None]) -> Callable[..., None]:
+    """Mark a function in a built-in verify.py that a converge repeats until it passes. It gets no `network`."""
+    function.__dict__["is_awaited"] = True
+    return function
+
+
+def wait_after(report: ConvergeReport, topology: Topology, progress: Progress, names: Collection[str] = ()) -> None:
+    """Wait for the hosts in `names`, or for all, if a built-in role has changed. At the timeout, send warnings.
+
+    After a failure, or while a host is down, the cluster cannot become ready, so nothing is awaited.
+    """
+    if report.failures or not any(operation.partition(" ")[0].lower() in BUILT_IN for _, operation in report.changes):
+        return
+    inventory = live(topology)
+    if inventory.down:
+        return
+    away = frozenset(maintenance.windows(topology))
+    chosen = set(names or (spec.name for spec in inventory.topology.nodes)) - away
+    if nodes := [live_node(inventory, spec, away) for spec in inventory.topology.nodes if spec.name in chosen]:
+        modules = collect.modules(group for node in nodes for group in node.groups)
+        for finding in runner.with_explained_assertions(modules, lambda: _wait(nodes, progress)):
+            notices.send(f"warning: not ready: {finding}: check it with {topology.command('verify')}")
+
+
+def awaited_checks(group: str) -> Iterator[Check]:
+    members = vars(importlib.import_module(f"roles.{role(group)}.verify")) if role(group) in BUILT_IN else {}
+    for name, function in members.items():
+        if getattr(function, "is_awaited", False):
+            marked = [daemon for mark in getattr(function, "pytestmark", ()) for daemon in mark.args]
+            if group in groups_of(role(group), marked, members.get("GROUP")):
+                yield Check(group, check_text(name), function, {})
+
+
+def _wait(nodes: list[LiveNode], progress: Progress) -> list[Finding]:
+    """Return the checks that have not passed in time."""
+    with ThreadPoolExecutor(runner.AT_ONCE) as pool, runner.connected(nodes, pool, {}) as hosts:
+        answering = [node for node in nodes if not isinstance(hosts[node.name], Unreachable)]
+        pending = [(node, check) for node in answering for group in node.groups for check in awaited_checks(group)]
+        shown = None
+        for _ in attempts(min(WITHIN_S * load_factor(), LONGEST_S), POLL_S):
+            results = pool.map(lambda pair: runner.run_check(pair[0], pair[1], hosts[pair[0].name], Future()), pending)
+            failed = {pair: run for pair, run in zip(pending, results, strict=True) if not (run.passed or run.skipped)}
+            if not (pending := list(failed)):
+                break
+            if shown != pending[0]:
+                node, check = shown = pending[0]
+                progress(f"waiting for {node.name}: {check.role}: {check.text}")
+    return [Finding(result.node, result.role, result.check, result.why) for result in failed.values()]
