@@ -80,7 +80,7 @@ def _arguments(job: Job, scratch: Path) -> list[str]:
         str(job.folder),
         *(word for name in plugins for word in ("-p", name)),
         *(f"--rootdir={project()}", f"--basetemp={scratch / 'tmp'}"),
-        *("-p", "cacheprovider", "-o", f"cache_dir={scratch / 'cache'}"),  # no earlier run may select tests
+        *("-o", f"cache_dir={scratch / 'cache'}"),  # no earlier run may select tests
         *("--continue-on-collection-errors", "--tb=short", "--no-showlocals", "--no-summary", "--color=no"),
         *("-W", "ignore::pytest.PytestAssertRewriteWarning"),  # these plugins are imported already
         *(("-c", os.devnull, f"--confcutdir={job.folder.parent}") if job.is_isolated else ()),

@@ -23,7 +23,7 @@ def cases():
         for group in filter(settings_classes().get, node.groups):
             for check in collect.checks_of(group, node.settings(settings_classes()[group])):
                 if check.given and (not check.once or node.peers(group)[0].name == node.name):
-                    yield pytest.param(host, node, check, id=f"primetime://{node.name}={check.text}")
+                    yield pytest.param(host, node, check, id=f"primetime://{node.name}={check.text};")
 
 @pytest.mark.parametrize("host, node, check", list(cases()))
 def test_common(host, node, check):
@@ -58,7 +58,7 @@ def plain_pytest(folder, topology, report, *words):
     code = subprocess.run(command, cwd=folder, env=os.environ | {"PRIMETIME_TOPOLOGY": str(topology)}).returncode
     results = []
     for _, name, outcome in cases_in(report):
-        host, text = (re.findall(r"primetime://([a-z]+-\d+)(?:=(.*)\])?", name) or [("", "")])[0]
+        host, text = (re.findall(r"primetime://([a-z]+-\d+)(?:=(.*);)?", name) or [("", "")])[0]
         results.append((host, text or check_text(name.partition("[")[0]), outcome))
     return code, results
 
