@@ -110,6 +110,7 @@ class GuardedCluster:
         patch.setattr(implementation, "frozen_groups", lambda _: self.frozen)
         for check in ("check_up", "check_down"):
             patch.setattr(implementation, check, lambda *_: None)
+        patch.setattr("primetime.core.confirmation._ask", None)  # a command leaves its console there
         patch.setattr(cluster_state, "_IMPLEMENTATIONS", {})
         patch.setattr(local_state, "state_folder", lambda _: folder)
         patch.setattr(ownership, "_note", lambda _: folder / "made-from.json")

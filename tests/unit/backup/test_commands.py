@@ -6,6 +6,8 @@ import copy
 import json
 import shutil
 from contextlib import nullcontext
+from dataclasses import replace
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -84,6 +86,16 @@ def test_keep_alone_keeps_by_number_only(cluster: Cluster) -> None:
     assert len(cluster.run("backup", "list")["backups"]) == 1
 
 
+def test_a_backup_reports_what_it_has_read_and_removed_and_passes_a_loss_only_on_request(cluster):
+    cluster.run("backup")
+    cluster.store.ship(SHOWS[1], "cleo")
+    assert itemgetter("read", "removed", "pieces")(cluster.run("backup", "--keep", "1")) == ([SHOWS[1]], 1, 2)
+    cluster.store.lose(cluster.store.events()[0])
+    with pytest.raises(NotAsDeclared, match=f"show delete {SHOWS[0]}"):
+        cluster.run("backup", "--full")
+    assert itemgetter("events", "removed")(cluster.run("backup", "--full", "--accept-loss", "--keep", "1")) == (4, 0)
+
+
 def test_check_exits_3_for_damage_and_a_retired_place_is_no_longer_known(cluster: Cluster) -> None:
     cluster.run("backup")
     next(Path(cluster.place, "pieces").iterdir()).unlink()
@@ -101,6 +113,22 @@ def test_erasures_survive_a_return_to_an_earlier_store(cluster: Cluster) -> None
     with erase_again.keeping_erasures(cluster.inventory, quiet):
         cluster.store = earlier
     assert (len(left), earlier.events()) == (1, left)
+
+
+def test_a_new_store_is_swept_only_when_the_shippers_have_had_time_to_read_the_list(cluster, monkeypatch):
+    monkeypatch.setattr(erase_again, "pause", lambda _: cluster.store.ship(SHOWS[0], "anna", "late"))
+    cluster.store.forget("anna")
+    erase_again.erase_again(replace(cluster.inventory, topology=load("demo")), erasures.Erasures(), quiet)
+    assert {json.loads(event)["user"] for event in cluster.store.events()} == {"ben", "late"}
+
+
+def test_a_writer_erases_a_deleted_show_at_its_end_and_says_so_if_it_cannot(cluster):
+    with erase_again.applying_new_erasures(cluster.inventory, cluster.store, quiet):
+        erasures.record(cluster.store, erasures.Erasures(shows={SHOWS[0]: 2**50}))
+    assert len(cluster.store.events()) == 2
+    writing = erase_again.applying_new_erasures(cluster.inventory, cluster.store, quiet)
+    with pytest.raises(NotAsDeclared, match="repeat each `forget`"), writing:
+        cluster.store.down = True
 
 
 def failures_of_an_erasure(cluster):

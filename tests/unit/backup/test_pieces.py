@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import socket
 import time
 from base64 import b64decode, urlsafe_b64encode
 from collections.abc import Callable
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from primetime.archive.places import Folder
-from primetime.backup import lock, pieces, snapshot
+from primetime.backup import erasure_log, lock, pieces, snapshot
 from primetime.backup.taking import Options, Shrunk
 from primetime.backup.vault import Damaged, Vault
 from primetime.core.console import Console
@@ -150,7 +152,8 @@ def test_without_a_readable_manifest_a_backup_needs_consent(store: Store, vault:
     flip(tmp_path / "backups" / TOPOLOGY / back_up(store, vault).backup.name)
     with pytest.raises(PrimetimeError, match="--accept-loss"):
         back_up(store, vault)
-    back_up(store, vault, options=Options(accept_loss=True))
+    back_up(store, vault, keep=1, options=Options(accept_loss=True))
+    assert len(snapshot.names(vault, TOPOLOGY)) == 2  # the damaged one may be repaired
     assert restored(vault).events() == store.events()
 
 
@@ -312,3 +315,38 @@ def test_a_backup_passes_if_it_may_not_delete_pieces_of_format_1(old_vault: Vaul
     monkeypatch.setattr(old_vault.place, "remove", remove_own)
     back_up(restored(old_vault), old_vault, keep=1)
     assert refused and len(list(old_vault.place.names(f"backups/{TOPOLOGY}/"))) == 1
+
+
+def test_a_lock_that_is_renewed_lasts_and_a_paused_one_is_given_up_before_it_is_stale(vault, monkeypatch):
+    now = [0]
+    monkeypatch.setattr(time, "time", lambda: now[0])
+    with lock.held(vault.place, TOPOLOGY) as held:
+        for _ in range(3):
+            now[0] += lock.STALE_S / 2
+            held.renew()
+        now[0] += lock.STALE_S
+        with pytest.raises(lock.Busy), lock.held(vault.place, TOPOLOGY):
+            pass
+        with pytest.raises(PrimetimeError, match="lost its lock"):
+            held.renew()
+
+
+@pytest.mark.parametrize("change", ["nothing", "forget", "lose an event", "lose the ledger"])
+def test_behind_damaged_pieces_only_an_erasure_explains_a_smaller_store(store, vault, tmp_path, change):
+    store.ship(SHOWS[0], "dora")
+    for piece in back_up(store, vault).backup.pieces():
+        flip(tmp_path / piece)
+    if change == "forget":
+        store.forget("dora")
+    elif change != "nothing":
+        store.tables["ledger" if "ledger" in change else "events"].popitem()
+    with pytest.raises(Shrunk, match="has fewer") if "lose" in change else nullcontext():
+        back_up(store, vault, options=Options(full=True))
+
+
+def test_a_damaged_manifest_does_not_hide_the_erasures_of_an_earlier_one(store, vault, tmp_path):
+    store.forget("dora")
+    back_up(store, vault)
+    flip(tmp_path / "backups" / TOPOLOGY / back_up(store, vault).backup.name)
+    shutil.rmtree(tmp_path / "erasures")
+    assert erasure_log.of_place(vault, TOPOLOGY).has_viewer("dora")

@@ -132,3 +132,12 @@ def test_a_row_is_merged_from_a_certain_age_on(tmp_path, age_ms, early_ms):
         spool_records.delete(store, [SPOOL])
     [(_, _, written_ms)] = scan_rows(store)
     assert ledger_merge.merge_if_due(store, written_ms + age_ms - early_ms, min_rows=1) == (not early_ms)
+
+
+def test_a_backup_notices_a_lost_row_that_follows_merged_ones(store, vault):
+    store.put("ledger", {(row := f"{SOURCE}-{4:010}".encode()): [(b"state", b"open", 1)]})
+    back_up(store, vault)
+    merge(store)
+    store.delete("ledger", row)
+    with pytest.raises(Shrunk):
+        back_up(store, vault)

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.certificates import scheduled
-from primetime.core.errors import NotAsDeclared
+from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.machines.ec2.demo.resources import Demo
 from primetime.machines.local import hosts
@@ -16,7 +16,7 @@ from primetime.project.aws_trial import cleanup
 from primetime.shows import retention
 from primetime.topology import NodeSpec, load, schedule
 from primetime.topology.shows import Show
-from primetime.workflows import changing
+from primetime.workflows import changing, delete_shows
 from tests.support.aws.answers import Answers
 
 BEGINS = datetime(2026, 11, 21, 20, tzinfo=UTC)
@@ -30,9 +30,13 @@ def test_all_guards_agree_on_the_first_and_last_second_of_a_show(monkeypatch, af
         monkeypatch.setattr(module, "datetime", SimpleNamespace(now=lambda _: now, fromisoformat=lambda start: start))
     monkeypatch.setattr(scheduled, "AutoScalingDriver", Answers(SimpleNamespace(list_auto_scale_groups=Answers([]))))
     assert len(changing.shows_within(topology, timedelta())) == is_on_air
+    assert changing.shows_within(topology, timedelta(days=8))[-1].name == "quiz-20261128"
     assert len(schedule.on_air(schedule.broadcasts([QUIZ], BEGINS, BEGINS + timedelta(1)), now)) == is_on_air
     assert bool(scheduled._obstacle(SimpleNamespace(shows=[asdict(QUIZ)], region="", topology=""))) == is_on_air
     assert retention.may_receive(topology, "quiz-20261121", now) == (after_s < 3600)
+    monkeypatch.setattr(delete_shows, "datetime", changing.datetime)
+    with pytest.raises(UsageError, match="is not over until") if after_s < 3600 else nullcontext():
+        delete_shows.require_old(topology, "quiz-20261121")
 
 
 @pytest.mark.parametrize("hours", [-1, 1])

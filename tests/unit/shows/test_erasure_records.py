@@ -32,6 +32,7 @@ def topology(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Topology:
 
 def test_each_place_gets_the_record_or_is_named(topology: Topology, tmp_path: Path) -> None:
     store = Store()
+    assert erasure_records.known_places(topology, None) == {}  # while HBase is down
     for name in ("backups", "unmounted"):
         erasures.add_place(store, str(tmp_path / name), "")
     assert not forgotten.read(store).hashes

@@ -28,9 +28,9 @@ def stored(**events: int) -> ReadHbase:
     return hbase
 
 
-def names(hbase: ReadHbase, keep: int, *declared: str) -> list[str]:
+def names(hbase: ReadHbase, keep: int, *declared: str, now: datetime = NOW) -> list[str]:
     topology = Topology("t", "nspawn", "bookworm", ("quiz", *declared), (), timed=(WEEKLY,), keep_shows=keep)
-    return [past.show for past in old(hbase, topology, NOW)]
+    return [past.show for past in old(hbase, topology, now)]
 
 
 def test_broadcasts_are_old_by_their_date_and_neither_a_coming_one_nor_the_bare_name_displaces_one() -> None:
@@ -38,6 +38,7 @@ def test_broadcasts_are_old_by_their_date_and_neither_a_coming_one_nor_the_bare_
     hbase = stored(**dict.fromkeys(in_order_of_last_event, 5000))
     assert names(hbase, 2) == ["quiz-20261128"]
     assert names(hbase, 1) == ["quiz-20261205", "quiz-20261128"]
+    assert [len(names(hbase, 2, now=NOW.replace(hour=20, minute=minute))) for minute in (34, 35)] == [0, 1]
 
 
 def test_the_latest_shows_are_kept() -> None:

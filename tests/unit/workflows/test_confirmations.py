@@ -8,7 +8,7 @@ import pytest
 
 from primetime.archive import shows
 from primetime.archive.places import open_destination
-from primetime.core.errors import UsageError
+from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.machines.ec2 import orphaned_spools
 from primetime.machines.ec2 import provider as ec2
 from primetime.machines.local import ownership
@@ -85,3 +85,7 @@ def test_the_dry_run_of_an_archive_names_the_files_that_would_lose_events(tmp_pa
     shows.write(events, "quiz", place, len)
     assert shows.write(events[:1], "quiz", place, len, accept_loss=True, preview=losing.append).removed == 1
     assert losing == ["show=quiz/hour=1970-01-01T01/part-0.jsonl.gz"] and (tmp_path / losing[0]).exists()
+    with pytest.raises(NotAsDeclared, match="--accept-loss"):  # like the real run
+        shows.write(events[:1], "quiz", place, len, preview=losing.append)
+    shows.write(events[:1], "quiz", place, len, accept_loss=True)
+    assert not (tmp_path / losing[0]).exists()

@@ -1,7 +1,7 @@
 """The cluster's record decides, whatever has happened to the topology file."""
 
 import json
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -11,18 +11,21 @@ from primetime import cli
 from primetime.backup.pruning import Retention
 from primetime.core import notices, paths
 from primetime.core.console import Console
-from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.refusals import DataProtected, OtherCluster, ShowOnAir
-from primetime.inventory import cluster_record, guard_record
+from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, UsageError
+from primetime.core.refusals import CheckoutBehind, DataProtected, OtherCluster, ShowOnAir
+from primetime.inventory import cluster_record, guard_record, history
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
-from primetime.machines.local import expiry
+from primetime.machines.local import expiry, ownership
+from primetime.machines.provider import Deleted
 from primetime.shows import retention
+from primetime.topology import optional_groups, series
 from primetime.topology.handover import EXPECTED_CLUSTER
 from primetime.workflows import backup, delete_shows, demo_expiry
-from primetime.workflows.changing import changing
+from primetime.workflows.changing import changing, require_allowed
 from primetime.workflows.cluster_lookup import find_by_identity, find_by_name
 from primetime.workflows.control.cluster_control import ClusterControl
+from tests.support.aws.answers import Answers
 from tests.support.guarded_cluster import ADMITTED, NAME, Admitted, GuardedCluster, admit
 
 
@@ -226,3 +229,95 @@ def test_backups_expire_by_the_longer_retention(cluster):
     cluster.apply()
     assert backup._retention(plain, f"{place}/", None, None) == Retention(90, 400)
     assert backup._retention(plain, place, 2, None) == Retention(2, 0)
+
+
+@pytest.mark.parametrize(("recorded", "kept"), [(0, 0), (2, 5), (9, 9)])
+def test_a_file_only_tightens_the_record_until_it_is_applied(cluster, recorded, kept):
+    record = guard_record.GuardRecord.declared_by(replace(cluster.topology, keep_shows=recorded))
+    tightened = record.tightened_by(replace(cluster.topology, keep_shows=5, operators={}))
+    assert (tightened.keep_shows, tightened.has_operators) == (kept, True)
+
+
+@pytest.mark.parametrize("remaining", ["on_air", "protect_shows"])
+def test_a_recorded_show_refuses_a_change_but_not_its_dry_run(cluster, remaining):
+    cluster.declare(on_air=True, protect_shows=True, protect_data=True)
+    cluster.apply()
+    edited = replace(cluster.topology, **({"protect_shows": False} if remaining == "on_air" else {"timed": ()}))
+    with pytest.raises(ShowOnAir), changing(edited, "converge"):
+        pass
+    notices.listen((warnings := []).append)
+    with changing(edited, "converge --purge", dry=True):
+        assert ["without --dry-run, this is refused" in text for text in warnings] == [True]
+    with pytest.raises(DataProtected):
+        require_allowed(edited, "down")
+
+
+@pytest.mark.parametrize("dry", [False, True])
+def test_a_dry_run_leaves_no_commit_group_history_or_announcement(cluster, monkeypatch, dry):
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_S", 600)
+    monkeypatch.setattr("primetime.core.git_checkout.head", lambda _: "a" * 40)
+    monkeypatch.setattr("primetime.machines.notifications.announce", announce := Answers(None))
+    monkeypatch.setattr(cluster, "lock", lambda _: nullcontext(renew))
+    topology, renew = replace(cluster.topology, with_groups=("extra",)), Answers(None)
+    with suppress(NotAsDeclared), changing(topology, "converge", dry=dry) as change:
+        change.record_commit()
+        change.renew()
+        raise NotAsDeclared("a host is down")
+    traces = cluster_record.read(topology, "applied"), optional_groups.chosen(NAME), history.read(topology)
+    assert {*map(bool, (*traces, announce.calls))} == {not dry} and renew.calls
+
+
+def test_neither_a_file_with_conflicts_nor_an_old_one_without_the_operators_is_applied(cluster):
+    cluster.apply()
+    conflicting = replace(cluster.topology, conflicts=(Problem("the same bucket", ""),))
+    with changing(conflicting, "down"), pytest.raises(UsageError, match="same bucket"), changing(conflicting, "up"):
+        pass
+    cluster.apply_another_commit()
+    with pytest.raises(CheckoutBehind), changing(replace(cluster.topology, operators={}), "converge"):
+        pass
+
+
+def test_only_the_end_of_the_protection_is_a_warning_and_a_read_has_none(cluster, monkeypatch):
+    for protect_data, is_warned in ((False, False), (True, False), (True, False), (False, True)):
+        notices.listen((warnings := []).append)
+        cluster.declare(protect_data=protect_data)
+        cluster.apply()
+        assert len(warnings) == is_warned
+    monkeypatch.setattr(guard_record, "write", admit)
+    cluster.apply()  # writes nothing
+    cluster.apply_another_commit()
+    monkeypatch.setenv("PRIMETIME_PROJECT", "")
+    with changing(cluster.topology, "verify"):
+        assert len(warnings) == 1
+
+
+@as_processes
+def test_a_local_cluster_is_owned_by_its_users_file_and_found_without_it(cluster, monkeypatch):
+    (folder := paths.process_folder(NAME)).mkdir(parents=True)
+    monkeypatch.setattr(ownership, "_note", lambda _: folder / "made-from.json")
+    monkeypatch.setattr(ownership, "STATE", folder / "no hosts")
+    for file in (cluster.file, folder / "generated.yml"):
+        with ownership.claimed(replace(cluster.topology, file=str(file)), "up", False):
+            pass
+    assert ownership.local_clusters() == {NAME: str(cluster.file)}
+    monkeypatch.setattr("primetime.drivers.nspawn.leftovers.networks", lambda: ["hosts"])
+    assert find_by_name("hosts").provider == "nspawn"
+    with pytest.raises(UsageError):
+        find_by_name("misspelt")
+
+
+@pytest.mark.parametrize(("left", "code"), [((), 0), (("a process",), demo_expiry.GIVE_UP)])
+def test_a_timer_fails_if_something_is_left(cluster, monkeypatch, left, code):
+    monkeypatch.setattr(demo_expiry.cluster, "delete_identified", Answers(Deleted(left=left)))
+    assert demo_expiry.expire(ClusterIdentity.of(cluster.topology)) == code
+
+
+def test_a_confirmed_deletion_asks_nothing_more_and_a_rehearsal_may_be_accepted(cluster, monkeypatch):
+    monkeypatch.setattr("primetime.core.confirmation._ask", pytest.fail)
+    monkeypatch.setattr(delete_shows.show_names, "is_accepted", is_accepted := Answers(True))
+    monkeypatch.setattr(retention, "old", Answers([retention.Past("film", 5, 0)], [], []))
+    applied = cluster.topology
+    delete_shows._confirm_if_accepted(cluster, applied, ["film", series.rehearsal_show(applied)])
+    assert is_accepted.calls == [(cluster, "film", {})]
+    for protect_data in (False, True):  # the second time, no show is old
+        assert delete_shows._old_by_both(None, replace(applied, keep_shows=1, protect_data=protect_data), applied) == []

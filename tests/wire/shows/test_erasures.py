@@ -15,16 +15,18 @@ from primetime.archive import shows as archived
 from primetime.archive.places import Folder
 from primetime.cli import _parser
 from primetime.core.console import Console
-from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.paths import home
 from primetime.core.refusals import DataProtected
 from primetime.inventory import guard_record
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.ledger import dead_letters, reconcile
 from primetime.ledger.warehouse import rebuild
-from primetime.shows import forget_viewer
+from primetime.shows import forget_counts, forget_viewer
 from primetime.shows.audience import friends
+from primetime.storage.polls import in_redis
 from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import erasures, forgotten
+from primetime.storage.tables import digests, erasures, forgotten
 from primetime.storage.tables.dead_letters import DeadLetter
 from tests.support.backups import SOURCE, STORE_TOPOLOGY, Store
 from tests.support.servers.postgres_server import PostgresServer
@@ -42,9 +44,9 @@ class Cluster:
 
     def __init__(self, folder, patch, capsys, redis, postgres):
         self.folder, self.patch, self._capsys, self.server = folder, patch, capsys, postgres
-        self.hbase, self.redis, self.job_exit = Store(), redis.client(), 0
+        self.hbase, self.redis, self.job_end = Store(), redis.client(), ""
         patch.chdir(folder)
-        patch.setenv("PRIMETIME_HOME", str(folder / "home"))
+        patch.setenv("PRIMETIME_HOME", str(folder / "new" / "home"))
         (folder / "t.yml").write_text(
             f"{STORE_TOPOLOGY}  data: {{roles: [redis, warehouse], count: 1, memory_mb: 2048}}\n"
         )
@@ -58,7 +60,7 @@ class Cluster:
             "job": lambda _, *words: [
                 "sh",
                 "-c",
-                f'echo "$@" $(cat) >>jobs; echo 7; exit {self.job_exit}',
+                f'echo "$@" $([ $1 != forget ] || cat) >>jobs; echo 7; {self.job_end}',
                 "-",
                 *words,
             ],
@@ -239,3 +241,71 @@ def test_protect_data_keeps_a_recorded_show_but_not_a_viewer(cluster):
     with pytest.raises(DataProtected, match="last applied topology"):
         cluster.run(DELETE)
     assert cluster.run(FORGET)["exit"] == 0 and cluster.stored() == REMAINS[FORGET]
+
+
+def test_an_import_may_halve_the_friends_and_go_lower_only_on_request(cluster):
+    pairs = [("ben", name) for name in "abcdef"]
+    with cluster.server.connect("controller") as postgres:
+        assert [friends.store(postgres, pairs[:number]) for number in (6, 3)] == [6, 3]
+        with pytest.raises(UsageError, match="would replace 3"):
+            friends.store(postgres, pairs[:1])
+        assert (len(cluster.sql("TABLE friends")), friends.store(postgres, pairs[:1], allow_fewer=True)) == (3, 1)
+
+
+def test_forget_reaches_ballots_and_odd_rows_and_fails_for_what_is_left(cluster):
+    cluster.redis.hset(f"vote:{SHOW}:final", "anna", "1:A:a")
+    with cluster.server.connect("controller") as postgres:
+        rebuild.rebuild(postgres, SHOW, [vote(9, "anna", "a", 1).replace(b'"a"', rb'"\u0000"')], len)
+    assert len(cluster.sql("TABLE odd")) == 1
+    with cluster.patch.context() as patch:
+        patch.setattr(forget_counts, "_send", lambda *_: None)
+        patch.setattr(forget_viewer, "from_warehouse", lambda *_: 0)
+        left = [failure.partition(":")[0] for failure in cluster.run(FORGET)["failures"]]
+    assert left == ["ballots in Redis are left (1)", "rows in the warehouse are left (3)"]
+    assert digests.written_off(cluster.hbase, OLD) and not digests.swept(cluster.hbase)
+    assert cluster.run(FORGET)["exit"] == 0 and digests.swept(cluster.hbase)
+
+
+def test_a_warehouse_host_of_0_3_0_gets_one_name_at_a_time_and_a_failure_there_is_reported(cluster):
+    cluster.job_end = '[ "$2" != --list ] || exit 2'
+    assert cluster.run("forget anna ben --yes")["warehouse_files"] == 14
+    cluster.job_end = "echo disk full >&2; exit 1"
+    for erasure in ("forget cleo --yes", DELETE):
+        cluster.hbase.ship(OLD, "dora")
+        with pytest.raises(PrimetimeError, match="on the warehouse host: disk full"):
+            cluster.run(erasure)
+
+
+def test_old_shows_are_listed_with_all_their_data_and_deleted_only_with_yes(cluster):
+    for show in (OLD, SHOW):
+        cluster.hbase.put("ledger", {show.encode(): [(f"read:{show}".encode(), b"2", int(show[-8:]))]})
+    cluster.redis.set(f"total:{OLD}", 2)
+    in_redis.add(cluster.redis, {f"{OLD}::token-a": "{}"})
+    (report := home() / "reports" / f"{OLD}.html").parent.mkdir(parents=True)
+    report.touch()
+    for words, refusal in (("--old", "how many shows to keep"), (SHOW, "is declared in")):
+        with pytest.raises(UsageError, match=refusal):
+            cluster.run(f"show delete {words} --yes")
+    (file := cluster.folder / "t.yml").write_text(f"{file.read_text()}keep_shows: 1")
+    for options in ("", "--yes --dry-run", "--yes"):
+        [data] = cluster.run(f"show delete --old {options}")["shows"]
+        assert [data[key] for key in ("show", "events", "redis_keys", "poll_records", "reports")] == [OLD, 2, 1, 1, 1]
+    assert (cluster.stored(), report.exists()) == (REMAINS[DELETE], False)
+    assert (cluster.folder / "jobs").read_text() == f"settle --remove {OLD}\n"
+
+
+def test_an_archive_loses_events_only_by_an_erasure_or_on_request_and_notices_an_emptied_folder(cluster):
+    def archive(options=""):
+        cluster.run(f"archive {OLD} --to archive {options}")
+        return len(list(archived.read(OLD, Folder(cluster.folder / "archive"))))
+
+    cluster.patch.setattr("primetime.core.notices.send", (warnings := []).append)
+    [event] = cluster.hbase.ship(OLD, "cleo")
+    forgotten.add(cluster.hbase, "t", "anna")  # `forget` has not deleted her yet
+    assert archive() == 2
+    cluster.hbase.lose(event)
+    with pytest.raises(NotAsDeclared, match="--accept-loss"):
+        archive()
+    assert [archive("--accept-loss --dry-run"), archive("--accept-loss"), warnings] == [2, 1, []]
+    (cluster.folder / "archive").rename("unmounted")
+    assert archive() == 1 and "is empty now" in warnings[0]

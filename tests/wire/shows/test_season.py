@@ -260,6 +260,7 @@ def test_a_file_has_one_name_a_line_and_a_table_is_refused(tmp_path, encoding):
 
 
 def test_rows_that_survive_their_deletion_fail_show_delete(cluster, monkeypatch):
+    monkeypatch.setattr(delete_shows.show_names, "is_accepted", lambda _, show: show != SHOW)
     monkeypatch.setattr(delete_shows, "live", lambda _: None)
     monkeypatch.setattr(delete_shows, "using", lambda *_: cluster)
     monkeypatch.setattr(delete_shows.erasure_records, "create_table", quiet)
@@ -291,6 +292,8 @@ def test_a_past_show_keeps_only_its_tallies_also_in_a_full_redis(cluster):
     cluster.redis.hset(f"tally:{SHOW}:final", "b", 9)
     assert len(cluster.differences(apply=True)) == 1
     assert (cluster.tally(), cluster.redis.keys("vote:*")) == ({"a": 2, "b": 1}, [])
+    cluster.forget("anna")  # her late vote has never counted
+    assert cluster.tally() == {"a": 1, "b": 1}
 
 
 def test_a_show_that_is_recent_or_busy_or_listed_keeps_its_ballots(cluster):
@@ -310,3 +313,16 @@ def test_the_positions_of_a_season_are_read_whole_from_a_full_redis(cluster):
     cluster.redis.mset({f"position:{source}": position for source, position in positions.items()})
     cluster.redis.config_set("maxmemory", 1)
     assert redis_progress.read(cluster.controller).positions == positions
+
+
+def test_a_recount_that_has_lost_its_fence_changes_nothing_and_the_next_one_excludes_others(cluster):
+    cluster.accept(anna="a")
+    cluster.ship()
+    cluster.redis.hset(f"tally:{SHOW}:final", "a", 9)
+    cluster.hbase.before_scan = lambda table: table == "events" and cluster.redis.set("fence", "of the next one")
+    for reason in ("the fence expired", "another command is reconciling"):
+        with pytest.raises(PrimetimeError, match=reason):
+            cluster.differences(apply=True)
+    with pytest.raises(PrimetimeError, match="another command is reconciling"):
+        cluster.forget("anna")
+    assert (cluster.tally(), len(cluster.hbase.events())) == ({"a": 9}, 1)

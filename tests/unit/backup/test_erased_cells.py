@@ -1,0 +1,61 @@
+"""An erasure covers the same data in a backup and in the store, to the millisecond."""
+
+import json
+
+import pytest
+
+from primetime.backup.erased_cells import without
+from primetime.core.errors import UsageError
+from primetime.shows import erase_again
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables import erasures, forgotten
+from primetime.storage.tables.dead_letters import DeadLetter
+from primetime.storage.tables.erasures import Erasures
+from primetime.workflows import forget
+from tests.support.backups import SOURCE, Store
+from tests.support.shipping import RECEIVED_MS, SHOW, event
+
+
+@pytest.mark.parametrize("is_declared", [False, True])
+@pytest.mark.parametrize(("show", "early_ms", "stays"), [(SHOW, 0, False), (SHOW, 1, True), (SHOW[:-1], 0, True)])
+def test_a_deletion_covers_its_own_show_until_its_time(show, early_ms, stays, is_declared):
+    store, erased = Store(), Erasures(shows={show: RECEIVED_MS - early_ms})
+    store.store(event(1))
+    store.put("polls", {f"poll:{SHOW}:final".encode(): [(b"note", b"{}", RECEIVED_MS)]})
+    for index, text in enumerate((event(2), b'{"show": "%b", "id' % SHOW.encode())):
+        letter = DeadLetter(SegmentId(SOURCE, 1), 0, index, RECEIVED_MS, text, "id")
+        store.put("deadletters", {letter.row(): letter.cells()})
+    before = {table: list(store.scan(table, b"", b"")) for table in store.tables}
+    if is_declared:  # a deleted row would hide events that are still on their way
+        store.delete_rows = lambda table, rows: table == "events" or Store.delete_rows(store, table, rows)
+    erase_again.from_hbase(store, erased, [SHOW] * is_declared)
+    for table, cells in before.items():
+        assert list(without(erased, table, SHOW, cells)) == list(store.scan(table, b"", b"version")) == cells * stays
+    assert any(without(erased, "rundown", "", [(SHOW.encode(), b"", b"", RECEIVED_MS)])) == stays
+
+
+def test_a_viewer_is_found_by_a_number_and_on_both_sides_of_a_friendship():
+    store = Store()
+    forgotten.add(store, "t", "17")
+    erased = Erasures(forgotten.add(store, "renamed", "null"))
+    events = [json.dumps({"user": user}).encode() for user in (17, "null", None, 170)]
+    assert (erased.viewers.salt, erased.viewers.without(events)) == (b"t", events[2:])
+    pairs = [(*pair.split(), b"", 0) for pair in (b"17 ben", b"ben 17", b"ben cleo")]
+    assert list(without(erased, "friends", "", pairs)) == pairs[2:]
+    assert list(without(erased, "ledger", "", cells := [(b"\xff", b"", b"", 0)])) == cells
+
+
+def test_a_set_of_backups_is_recorded_after_one_from_a_later_clock():
+    store = Store()
+    erasures.add_place(store, "/nas", "")
+    store.put("forgotten", {erasures.SETS + b"/nas": [(b"names", b"a", 2**50)]})
+    erasures.add_place(store, "/nas", "", "b")
+    assert erasures.backup_sets(store, "/nas") == {"a", "b"}
+
+
+@pytest.mark.parametrize("names", [[], [""], ["a\0"], ["\udc80"], ["a", "b", "c"]])
+def test_forget_refuses_impossible_names_and_too_many(monkeypatch, names):
+    monkeypatch.setattr(forget, "MAX_VIEWERS", 2)
+    assert forget.require_names("abb") == {"a", "b"}
+    with pytest.raises(UsageError):
+        forget.require_names(names)
