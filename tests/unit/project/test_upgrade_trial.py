@@ -118,6 +118,12 @@ def test_a_copy_reaches_no_people_streams_or_backups(project: Project) -> None:
     assert "left out: backup, flows, notify, the role guard" in found.notes
 
 
+def test_a_copy_is_hardened_like_its_original(project: Project) -> None:
+    project.write(FILE, PRODUCTION + "hardened: true\nsettings: {collector_certificate: given, collector_plain: off}\n")
+    trial = prepared(project)
+    assert (topology(trial.before).hardened, topology(trial.after).hardened) == (False, True)
+
+
 def test_only_a_change_of_a_size_resizes_a_copy(project: Project) -> None:
     project.edit(FILE, "memory_mb: 16384", "memory_mb: 8192")
     project.edit(FILE, "[monitoring, redis/sentinel]", "[monitoring, nagios, redis/sentinel]")
