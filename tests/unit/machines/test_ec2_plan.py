@@ -59,7 +59,10 @@ def test_only_missing_resources_are_created(key: Key) -> None:
         (("disk_gb: 20", "disk_gb: 40"), {("change", "disk", "cache-1"), ("change", "disk", "cache-2")}),
     ],
 )
-def test_an_edit_changes_only_the_resources_that_it_affects(edit: tuple[str, str], changed: set[Any]) -> None:
+def test_an_edit_changes_only_the_resources_that_it_affects(
+    edit: tuple[str, str], changed: set[Any], monkeypatch
+) -> None:
+    monkeypatch.setattr("primetime.machines.ec2.config_bundle.version", lambda _: "1")  # every edit changes the bundle
     made = {step for step in steps(world(), *edit) if step[1] != "action"}
     assert made == changed
 
