@@ -90,8 +90,9 @@ def test_metrics_report_the_spool(node: LiveNode) -> None:
 
 
 def test_the_configuration_is_valid(host: Host) -> None:
-    command = "runuser -u collector -- nginx -t -e stderr -c /etc/primetime/collector/nginx.conf"
-    assert host.run(command).rc == 0
+    """With a login's limit of open files, nginx would log a false warning."""
+    command = "ulimit -n $(ulimit -Hn); nginx -t -e stderr -c /etc/primetime/collector/nginx.conf"
+    assert host.run("runuser -u collector -- sh -c %s", command).rc == 0
 
 
 @awaited
