@@ -21,6 +21,7 @@ from primetime.workflows.control.snapshot import Snapshot
 RECOVERY_S = 120.0
 POLL_S = 0.1
 START_TIMEOUT_S = 15.0  # until a burst sends its first update, on a busy machine
+BURST_UPDATES = 100  # so many new updates come from a burst, not from the room's phones
 
 ReportProgress = Callable[[str], None]
 
@@ -212,6 +213,10 @@ class ActionContext:
     def wait_for_burst(self) -> None:
         """Wait until a burst that has just started sends updates, since an earlier fault would make it fail."""
         self.print_step("waiting for the burst")
-        until = deadline(START_TIMEOUT_S)
-        while self._director.sends() and not self.snapshot().counter.rate and time.monotonic() < until:
+        until, first = deadline(START_TIMEOUT_S), None
+        while self._director.sends() and time.monotonic() < until:
+            now = self.snapshot().counter.total  # the rate may still be that of the last burst
+            first = now if first is None else first
+            if now >= first + BURST_UPDATES:
+                return
             self.sleep(POLL_S)

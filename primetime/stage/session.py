@@ -124,6 +124,7 @@ def _serve(
     signed = partial(phones.headers, inventory.topology, billing.show)
     collectors = inventory.every_endpoint("collector", "http")
     room = room_of(inventory, billing.show)
+    room.current()  # starts to read, or the first browser would take an old result for news
 
     def follow(present: Inventory) -> None:
         for reader in (read.counts, read.spools, read.hosts):

@@ -17,6 +17,8 @@ from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.topology.handover import EXPECTED_CLUSTER
 
+_ERROR = '{"error":'  # instead of a result, also with exit code 3
+
 
 class OwnCommands:
     """Running commands. They end with this process. With a `cluster`, they refuse to work on any other."""
@@ -68,7 +70,7 @@ class OwnCommands:
             raise
         finally:
             self._children.discard(child)
-        if child.returncode not in codes or not out or not out[-1].startswith("{"):
+        if child.returncode not in codes or not out or not out[-1].startswith("{") or out[-1].startswith(_ERROR):
             raise PrimetimeError(errors[-1] if errors else f"{words[0]} failed with exit code {child.returncode}")
         return dict(json.loads(out[-1]))
 

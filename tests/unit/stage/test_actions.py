@@ -349,7 +349,13 @@ def test_a_fault_that_is_pressed_right_after_a_burst_waits_until_phones_send(
     assert isinstance(director.cluster, FakeCluster)
     director.cluster.hold.set()
     director.begin("burst")
+
+    def room_votes():
+        told.total += 1
+        return director.snapshot().counter.rate
+
     with director.looking():
+        wait_for(room_votes)
         director.begin("kill")
         wait_for(lambda: state(director, "kill").line == "waiting for the burst", "it waits")
         assert did(director) == ["burst 100000"]

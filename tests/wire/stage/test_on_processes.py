@@ -61,11 +61,12 @@ def test_a_burst_moves_the_numbers_and_they_agree_with_the_ledger(demo: Cli, url
                 proof = snapshot["proof"]
                 if burst["state"] in ("done", "failed") and proof["stored"] >= before + GOAL and not proof["comparing"]:
                     break
+        wait_for(lambda: not ask(url, "/snapshot")["proof"]["waiting"], "the shipper's next status")
     assert (burst["state"], burst["id"]) == ("done", "burst"), burst["line"]
     assert 0 < most <= GOAL
     ledger = demo.json("ledger")
     assert proof["stored"] == ledger["totals"]["stored"] == before + GOAL
-    assert (proof["missing"], proof["waiting"], ledger["problems"]) == (0, 0, [])
+    assert (proof["missing"], ledger["problems"]) == (0, [])
     assert snapshot["poll"]["name"] == "q1"
     assert {node["state"] for node in snapshot["nodes"]} == {"up"}
 
