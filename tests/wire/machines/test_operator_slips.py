@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from primetime.core.paths import home
 from primetime.machines.local import expiry
 from tests.support import rotation
 from tests.support.servers.programs import program
@@ -94,6 +95,7 @@ class Walk:
 
     def forget_during_restore(self):
         viewer = self.backed_up_viewer()
+        self.lose_store()  # otherwise HBase's delete markers would hide what the restore writes
         with (
             self.watching("forget during restore", STORE, set()),
             self.project.start(STORE, "restore --from disk/backups --during-show") as restore,
@@ -117,9 +119,13 @@ class Walk:
             unmounted.rename(disk)
             if has_failed:
                 self.forget(viewer)
-            self.delete(STORE)
-            project.apply(STORE, Rules())
+            self.lose_store()
+            shutil.rmtree(home() / "erasures")  # as on another laptop
             project.run(STORE, "restore --from disk/backups")
+
+    def lose_store(self):
+        self.delete(STORE)
+        self.project.apply(STORE, Rules())
 
     def delete(self, name):
         self.project.file(name).write_text(text_of(name, Rules()))
