@@ -13,14 +13,14 @@ from primetime.storage.tables.dead_letters import DeadLetter
 from primetime.storage.tables.erasures import Erasures
 from primetime.workflows import forget
 from tests.support.backups import SOURCE, Store
-from tests.support.shipping import RECEIVED_MS, SHOW, event
+from tests.support.shipping import RECEIVED_MS, SHOW, event, vote
 
 
 @pytest.mark.parametrize("is_declared", [False, True])
 @pytest.mark.parametrize(("show", "early_ms", "stays"), [(SHOW, 0, False), (SHOW, 1, True), (SHOW[:-1], 0, True)])
 def test_a_deletion_covers_its_own_show_until_its_time(show, early_ms, stays, is_declared):
     store, erased = Store(), Erasures(shows={show: RECEIVED_MS - early_ms})
-    store.store(event(1))
+    store.store(vote(1, "anna", "a", 1))
     store.put("polls", {f"poll:{SHOW}:final".encode(): [(b"note", b"{}", RECEIVED_MS)]})
     for index, text in enumerate((event(2), b'{"show": "%b", "id' % SHOW.encode())):
         letter = DeadLetter(SegmentId(SOURCE, 1), 0, index, RECEIVED_MS, text, "id")

@@ -17,6 +17,7 @@ import pytest
 
 from primetime.archive.places import Folder
 from primetime.backup import erasure_log, lock, pieces, snapshot
+from primetime.backup.cells import by_row
 from primetime.backup.taking import Options, Shrunk
 from primetime.backup.vault import Damaged, Vault
 from primetime.core.console import Console
@@ -331,14 +332,16 @@ def test_a_lock_that_is_renewed_lasts_and_a_paused_one_is_given_up_before_it_is_
             held.renew()
 
 
-@pytest.mark.parametrize("change", ["nothing", "forget", "lose an event", "lose the ledger"])
+@pytest.mark.parametrize("change", ["resend", "forget", "lose an event", "lose the ledger"])
 def test_behind_damaged_pieces_only_an_erasure_explains_a_smaller_store(store, vault, tmp_path, change):
     store.ship(SHOWS[0], "dora")
     for piece in back_up(store, vault).backup.pieces():
         flip(tmp_path / piece)
     if change == "forget":
         store.forget("dora")
-    elif change != "nothing":
+    elif change == "resend":  # the same cells, with a later time
+        store.put("events", by_row((*cell[:3], cell[3] + 1) for cell in store.scan("events", b"", b"")))
+    else:
         store.tables["ledger" if "ledger" in change else "events"].popitem()
     with pytest.raises(Shrunk, match="has fewer") if "lose" in change else nullcontext():
         back_up(store, vault, options=Options(full=True))

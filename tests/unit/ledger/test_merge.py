@@ -141,3 +141,10 @@ def test_a_backup_notices_a_lost_row_that_follows_merged_ones(store, vault):
     store.delete("ledger", row)
     with pytest.raises(Shrunk):
         back_up(store, vault)
+
+
+@pytest.mark.parametrize(("until_ms", "lists"), [(99, 1), (100, 0)])
+def test_the_digests_of_a_deleted_show_go_but_not_those_of_its_successor(until_ms, lists):
+    digests.add_cells(store := Store(), "origin", "quiz", [(b"", b"12345678", b"", 100)])
+    digests.delete(store, "quiz", until_ms)
+    assert b"".join(listed for listed, _ in digests.read(store, "quiz", -1)) == b"12345678" * lists

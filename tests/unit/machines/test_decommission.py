@@ -70,7 +70,7 @@ class Rack:
         monkeypatch.setattr(
             health,
             "await_health",
-            lambda peers, _: self.trouble * any(node.name == "name-1" for node in peers.topology.nodes),
+            lambda peers, _: self.trouble * len(peers.topology.in_group("hdfs_namenode")),
         )
         monkeypatch.setattr(health, "bean", lambda *_: {"State": "active", "NumLiveDataNodes": self.live_datanodes})
         monkeypatch.setattr(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))

@@ -45,6 +45,11 @@ def test_a_node_exists_until_it_shuts_down_and_down_waits_until_it_is_terminated
         Remover(aws, len, 10).all({node.key: node})
 
 
+def roll_of(aws, group):
+    template = ExistingResource("template", "collector", "lt-1", extra=SimpleNamespace(latest=2))
+    return roll.Roll(aws, EVENING, group, {template.key: template}, len)
+
+
 def group_with(state="InService", ec2_health="Healthy", target="healthy"):
     """An old member that serves, and a new one. `target` is its state on the second of two ports."""
     old = AutoScaleMember("i-old", "InService", "Healthy", "a", False, version="1")
@@ -76,8 +81,7 @@ def test_up_status_and_roll_count_only_a_member_that_serves(monkeypatch, pauses,
     with pytest.raises(PrimetimeError, match="has 1 of 2") if member else nullcontext():
         health.wait_until_healthy(aws, EVENING, len, 1, groups_only=True)
     assert bool(launch_failures.lacking(aws, EVENING)) == bool(member.keys() - {"target"})
-    template = ExistingResource("template", "collector", "lt-1", extra=SimpleNamespace(latest=2))
-    rolling = roll.Roll(aws, EVENING, group, {template.key: template}, len)
+    rolling = roll_of(aws, group)
     assert [part.good for part in rolling._parts(group.extra)] == [True, False]
     pauses.append(roll.SOAK_S)
     assert decide(rolling._parts(group.extra), 1, 2, 3).move is move
@@ -132,3 +136,20 @@ def test_only_scaling_below_the_desired_size_asks_the_guard_also_before_members_
     up_down.scale(services(scaling=scaling), EVENING, "collector", members, len, False, guard := Answers(None))
     assert len(guard.calls) == len(scaling.update_auto_scale_group.calls) == (members == 3)
     assert scaling.ex_set_desired.calls == [("g", members, {})]
+
+
+@pytest.mark.parametrize(
+    ("state", "move", "call"),
+    [("Pending:Wait", Move.AWAIT, ("i-new", {"shrink": True})), ("Terminating:Wait", Move.DRAIN, ("g", 1, {}))],
+)
+def test_a_roll_stops_after_its_deadline_and_takes_back_only_the_extra_member(monkeypatch, state, move, call):
+    (aws, group), shrink = group_with(state), Answers(None)
+    vars(aws.scaling).update(dict.fromkeys(("ex_suspend", "ex_resume", "ex_tag_auto_scale_group"), Answers(None)))
+    aws.scaling.ex_terminate_member = aws.scaling.ex_set_desired = shrink
+    monkeypatch.setattr(launch_failures, "explained", lambda *words: words[-1])
+    rolling, limit_s = roll_of(aws, group), roll.GOES_S if move is Move.DRAIN else health.healthy_s(EVENING)
+    rolling.record = roll.Record(1, "1")
+    rolling._require_in_time(Next(move, "i-new"), limit_s)
+    with pytest.raises(PrimetimeError, match="roll stopped: i-new"):
+        rolling._require_in_time(Next(move, "i-new"), limit_s + 1)
+    assert shrink.calls == [call]

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import re
+from contextlib import nullcontext
+from dataclasses import replace
 from datetime import UTC, datetime
+from types import SimpleNamespace
 
 import pytest
 
+from primetime.backup.drills import DRILL_METRIC
+from primetime.backup.scheduled import SUCCESS
 from primetime.core import paths
 from primetime.core.brand import Brand
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.from_outside import check_show
-from primetime.shows.ready.gauges import Gauges
+from primetime.shows.ready.gauges import REDIS_BYTES, STORE_RESERVE, Gauges
 from primetime.shows.ready.page import page
 from primetime.shows.ready.result import (
     FAILED,
@@ -26,6 +31,7 @@ from primetime.shows.ready.result import (
     skipped,
 )
 from primetime.topology import Topology, parse
+from primetime.topology.capacity_data import FIGURES
 
 NOW = datetime(2026, 11, 25, tzinfo=UTC)
 QUIZ = '{name: quiz, start: "2026-11-21 20:35", time_zone: Europe/Berlin, lasts: 90m, updates: 1e5, within: 5s'
@@ -151,3 +157,20 @@ def test_the_page_has_no_paths_and_no_checks_that_do_not_apply(monkeypatch: pyte
 
 def test_the_manual_describes_every_check() -> None:
     assert re.findall(r"^\| `([a-z]+)` \|", (REPO / "docs" / "run/show.md").read_text(), re.MULTILINE) == list(TITLES)
+
+
+@pytest.mark.parametrize("beyond", [0, 1])
+@pytest.mark.parametrize("check", ["spools", "store", "redis", "backup", "drill"])
+def test_a_gauge_passes_at_its_limit_and_fails_one_byte_or_second_beyond(check, beyond):
+    show = occasion(demo(WEEKLY))
+    show, limits = replace(show, declared=replace(show.declared, backup_every_s=60)), show.declared.thresholds
+    values = {
+        "primetime_collector_spool_budget_bytes": show.updates * FIGURES["spool_bytes"].value + 1,
+        "fs_namesystem_capacity_remaining": show.updates * FIGURES["stored_bytes"].value + STORE_RESERVE,
+        "redis_memory_max_bytes": show.updates * REDIS_BYTES,
+        SUCCESS: NOW.timestamp() - 60 - limits["BackupOld"] * 3600,
+        DRILL_METRIC: NOW.timestamp() - limits["RestoreUntested"] * 86_400,
+    }
+    latest = SimpleNamespace(now=lambda name: [({"node": "a", "mountpoint": ""}, values.get(name, beyond) - beyond)])
+    with pytest.raises(PrimetimeError, match=r"MiB free| old") if beyond else nullcontext():
+        getattr(Gauges(show, latest), check)()

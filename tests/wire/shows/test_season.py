@@ -326,3 +326,17 @@ def test_a_recount_that_has_lost_its_fence_changes_nothing_and_the_next_one_excl
     with pytest.raises(PrimetimeError, match="another command is reconciling"):
         cluster.forget("anna")
     assert (cluster.tally(), len(cluster.hbase.events())) == ({"a": 9}, 1)
+
+
+def test_an_uncounted_vote_of_the_millisecond_in_which_forget_began_is_not_subtracted(cluster):
+    cluster.accept(ben="a")
+    cluster.ship()
+    counts = LiveCounts(cluster.controller, cluster.collectors)
+    Writer(cluster.spool.directory, worker=9).write(vote(9, "anna", "a", 1), received_ms=counts._since_ms)
+    cluster.ship(cluster.storing)
+    stores, listed = (
+        erasure.Stores(cluster.hbase, cluster.controller, None),
+        forgotten.add(cluster.hbase, "demo", "anna"),
+    )
+    assert forget.erase(stores, counts, frozenset(["anna"]), listed, quiet)[0].events == {SHOW: 1}
+    assert cluster.redis.get(f"total:{SHOW}") == "1"

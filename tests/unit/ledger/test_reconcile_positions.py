@@ -1,0 +1,22 @@
+"""The last position of Redis from which a recount may begin, and the first from which it may not."""
+
+import pytest
+
+from primetime.ledger import reconcile
+from primetime.ledger.spool_survey import Surveyed
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.ledger import DONE, OPEN, Row
+
+
+@pytest.mark.parametrize(
+    ("state", "removed", "last", "beyond"),
+    [(OPEN, 0, "1:50", "1:51"), (OPEN, 0, "1:50", "2:0"), (DONE, 0, "2:0", "3:0"), (OPEN, 1, "1:51", "3:0")],
+)
+def test_hbase_must_have_all_that_redis_has_counted_and_the_spool_still_has(state, removed, last, beyond):
+    rows = {SegmentId("s", 1): Row(state, bytes=50)}
+    assert [reconcile._behind(rows, {"s": position}, {"s": removed}) for position in (last, beyond)] == [[], ["s"]]
+
+
+@pytest.mark.parametrize(("position", "corrected"), [("3:0", {}), ("3:1", {"s": "3:0"})])
+def test_only_a_position_beyond_the_start_of_the_next_segment_is_corrected(position, corrected):
+    assert reconcile._corrected_positions({"s": position}, [Surveyed("c-1", 0, {"s": 2})]) == corrected
