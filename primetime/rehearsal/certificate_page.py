@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from primetime.core import html
 from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.environment import Circumstances
+from primetime.rehearsal.environment import RunEnvironment
 
 WIDTH, HEIGHT = html.BURST.inner_width, html.BURST.inner_height
 LEFT, TOP = html.BURST.left, html.BURST.top
@@ -41,7 +41,7 @@ class Curve:
 def page(
     certificate: Certificate,
     per_tenth: Sequence[int],
-    circumstances: Circumstances | None,
+    circumstances: RunEnvironment | None,
     shipped: Sequence[tuple[float, int]] = (),
 ) -> str:
     """Render the page.

@@ -27,7 +27,7 @@ _PACKAGES = {"nginx": "collector", "redis-server": "redis"}  # Debian package â†
 
 
 @dataclass(frozen=True)
-class Circumstances:
+class RunEnvironment:
     """`machine` and `versions` are name â†’ value, in display order; `nodes` are (name, memory in MiB, roles)."""
 
     topology: str
@@ -40,7 +40,7 @@ class Circumstances:
         write_bytes(folder / "circumstances.json", json.dumps(asdict(self), indent=1).encode())
 
     @classmethod
-    def load(cls, folder: Path) -> Circumstances | None:
+    def load(cls, folder: Path) -> RunEnvironment | None:
         """Read the environment of a run, or None if it was not saved."""
         try:
             return cls(**json.loads((folder / "circumstances.json").read_text()))
@@ -48,11 +48,11 @@ class Circumstances:
             return None
 
 
-def current(inventory: Inventory) -> Circumstances:
+def current(inventory: Inventory) -> RunEnvironment:
     """The present environment."""
     topology = inventory.topology
     nodes = [(node.name, node.memory_mb, " ".join(group for group in node.groups)) for node in topology.nodes]
-    return Circumstances(topology.name, provider_of(topology), machine(), _versions(inventory), nodes)
+    return RunEnvironment(topology.name, provider_of(topology), machine(), _versions(inventory), nodes)
 
 
 def machine() -> dict[str, str]:

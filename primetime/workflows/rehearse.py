@@ -22,7 +22,7 @@ from primetime.inventory.model import Inventory
 from primetime.rehearsal import environment, remote, run
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.certificate_page import page
-from primetime.rehearsal.environment import Circumstances
+from primetime.rehearsal.environment import RunEnvironment
 from primetime.rehearsal.plan import Plan, undeclared_poll
 from primetime.rehearsal.record import Record, runs
 from primetime.rehearsal.show_names import default_show
@@ -121,5 +121,5 @@ def record_faults(folder: Path, faults: dict[str, float]) -> None:
 def _write_page(folder: Path, certificate: Certificate) -> None:
     """Write the certificate as an HTML page, beside the JSON one."""
     record = Record.load(folder)
-    text = page(certificate, record.per_tenth, Circumstances.load(folder), record.shipped)
+    text = page(certificate, record.per_tenth, RunEnvironment.load(folder), record.shipped)
     write_bytes(folder / PAGE, text.encode())

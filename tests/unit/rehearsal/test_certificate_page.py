@@ -9,10 +9,10 @@ from xml.etree import ElementTree
 import pytest
 
 from primetime.rehearsal.certificate_page import HEIGHT, LEFT, MAX_BARS, TOP, WIDTH, curve, page
-from primetime.rehearsal.environment import Circumstances
+from primetime.rehearsal.environment import RunEnvironment
 from tests.support.rehearsal.certificates import FAILED, PASSED
 
-WHERE = Circumstances(
+WHERE = RunEnvironment(
     "demo", "nspawn", {"cores": "2", "kernel": "6.1"}, {"nginx": "1.22.1"}, [("store-1", 2304, "base <hbase>")]
 )
 
