@@ -3,7 +3,9 @@
 from primetime.rolespec.alerts import UNLESS_UNBALANCED, Alert
 
 # reports that it is ready, and answers probes from another host
-PROVED = 'primetime_collector_ready == 1 and on (node) probe_success{group="collector"} == 1' + UNLESS_UNBALANCED
+READY_AND_REACHABLE = (
+    'primetime_collector_ready == 1 and on (node) probe_success{group="collector"} == 1' + UNLESS_UNBALANCED
+)
 
 ALERTS = (
     Alert(
@@ -18,7 +20,7 @@ ALERTS = (
     Alert(
         name="ShowSoon",
         expression=(
-            f"primetime_show_collectors > on () group_left () (count({PROVED}) or vector(0))"
+            f"primetime_show_collectors > on () group_left () (count({READY_AND_REACHABLE}) or vector(0))"
             " and on (show) primetime_show_begins_timestamp_seconds - time() < $threshold * 60"
         ),
         threshold=15,

@@ -10,22 +10,22 @@ from primetime.converge.operations import secret_file
 from primetime.topology.secrets.value import Value
 from roles.collector.settings import Collector
 
-TICKET_KEY = 79  # characters; with a newline, the 80 bytes of a key for nginx
+TICKET_KEY_LENGTH = 79  # characters; with a newline, the 80 bytes of a key for nginx
 
 
-def kept(settings: Collector, folder: str) -> list[OperationMeta]:
+def write_secrets(settings: Collector, folder: str) -> list[OperationMeta]:
     """Write the secrets that the settings require to `folder`, and return the operations."""
     written = []
     if settings.certificate:
-        written.append(_certificate(settings, f"{folder}/certificate.pem"))
+        written.append(_write_certificate(settings, f"{folder}/certificate.pem"))
     if settings.certificate_is_given:  # tickets are valid only on hosts with the same certificate
-        written.append(_tickets(f"{folder}/tickets.key"))
+        written.append(_write_ticket_key(f"{folder}/tickets.key"))
     if settings.checks_tokens:
-        written.append(_token_keys(f"{folder}/tokens.keys"))
+        written.append(_write_token_keys(f"{folder}/tokens.keys"))
     return written
 
 
-def _certificate(settings: Collector, dest: str) -> OperationMeta:
+def _write_certificate(settings: Collector, dest: str) -> OperationMeta:
     if settings.certificate == "given":
         return secret_file(
             name="Write the certificate that was given",
@@ -45,12 +45,12 @@ def _certificate(settings: Collector, dest: str) -> OperationMeta:
     )
 
 
-def _tickets(dest: str) -> OperationMeta:
+def _write_ticket_key(dest: str) -> OperationMeta:
     secret = this_host.secret("collector_tickets")
-    made = base64.urlsafe_b64encode(hashlib.sha512(secret.text.encode()).digest()).decode()[:TICKET_KEY]
+    key = base64.urlsafe_b64encode(hashlib.sha512(secret.text.encode()).digest()).decode()[:TICKET_KEY_LENGTH]
     return secret_file(
         name="Write the key of TLS tickets",
-        content=Value(secret.name, made),
+        content=Value(secret.name, key),
         dest=dest,
         user="collector",
         group="collector",
@@ -58,7 +58,7 @@ def _tickets(dest: str) -> OperationMeta:
     )
 
 
-def _token_keys(dest: str) -> OperationMeta:
+def _write_token_keys(dest: str) -> OperationMeta:
     keys = [this_host.secret(name) for name in ("collector_token_key", "collector_token_key_2")]
     return secret_file(
         name="Write the keys of viewers' tokens",

@@ -15,7 +15,7 @@ from roles.collector.volume import SERVICE, mount_spool
 CONF = "/etc/primetime/collector"
 TLS = "/etc/primetime/collector-tls"  # not in CONF, since a new certificate needs no restart
 RUN = "/run/primetime-collector"  # created by the unit, in memory, to keep nginx's own files off the spool's disk
-LOADED = f"{RUN}/loaded"  # its mtime is the time of the last reload
+RELOAD_STAMP = f"{RUN}/loaded"  # its mtime is the time of the last reload
 
 
 @deploy("Collector")
@@ -23,7 +23,7 @@ def collector() -> None:
     settings = this_host.settings(Collector)
     _install(settings)
     changes = _configure(settings)
-    secrets = certificate.kept(settings, TLS)
+    secrets = certificate.write_secrets(settings, TLS)
     _activate(settings, changes, secrets)
 
 
@@ -51,7 +51,7 @@ def _install(settings: Collector) -> None:
 
 
 def _configure(settings: Collector) -> list[OperationMeta]:
-    """Return the operations whose changes need a restart."""
+    """Write the configuration, and return the operations whose changes need a restart."""
     lua = files.sync(
         name="Copy the Lua modules",
         src="templates/collector/lua",
@@ -91,11 +91,11 @@ def _activate(settings: Collector, changes: list[OperationMeta], secrets: list[O
         _names={"write": "Write the collector's unit", "reload": "Read the collector's changed unit"},
         collector=settings,
         config=f"{CONF}/nginx.conf",
-        loaded=LOADED,
+        loaded=RELOAD_STAMP,
         after=f"{SERVICE}.service" if this_host.spool_volume() else "",
     )
     if secrets:
-        due = load_due(*secrets, reads=TLS, loaded=LOADED)
+        due = load_due(*secrets, reads=TLS, loaded=RELOAD_STAMP)
         systemd.service(  # open requests are answered; then each phone reconnects
             name="Load the collector's changed certificate",
             service="primetime-collector",

@@ -33,7 +33,7 @@ def collector_renewer() -> None:
         "renewer",
         module=scheduled.__name__,
         every_s=settings.every_s,
-        config=_config(acme=asdict(acme)),
+        config=_job_config(acme=asdict(acme)),
         secrets={scheduled.DNS_SECRET: this_host.secret("collector_renewer_dns")} if settings.needs_key else {},
         environment=regions.endpoint_variables(),
     )
@@ -65,13 +65,13 @@ def collector_installer() -> None:
         INSTALLER,
         module=scheduled.__name__,
         every_s=this_host.settings(CollectorInstaller).every_s,
-        config=_config(address=this_host.address(), port=this_host.settings(Collector).https_port),
+        config=_job_config(address=this_host.address(), port=this_host.settings(Collector).https_port),
         secrets={},
         environment=regions.endpoint_variables(),
     )
 
 
-def _config(**fields: Any) -> dict[str, Any]:
+def _job_config(**fields: Any) -> dict[str, Any]:
     from primetime.certificates import scheduled
 
     topology = load(host.data.topology)

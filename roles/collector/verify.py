@@ -77,16 +77,16 @@ def _metrics(node: LiveNode) -> dict[str, float]:
 
 
 def test_metrics_count_its_responses(node: LiveNode) -> None:
-    counted = 'primetime_collector_requests_total{route="other",code="404"}'
-    before = _metrics(node).get(counted, 0)
+    metric = 'primetime_collector_requests_total{route="other",code="404"}'
+    before = _metrics(node).get(metric, 0)
     assert _request(node, "GET", "/verify")[0] == 404
-    assert wait_for(lambda: _metrics(node).get(counted, 0) > before, 10)
+    assert wait_for(lambda: _metrics(node).get(metric, 0) > before, 10)
 
 
 def test_metrics_report_the_spool(node: LiveNode) -> None:
-    looked = "primetime_collector_spool_looked_timestamp_seconds"
-    before = _metrics(node).get(looked, 0)
-    assert wait_for(lambda: _metrics(node).get(looked, 0) > before, 10)
+    metric = "primetime_collector_spool_looked_timestamp_seconds"
+    before = _metrics(node).get(metric, 0)
+    assert wait_for(lambda: _metrics(node).get(metric, 0) > before, 10)
 
 
 def test_the_configuration_is_valid(host: Host) -> None:

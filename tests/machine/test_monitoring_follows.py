@@ -17,7 +17,7 @@ import pytest
 from primetime.inventory.ec2 import live
 from primetime.machines.ec2 import up_down
 from primetime.topology import load
-from roles.collector.alerts import PROVED
+from roles.collector.alerts import READY_AND_REACHABLE
 from roles.monitoring.settings import Monitoring
 from tests.support.aws.moto_server import REGION
 from tests.support.simulated_ec2.cluster import Cluster
@@ -66,7 +66,7 @@ class Watch:
 
     def proved(self) -> int:
         """How many collectors take traffic, as the alert of a show counts them."""
-        found = self.asked("query", query=f"count({PROVED})")["result"]
+        found = self.asked("query", query=f"count({READY_AND_REACHABLE})")["result"]
         return int(found[0]["value"][1]) if found else 0
 
     def fires(self, alert: str) -> bool:
