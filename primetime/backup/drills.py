@@ -33,7 +33,7 @@ def record_drill(vault: Vault, topology: str, began_s: int) -> int:
 
 
 def drilled_s(vault: Vault, topology: str) -> int:
-    """As `tested_s`, but 0 before the first drill."""
+    """Start time of the newest backup that passed a restore test, in epoch seconds; 0 if none has."""
     return _recorded(vault, topology, "drilled")
 
 

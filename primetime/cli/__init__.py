@@ -157,12 +157,12 @@ def _names_topology(words: list[str]) -> bool:
 def _object_to_default_topology(policy: Policy, arguments: argparse.Namespace, words: list[str]) -> None:
     """Refuse, ask or warn if a change would go to the default topology, because the variable is empty."""
     from primetime.topology import load  # imported here to keep `--help` fast
-    from primetime.workflows.changing import object_to_empty_variable
+    from primetime.workflows.changing import handle_empty_variable
 
     is_default = arguments.topology == default_topology() and not _names_topology(words)
     is_used = action_of(arguments) not in ("demo end", "demo extend")
     if is_default and is_used and policy.effect is not Effect.READS:
-        object_to_empty_variable(
+        handle_empty_variable(
             TOPOLOGY_VARIABLE, READ if _is_dry(policy, arguments) else policy, lambda: load(arguments.topology)
         )
 

@@ -100,7 +100,7 @@ def _print_list(backups: dict[str, manifest.Backup | None], console: Console) ->
     return 0 if backups and all(backups.values()) else 3
 
 
-def _print_check(topology: Topology, checked: backup.Checked, console: Console) -> int:
+def _print_check(topology: Topology, checked: backup.BackupCheck, console: Console) -> int:
     damaged, verdict = checked.damaged, checked.verdict
     for name, files in damaged.items():
         console.print(f"{name}: {'damaged: ' + ', '.join(files) if files else 'whole'}")

@@ -194,7 +194,7 @@ def _print_demo(running: Demo, console: Console) -> None:
         console.print(sentence)
 
 
-def _print_seeded(console: Console, planted: demo.Planted) -> None:
+def _print_seeded(console: Console, planted: demo.SeededState) -> None:
     if planted:
         shows = ", ".join(planted["shows"]) or "no show"
         console.print(f"seeded {plural(planted['updates'], 'update')} of {shows} (seed {planted['seed']})")

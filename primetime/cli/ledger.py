@@ -130,7 +130,7 @@ def _reconcile(topology: Topology, arguments: argparse.Namespace, console: Conso
         console.print(str(difference))
     for source, position in result.positions.items():
         console.print(f"position:{source}: invalid position in Redis; the correct one is {position}")
-    if not result.anything:
+    if not result.has_differences:
         console.print(f"live counts match HBase: {', '.join(result.shows)}")
     else:
         done = "corrected" if result.applied else "not corrected: add --apply to correct them"

@@ -50,7 +50,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     return 3 if failures else 0
 
 
-def _print_drill(drilled: restore.Drilled, console: Console) -> int:
+def _print_drill(drilled: restore.DrillResult, console: Console) -> int:
     for sentence in drilled.differ:
         console.print(f"differs: {sentence}")
     success = (

@@ -137,7 +137,7 @@ def zeros(count: int) -> array[int]:
 
 
 def call(name: str, count: int, *buffers: bytes | bytearray | array[int] | None) -> int:
-    """Call a function of the library, which must exist. The result is meaningless if the function has none."""
+    """Call a function of the library, which must exist. Ignore the result of a void function."""
     pointers = [each if each is None or isinstance(each, bytes) else _Memory.from_buffer(each) for each in buffers]
     function = getattr(library(), name)
     function.restype = ctypes.c_int64

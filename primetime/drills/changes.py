@@ -87,7 +87,7 @@ class Changes:
         self._run(host, ssh_faults.crash(service))
 
     def add(self) -> str:
-        host = self.control.further()
+        host = self.control.next_collector_name()
         self._state.add(("remove", host))
         self.control.add(self._progress)
         self._wait_for_collector(host)
@@ -160,7 +160,7 @@ class Changes:
 @contextmanager
 def drilling(topology: Topology, progress: Progress, say: Callable[[str], None]) -> Iterator[Changes]:
     """Allow one drill at a time, if all hosts answer. Faults are repaired before and after the block."""
-    with session_state.alone(topology.name, session_state.DRILL):
+    with session_state.session_lock(topology.name, session_state.DRILL):
         state = StateFile(topology.name, session_state.DRILL)
         try:
             if state.broken:
@@ -172,7 +172,7 @@ def drilling(topology: Topology, progress: Progress, say: Callable[[str], None])
                 inventory = using(live(topology), "base")
             inventory.require("base")
             changes = Changes(inventory, state, progress)
-            if other := changes.control.at_work():
+            if other := changes.control.running_command():
                 raise PrimetimeError(f"{other} is running on {topology.name}", hint="run the drill when it has ended")
             try:
                 yield changes

@@ -123,7 +123,7 @@ DEFINITIONS = (
 
 
 def find(text: str) -> tuple[Definition, dict[str, Any]]:
-    """The definition of a step, and its values. UsageError for an invalid value, or with the nearest step."""
+    """The definition of a step, and its values. Raises UsageError for a bad value or an unknown step."""
     for definition in DEFINITIONS:
         if (values := sentences.match(definition.template, text)) is not None:
             return definition, values

@@ -12,8 +12,8 @@ from primetime.backup.cells import scanned
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.loops import cut
-from primetime.ledger.segment_status import LEFT_BEHIND, LOSSES, POSSIBLY_LOST, UNREAD, Problem
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.segment_status import LEFT_BEHIND, LOSS_KINDS, POSSIBLY_LOST, UNREAD_SPOOL, Discrepancy
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.ledger.stored_events import Comparison
 from primetime.storage.hbase import Hbase
 from primetime.storage.tables import digests, spool_records
@@ -21,11 +21,11 @@ from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, LOST, TABLE, Ledg
 from primetime.storage.tables.spool_records import SpoolState
 
 
-def select(problems: Sequence[Problem], name: str | None) -> list[Problem]:
+def select(problems: Sequence[Discrepancy], name: str | None) -> list[Discrepancy]:
     """The losses among the problems: all, or that of this segment, spool or show."""
-    if unread := [problem for problem in problems if problem.what == UNREAD]:
+    if unread := [problem for problem in problems if problem.what == UNREAD_SPOOL]:
         raise PrimetimeError(f"the spool of {unread[0].name} was not read, and may have these events", unread[0].why)
-    losses = [problem for problem in problems if problem.what in LOSSES or problem.segment]
+    losses = [problem for problem in problems if problem.what in LOSS_KINDS or problem.segment]
     chosen = [loss for loss in losses if name in (None, str(loss.segment or loss.name))]
     if name is not None and not chosen:
         raise UsageError(
@@ -34,14 +34,14 @@ def select(problems: Sequence[Problem], name: str | None) -> list[Problem]:
     return chosen
 
 
-def require_no_adoption(losses: Sequence[Problem], volumes: Sequence[Surveyed]) -> None:
+def require_no_adoption(losses: Sequence[Discrepancy], volumes: Sequence[SurveyedSpool]) -> None:
     """Refuse to give up events that one of these volumes may have."""
     if volumes and any(loss.what in (LOST, LEFT_BEHIND, POSSIBLY_LOST) for loss in losses):
         raise PrimetimeError(f"{volumes[0].node} may have these events", volumes[0].trouble)
 
 
-def accept(hbase: Hbase, losses: Sequence[Problem], date: str, comparisons: Sequence[Comparison] = ()) -> None:
-    """`comparisons` are those that have found the losses of shows."""
+def accept(hbase: Hbase, losses: Sequence[Discrepancy], date: str, comparisons: Sequence[Comparison] = ()) -> None:
+    """Record the losses as accepted on `date`. `comparisons` name the missing events of each show."""
     ledger, unlisted = Ledger(hbase), set[str]()
     for loss in losses:
         if loss.segment:

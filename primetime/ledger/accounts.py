@@ -1,4 +1,4 @@
-"""Reads all witnesses of segments and spools while the cluster runs.
+"""Reads what Redis, HBase and the hosts know of segments and spools, while the cluster runs.
 
 The order makes them comparable, because an event only moves from a spool to HBase:
 
@@ -18,7 +18,7 @@ from primetime.core.event import ID_LENGTH
 from primetime.ledger import vanished_spools
 from primetime.ledger.redis_progress import RedisProgress
 from primetime.ledger.segment_status import Accounts, reconcile_segments
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import ledger, spool_records
@@ -27,12 +27,12 @@ from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
 
 MANY_POSITIONS = 1000
 
-Survey = Callable[[dict[str, Any]], list[Surveyed]]
+Survey = Callable[[dict[str, Any]], list[SurveyedSpool]]
 _Records = dict[str, SpoolRecord]  # by the ULID of their spool
 _Rows = Mapping[SegmentId, Row]
 
 
-def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[Accounts, list[Surveyed]]:
+def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[Accounts, list[SurveyedSpool]]:
     """Account for every segment and every spool that the records, Redis, the hosts or the ledger know."""
     records = spool_records.read_all(hbase)
     spools = survey(_read_positions(hbase, records, counts))
@@ -47,7 +47,7 @@ def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[
     )
     accounts = reconcile_segments(rows, spools, counts.counted, dict(last_numbers), on_other_hosts.keys())
     vanished = {name: absent[name] for name in absent.keys() - changed}
-    vanished |= _newer_in_redis(vanished_spools.unseen(counts.spools, spools, {}), vanished, records, accounts)
+    vanished |= _newer_in_redis(vanished_spools.find_absent(counts.spools, spools, {}), vanished, records, accounts)
     accounts.problems.extend(vanished_spools.problem(name, vanished[name]) for name in sorted(vanished))
     return replace(
         accounts,
@@ -72,14 +72,14 @@ def _read_positions(hbase: Hbase, records: _Records, counts: RedisProgress) -> d
     return {"hbase": of_hbase, "redis": of_redis}
 
 
-def _absent_spools(records: _Records, spools: list[Surveyed], rows: _Rows, counts: RedisProgress) -> _Records:
+def _absent_spools(records: _Records, spools: list[SurveyedSpool], rows: _Rows, counts: RedisProgress) -> _Records:
     """The undrained spools that no host has."""
     if any(spool.trouble for spool in spools):  # a host that was not read may have any spool
         return {}
     highest = dict(counts.counted)
     for source, number in rows:
         highest[source] = max(number, highest.get(source, 0))
-    return vanished_spools.unseen(records, spools, highest)
+    return vanished_spools.find_absent(records, spools, highest)
 
 
 def _newer_in_redis(in_redis: _Records, vanished: _Records, in_hbase: _Records, accounts: Accounts) -> _Records:
@@ -92,7 +92,7 @@ def _newer_in_redis(in_redis: _Records, vanished: _Records, in_hbase: _Records, 
     }
 
 
-def _backup_without_witness(records: _Records, spools: list[Surveyed], rows: _Rows, counts: RedisProgress) -> str:
+def _backup_without_witness(records: _Records, spools: list[SurveyedSpool], rows: _Rows, counts: RedisProgress) -> str:
     """The latest restored backup that has a spool of which nothing else is left."""
     witnessed = {*records, *(source[:ID_LENGTH] for spool in spools for source in spool.last)}
     backups = (

@@ -1,4 +1,4 @@
-"""Makes the ledger true after a restore."""
+"""Corrects the ledger and the digests after a restore, and reads the restored shows back."""
 
 from __future__ import annotations
 
@@ -39,9 +39,9 @@ def correct(hbase: Hbase, cells: Iterable[StoredCell], backup: str, now_ms: int)
     A shipper that met the empty store has declared all its earlier segments lost, in rows that are newer than the
     restored ones. Open segments and the last one of each source are marked, since more may have followed.
     """
-    restored, ledger, has_changed = _rows(cells), Ledger(hbase), _shorten_by_merged_rows(hbase)
+    restored, ledger, has_changed = _parse_rows(cells), Ledger(hbase), _shorten_by_merged_rows(hbase)
     for segment, row in everything(hbase).items():
-        if row.state == LOST and (rows := dict(_explained(segment, row.last_number(segment.number), restored))):
+        if row.state == LOST and (rows := dict(_replacement_rows(segment, row.last_number(segment.number), restored))):
             for key in sorted(rows, reverse=True):  # the first row last: until then it covers the whole range
                 _write(ledger, key, rows[key])
             has_changed = True
@@ -56,7 +56,7 @@ def correct(hbase: Hbase, cells: Iterable[StoredCell], backup: str, now_ms: int)
 def record_digests(hbase: Hbase, vault: Vault, backup: Backup) -> None:
     """List the events of a restored backup as stored, and write off the erased ones. Backups have no digests."""
     stored, notes = Counter[str](), digests.read_notes(hbase)
-    for row in _rows(snapshot.cells_of(vault, backup.tables[TABLE])).values():
+    for row in _parse_rows(snapshot.cells_of(vault, backup.tables[TABLE])).values():
         stored.update(row.stored_by_show)
     for show, part in backup.shows.items():
         cells = snapshot.cells_of(vault, part)
@@ -108,7 +108,9 @@ def _write(ledger: Ledger, segment: SegmentId, row: Row) -> None:
     ledger.write({segment: row})
 
 
-def _explained(first: SegmentId, last: int, restored: Mapping[SegmentId, Row]) -> Iterator[tuple[SegmentId, Row]]:
+def _replacement_rows(
+    first: SegmentId, last: int, restored: Mapping[SegmentId, Row]
+) -> Iterator[tuple[SegmentId, Row]]:
     """The rows that replace a lost range, if the backup has stored segments in it."""
     known = sorted(key for key in restored if key.source == first.source and first.number <= key.number <= last)
     if all(restored[key].state == LOST for key in known):
@@ -124,5 +126,5 @@ def _explained(first: SegmentId, last: int, restored: Mapping[SegmentId, Row]) -
             number = max(number, end + 1)
 
 
-def _rows(cells: Iterable[StoredCell]) -> dict[SegmentId, Row]:
+def _parse_rows(cells: Iterable[StoredCell]) -> dict[SegmentId, Row]:
     return without_covered({segment: row for segment, row, _ in rows_of(cells)})

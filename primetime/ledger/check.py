@@ -21,8 +21,8 @@ from primetime.ledger import redis_progress, rehearsal_check, spool_survey
 from primetime.ledger.accounts import Survey, read_accounts
 from primetime.ledger.redis_progress import RedisProgress
 from primetime.ledger.report import Report
-from primetime.ledger.segment_status import LOSSES, UNCERTAIN, Accounts, Problem
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.segment_status import LOSS_KINDS, UNCERTAIN_LOSS, Accounts, Discrepancy
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.ledger.stored_events import StoredEvents
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.ids import started_ms
@@ -77,28 +77,26 @@ def report(
     accounts, spools = read(partial(read_accounts, hbase, survey, counts))
     stored = read(partial(StoredEvents, hbase, accounts.segments, counts.totals))
     comparisons = read(partial(stored.check, show, every_id, progress))
-    folders = (
-        rehearsal_check.of_this_cluster(records, accounts.sources, most_runs) if finished and stored.has_table else []
-    )
+    folders = rehearsal_check.recent_runs(records, accounts.sources, most_runs) if finished and stored.has_table else []
     folders = [folder for folder in folders if folder / "run.json" in finished]
     certificates, sampled = read(partial(_compare_runs, hbase, folders, stored, every_id, progress))
 
-    unknowns = list(_silent_witnesses(hbase, accounts, spools, counts))
+    unknowns = list(_unchecked_sources(hbase, accounts, spools, counts))
     of_shows = [problem for comparison in comparisons if (problem := comparison.problem)]
-    unknowns += [str(problem) for problem in of_shows if problem.what == UNCERTAIN]
+    unknowns += [str(problem) for problem in of_shows if problem.what == UNCERTAIN_LOSS]
     unexplained = [run for run in certificates if run.missing and not _is_written_off(hbase, stored, run)]
     problems = [
         *accounts.problems,
         *counts.problems(spools),
-        *(problem for problem in of_shows if problem.what != UNCERTAIN),
-        *_missing(unexplained, accounts, unknowns),
+        *(problem for problem in of_shows if problem.what != UNCERTAIN_LOSS),
+        *_missing_id_problems(unexplained, accounts, unknowns),
     ]
-    notes = [*unknowns, *_history(accounts)]
+    notes = [*unknowns, *_history_notes(accounts)]
     if erased := sum(run.missing for run in certificates if run not in unexplained):
         notes.append(f"{plural(erased, 'event of rehearsals was', 'events of rehearsals were')} erased or given up")
     if given_up := sum(of_show.accepted for name, of_show in stored.notes.items() if show in ("", name)):
         notes.append(f"{plural(given_up, 'event')} disappeared from HBase, and the loss was accepted")
-    lost = stored.counted_only_by_redis() if any(problem.what in LOSSES for problem in accounts.problems) else 0
+    lost = stored.counted_only_by_redis() if any(problem.what in LOSS_KINDS for problem in accounts.problems) else 0
     if lost:
         notes.append(f"Redis has counted at least {plural(lost, 'event')} that HBase does not have")
     has_counts = client is not None and not counts.error
@@ -130,7 +128,10 @@ def report(
     )
 
 
-def _silent_witnesses(hbase: Hbase, accounts: Accounts, spools: list[Surveyed], counts: RedisProgress) -> Iterator[str]:
+def _unchecked_sources(
+    hbase: Hbase, accounts: Accounts, spools: list[SurveyedSpool], counts: RedisProgress
+) -> Iterator[str]:
+    """A sentence for each source of evidence that could not be read."""
     yield from (f"the spool of {node} is in use, but that host is not in the topology" for node in accounts.elsewhere)
     if counts.error:
         yield f"Redis does not answer, so its counts were not checked: {counts.error}"
@@ -167,7 +168,7 @@ def _days_of_acceptance(accounts: Accounts) -> Iterator[str]:
     yield from (str(datetime.fromtimestamp(record.at_ms / 1000, UTC).date()) for record in accounts.given_up.values())
 
 
-def _history(accounts: Accounts) -> Iterator[str]:
+def _history_notes(accounts: Accounts) -> Iterator[str]:
     """Notes about restores and accepted losses."""
     if backups := [account.row.notes[RESTORED] for account in accounts.segments if RESTORED in account.row.notes]:
         yield f"restored from backup {max(backups)}: later losses are known only as far as spools and Redis show them"
@@ -177,7 +178,7 @@ def _history(accounts: Accounts) -> Iterator[str]:
         yield f"{plural(len(accounts.given_up), 'spool was', 'spools were')} given up"
 
 
-def _missing(certificates: list[Any], accounts: Accounts, unknowns: list[str]) -> list[Problem]:
+def _missing_id_problems(certificates: list[Any], accounts: Accounts, unknowns: list[str]) -> list[Discrepancy]:
     """The missing ids. If at least as many events wait in spools, the missing ones may be among them: returns none."""
     missing = sum(certificate.missing for certificate in certificates)
     waiting = sum(account.waiting for account in accounts.segments if account.row.state != CORRUPT)

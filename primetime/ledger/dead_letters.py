@@ -26,7 +26,7 @@ from primetime.storage.tables import dead_letters
 from primetime.storage.tables.batch import Batch
 from primetime.storage.tables.dead_letters import REPLAYED, UNVERIFIED, DeadLetter
 
-AT_ONCE = 500
+REPLAY_BATCH = 500
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ class Letter:
 
 
 @dataclass
-class Source:
+class SourceSummary:
     """The letters of one writer. Waiting ones count towards the limit of dead letters."""
 
     waiting: int = 0
@@ -56,7 +56,7 @@ class Source:
 
 @dataclass(frozen=True)
 class Replay:
-    """Result of a replay. `left`: letters that still cannot be stored."""
+    """Result of a replay: letters `stored` now, replayed `before`, and `left` because they are still invalid."""
 
     stored: int
     before: int
@@ -100,11 +100,11 @@ def _letter(row: bytes, cells: Mapping[bytes, bytes]) -> Letter:
     return Letter(letter, REPLAYED in cells)
 
 
-def by_source(letters: Iterator[Letter]) -> dict[str, Source]:
+def by_source(letters: Iterator[Letter]) -> dict[str, SourceSummary]:
     """Number of letters of each source, and the reasons of the waiting ones."""
-    found: dict[str, Source] = {}
+    found: dict[str, SourceSummary] = {}
     for letter in letters:
-        source = found.setdefault(letter.source, Source())
+        source = found.setdefault(letter.source, SourceSummary())
         if letter.replayed:
             source.replayed += 1
         else:
@@ -118,7 +118,7 @@ def replay(hbase: Hbase, client: redis.Redis | None, selection: str, progress: C
     letters = read(hbase, selection)
     stored = before = 0
     left: list[Letter] = []
-    while chunk := list(islice(letters, AT_ONCE)):
+    while chunk := list(islice(letters, REPLAY_BATCH)):
         before += sum(letter.replayed for letter in chunk)
         fit: list[Letter] = []
         for letter in chunk:
@@ -127,7 +127,7 @@ def replay(hbase: Hbase, client: redis.Redis | None, selection: str, progress: C
         if fit:
             _store(hbase, client, fit)
         if client:  # also for letters that an interrupted replay has marked
-            client.delete(*[_position(letter) for letter in chunk])
+            client.delete(*[_position_key(letter) for letter in chunk])
         stored += len(fit)
         progress(f"{stored} stored, {len(left)} cannot be stored")
     return Replay(stored, before, left)
@@ -149,17 +149,17 @@ def _store(hbase: Hbase, client: redis.Redis | None, letters: list[Letter]) -> N
 
 
 def _count(client: redis.Redis, letters: list[Letter]) -> None:
-    """An unmarked letter has its own position in Redis, so that it is counted once even after an interruption."""
+    """Count letters in Redis. Each has its own position there, so it counts once even after an interruption."""
     apply = script(client)
     for each in letters:
         letter = each.letter
         move = Move("", "counted", [letter.event], letter.received_ms // QUARTER_MS)
         if not letter.verified:
             move = replace(move, events=[], unverified=[letter.event])
-        answer = apply(keys=[_position(each)], args=[encoding.encode(move, each.source, RETENTION_S)])
+        answer = apply(keys=[_position_key(each)], args=[encoding.encode(move, each.source, RETENTION_S)])
         if answer[0] == FENCED:
             raise redis.RedisError("`ledger reconcile` is running: replay again when it has finished")
 
 
-def _position(letter: Letter) -> str:
+def _position_key(letter: Letter) -> str:
     return f"position:deadletter-{letter.name}"

@@ -11,18 +11,18 @@ from zlib import crc32
 
 from primetime.core.paths import home
 
-PARTS = 256
+PARTITIONS = 256
 
 
-class Parts:
+class DiskPartitions:
     """Unnamed temporary files in PRIMETIME_HOME, which disappear with this process."""
 
     def __init__(self) -> None:
         home().mkdir(parents=True, exist_ok=True)
         self._open = ExitStack()
-        self._files = [self._open.enter_context(_nameless()) for _ in range(PARTS)]
+        self._files = [self._open.enter_context(_temporary_file()) for _ in range(PARTITIONS)]
 
-    def __enter__(self) -> Parts:
+    def __enter__(self) -> DiskPartitions:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: TracebackType | None) -> None:
@@ -30,7 +30,7 @@ class Parts:
 
     def keep(self, key: bytes, line: bytes) -> None:
         """Store a line without newline. Lines with the same key are in the same partition."""
-        self._files[crc32(key) % PARTS].write(line + b"\n")
+        self._files[crc32(key) % PARTITIONS].write(line + b"\n")
 
     def __iter__(self) -> Iterator[Iterator[bytes]]:
         """The lines of each partition, in order of arrival."""
@@ -39,5 +39,5 @@ class Parts:
             yield (line[:-1] for line in file)
 
 
-def _nameless() -> IO[bytes]:
+def _temporary_file() -> IO[bytes]:
     return TemporaryFile(dir=home())

@@ -31,11 +31,11 @@ from primetime.core.plurals import plural
 from primetime.core.verdict import Verdict
 from primetime.core.visible import visible
 from primetime.core.waiting import attempts
-from primetime.ledger.disk_partitions import Parts
+from primetime.ledger.disk_partitions import DiskPartitions
 from primetime.ledger.recount_from_hbase import Counts, recount
 from primetime.ledger.redis_progress import read_positions
-from primetime.ledger.spool_survey import Surveyed
-from primetime.ledger.uncounted_events import Event, Pending, Undecided
+from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.ledger.uncounted_events import Event, PendingEvents, UndecidedEvents
 from primetime.ledger.vote_store import Ballots, Vote
 from primetime.storage.counts import past
 from primetime.storage.counts.encoding import UNVERIFIED, vote_keys
@@ -47,11 +47,11 @@ from primetime.storage.spool.segment_stream import POSITION
 from primetime.storage.tables import digests, evidence, spool_records
 from primetime.storage.tables.ledger import OPEN, Row, everything, merged_ranges
 
-NAMED = 100
-FENCE = "fence"
-FENCE_S = 30  # it expires after this time if its holder has died
-BEHIND_S = 60.0  # how long HBase may take to catch up with Redis
-_CHUNK = 1000
+MAX_LISTED_DIFFERENCES = 100
+FENCE_KEY = "fence"
+FENCE_TTL_S = 30  # it expires after this time if its holder has died
+CATCH_UP_TIMEOUT_S = 60.0  # how long HBase may take to catch up with Redis
+_REDIS_BATCH = 1000
 
 NEVER_MS = 1 << 62
 
@@ -78,7 +78,10 @@ class Difference:
 
 @dataclass
 class Reconciled:
-    """The first differences, the number of all, {source: corrected position}, and whether they were corrected."""
+    """The result of `reconcile`.
+
+    `different` counts all differences, and `differences` lists the first ones. `positions`: source → corrected one.
+    """
 
     shows: list[str]
     different: int = 0
@@ -88,18 +91,18 @@ class Reconciled:
     applied: bool = False
 
     @property
-    def anything(self) -> bool:
+    def has_differences(self) -> bool:
         return bool(self.different or self.positions or self.gaps)
 
-    def differs(self, key: str, field: str, redis: str | None, hbase: str | None) -> None:
+    def add_difference(self, key: str, field: str, redis: str | None, hbase: str | None) -> None:
         self.different += 1
-        if len(self.differences) < NAMED:
+        if len(self.differences) < MAX_LISTED_DIFFERENCES:
             self.differences.append(Difference(key, field, redis, hbase))
 
     @property
     def verdict(self) -> Verdict:
         """The verdict of "live counts match HBase". Corrections are written while nothing else changes the counts."""
-        failures = ("Redis differs from HBase",) if self.anything and not self.applied else ()
+        failures = ("Redis differs from HBase",) if self.has_differences and not self.applied else ()
         return Verdict((f"the counts and votes of {plural(len(self.shows), 'show')} with HBase",), failures)
 
     def to_json(self) -> dict[str, Any]:
@@ -111,7 +114,7 @@ class Reconciled:
 class Collectors:
     """Access to the spools. `survey`: their contents; `pending`: events behind given positions."""
 
-    survey: Callable[[Mapping[str, Any]], list[Surveyed]]
+    survey: Callable[[Mapping[str, Any]], list[SurveyedSpool]]
     pending: Callable[[Mapping[str, str]], Iterable[tuple[bytes, int]]]
 
 
@@ -126,16 +129,21 @@ def reconcile(
     progress: Callable[[str], None],
 ) -> Reconciled:
     """Compare `shows`; with `apply` correct Redis. `whole`: these are all shows, so gaps are closed too."""
-    with _fence(client) as token, Parts() as by_user, Parts() as by_identity:
-        ballots, undecided = Ballots(by_user), Undecided(by_identity)
+    with _fence(client) as token, DiskPartitions() as by_user, DiskPartitions() as by_identity:
+        ballots, undecided = Ballots(by_user), UndecidedEvents(by_identity)
         found = Reconciled(list(shows))
         positions = read_positions(client)
         spools = collectors.survey({})
         found.positions = _corrected_positions(positions, spools)
         positions |= found.positions
-        wait_for_hbase(hbase, {source: positions.get(source, "") for source in _last(spools)}, progress, BEHIND_S)
+        wait_for_hbase(
+            hbase,
+            {source: positions.get(source, "") for source in _last_segments(spools)},
+            progress,
+            CATCH_UP_TIMEOUT_S,
+        )
         since_ms = min((spool.at_ms for spool in spools), default=NEVER_MS)
-        pending = Pending(collectors.pending(positions))
+        pending = PendingEvents(collectors.pending(positions))
         counted = {}
         for show in shows:
             progress(f"counting {show} in HBase")
@@ -144,19 +152,19 @@ def reconcile(
                 hbase, show, pending, since_ms, ballots, undecided, windows, past.since_ms(client, show)
             )
         # including events that arrived meanwhile
-        _decide(client, counted, Pending(collectors.pending(positions)), undecided)
+        _count_undecided(client, counted, PendingEvents(collectors.pending(positions)), undecided)
         changes: dict[str, Change] = {}
         for counts in counted.values():
             changes |= _compare(client, counts.keys(), {f"count:{counts.show}", f"total:{counts.show}"})
         progress("comparing votes")
-        tallies = _tallies_in(client, shows)
-        changes |= _compare(client, _votes(client, token, shows, ballots, found, apply), tallies)
+        tallies = _tally_keys(client, shows)
+        changes |= _compare(client, _reconcile_votes(client, token, shows, ballots, found, apply), tallies)
         for key, pair in changes.items():
-            _note(found, key, *pair)
+            _add_differences(found, key, *pair)
         gaps = [str(key) for key in client.scan_iter("gap:*", count=1000)] if whole else []
         found.gaps = sorted(gaps)
         if apply:
-            _keep_totals(hbase, changes)
+            _record_total_changes(hbase, changes)
             _apply(client, token, changes, found)
             found.applied = True
         return found
@@ -166,16 +174,16 @@ def reconcile(
 def _fence(client: redis.Redis) -> Iterator[str]:
     """Stop changes to Redis' counts. A thread renews the fence for as long as HBase takes."""
     token = secrets.token_hex(8)
-    if not client.set(FENCE, token, nx=True, ex=FENCE_S):
+    if not client.set(FENCE_KEY, token, nx=True, ex=FENCE_TTL_S):
         raise PrimetimeError(
-            "another command is reconciling", hint=f"wait until it has finished, or {FENCE_S} s if it was killed"
+            "another command is reconciling", hint=f"wait until it has finished, or {FENCE_TTL_S} s if it was killed"
         )
     ended = threading.Event()
 
     def hold() -> None:
-        while not ended.wait(FENCE_S / 6):
+        while not ended.wait(FENCE_TTL_S / 6):
             try:
-                client.expire(FENCE, FENCE_S)
+                client.expire(FENCE_KEY, FENCE_TTL_S)
             except redis.RedisError:
                 continue  # try again; if the fence expires meanwhile, nothing is applied
 
@@ -186,17 +194,17 @@ def _fence(client: redis.Redis) -> Iterator[str]:
     finally:
         ended.set()
         holder.join()
-        if client.get(FENCE) == token:
-            client.delete(FENCE)
+        if client.get(FENCE_KEY) == token:
+            client.delete(FENCE_KEY)
 
 
-def _corrected_positions(positions: Mapping[str, str], spools: Sequence[Surveyed]) -> dict[str, str]:
+def _corrected_positions(positions: Mapping[str, str], spools: Sequence[SurveyedSpool]) -> dict[str, str]:
     """Replacements for positions that no sink can have written: the start of the spool, because Redis recognises events
     that it has already counted. PrimetimeError if a spool cannot be read: its events would be taken for counted."""
     for spool in spools:
         if spool.trouble:
             raise PrimetimeError(spool.trouble)
-    last = _last(spools)
+    last = _last_segments(spools)
     lowest: dict[str, int] = {}
     for name in (name for spool in spools for name in spool.segments):
         source, _, number = name.rpartition("-")
@@ -210,7 +218,7 @@ def _corrected_positions(positions: Mapping[str, str], spools: Sequence[Surveyed
     return corrected
 
 
-def _last(spools: Iterable[Surveyed]) -> dict[str, int]:
+def _last_segments(spools: Iterable[SurveyedSpool]) -> dict[str, int]:
     return {source: number for spool in spools for source, number in spool.last.items()}
 
 
@@ -219,7 +227,7 @@ def wait_for_hbase(
 ) -> None:
     """Wait until HBase has stored all events before these positions of Redis. Raises PrimetimeError."""
     for _ in attempts(within_s, 0.5):
-        behind = _behind(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
+        behind = _lagging_sources(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
         if not behind:
             return
         progress(f"waiting for HBase to catch up with Redis: {', '.join(behind)}")
@@ -229,7 +237,9 @@ def wait_for_hbase(
     )
 
 
-def _behind(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]) -> list[str]:
+def _lagging_sources(
+    rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]
+) -> list[str]:
     """Sources of which Redis has counted more than HBase has stored. Segments that left the spool never arrive."""
     open_ = {key for key, row in rows.items() if row.state == OPEN and key.number > removed.get(key.source, 0)}
     merged = merged_ranges(rows)
@@ -248,7 +258,9 @@ def _behind(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed
     return behind
 
 
-def _decide(client: redis.Redis, counted: Mapping[str, Counts], pending: Pending, undecided: Undecided) -> None:
+def _count_undecided(
+    client: redis.Redis, counted: Mapping[str, Counts], pending: PendingEvents, undecided: UndecidedEvents
+) -> None:
     """Count the undecided events that Redis has already counted: those not behind a position, and those it has seen."""
     for events in undecided:
         behind: list[tuple[Event, int]] = []
@@ -258,8 +270,8 @@ def _decide(client: redis.Redis, counted: Mapping[str, Counts], pending: Pending
                 counted[event.show].add(event.event, event.digest)
             else:
                 behind.append((event, quarter))
-        for start in range(0, len(behind), _CHUNK):
-            for event in already_counted(client, behind[start : start + _CHUNK]):
+        for start in range(0, len(behind), _REDIS_BATCH):
+            for event in already_counted(client, behind[start : start + _REDIS_BATCH]):
                 counted[event.show].add(event.event, event.digest)
 
 
@@ -277,12 +289,12 @@ def already_counted(client: redis.Redis, events: Sequence[tuple[Event, int]]) ->
             yield event
 
 
-def _tallies_in(client: redis.Redis, shows: Iterable[str]) -> set[str]:
+def _tally_keys(client: redis.Redis, shows: Iterable[str]) -> set[str]:
     places = [f"{show}{kind}" for show in shows for kind in ("", UNVERIFIED)]
     return {str(key) for place in places for key in client.scan_iter(f"tally:{place}:*", count=1000)}
 
 
-def _votes(
+def _reconcile_votes(
     client: redis.Redis, token: str, shows: Sequence[str], ballots: Ballots, reconciled: Reconciled, apply: bool
 ) -> dict[str, Value]:
     """Compare all votes, correct different ones if `apply` is set, and return the tallies as they should be."""
@@ -300,18 +312,18 @@ def _votes(
         kept = (vote._replace(hbase=None) if vote.show in past_shows else vote for vote in votes)
         wrong = [vote for vote in kept if vote.redis != vote.hbase]
         for vote in wrong:
-            reconciled.differs(vote.keys[0], vote.user, vote.redis, vote.hbase)
+            reconciled.add_difference(vote.keys[0], vote.user, vote.redis, vote.hbase)
         if apply:
             _set_votes(client, token, wrong)
     return {key: {choice: str(users) for choice, users in tally.items()} for key, tally in tallies.items()}
 
 
 def _set_votes(client: redis.Redis, token: str, wrong: Sequence[Vote]) -> None:
-    for start in range(0, len(wrong), _CHUNK):
-        _transact(client, token, partial(_add_votes, wrong[start : start + _CHUNK]))
+    for start in range(0, len(wrong), _REDIS_BATCH):
+        _transact(client, token, partial(_queue_votes, wrong[start : start + _REDIS_BATCH]))
 
 
-def _add_votes(votes: Iterable[Vote], pipe: Any) -> None:
+def _queue_votes(votes: Iterable[Vote], pipe: Any) -> None:
     right: dict[str, dict[str, str]] = {}
     for vote in votes:
         key = vote.keys[0]
@@ -334,15 +346,15 @@ def _compare(client: redis.Redis, wanted: Mapping[str, Value], keys: Iterable[st
     return found
 
 
-def _note(found: Reconciled, key: str, has: Value | None, wanted: Value | None) -> None:
-    mine = has if isinstance(has, dict) else {} if has is None else {"": has}
-    theirs = wanted if isinstance(wanted, dict) else {} if wanted is None else {"": wanted}
-    for name in sorted(mine.keys() | theirs.keys()):
-        if mine.get(name) != theirs.get(name):
-            found.differs(key, name, mine.get(name), theirs.get(name))
+def _add_differences(found: Reconciled, key: str, has: Value | None, wanted: Value | None) -> None:
+    actual = has if isinstance(has, dict) else {} if has is None else {"": has}
+    expected = wanted if isinstance(wanted, dict) else {} if wanted is None else {"": wanted}
+    for name in sorted(actual.keys() | expected.keys()):
+        if actual.get(name) != expected.get(name):
+            found.add_difference(key, name, actual.get(name), expected.get(name))
 
 
-def _keep_totals(hbase: Hbase, changes: Mapping[str, Change]) -> None:
+def _record_total_changes(hbase: Hbase, changes: Mapping[str, Change]) -> None:
     """Note by how much the totals change. They may be the only count of events that HBase lacks."""
     with evidence.if_table_exists(hbase):
         notes = digests.read_notes(hbase)
@@ -356,12 +368,12 @@ def _keep_totals(hbase: Hbase, changes: Mapping[str, Change]) -> None:
 def _apply(client: redis.Redis, token: str, changes: Mapping[str, Change], found: Reconciled) -> None:
     def add(pipe: Any) -> None:
         for key, (has, wanted) in changes.items():
-            _set(pipe, key, has, wanted)
+            _queue_correction(pipe, key, has, wanted)
         for source, position in found.positions.items():
             pipe.set(f"position:{source}", position)
         for gap in found.gaps:
             pipe.delete(gap)
-        pipe.delete(FENCE)
+        pipe.delete(FENCE_KEY)
 
     _transact(client, token, add)
 
@@ -370,8 +382,8 @@ def _transact(client: redis.Redis, token: str, add: Callable[[Any], None]) -> No
     """Run the commands that `add` puts into the pipe as one transaction. PrimetimeError if the fence has expired."""
     with client.pipeline() as pipe:
         while True:
-            pipe.watch(FENCE)  # type: ignore[no-untyped-call]  # the transaction also fails if it expires
-            if pipe.get(FENCE) != token:
+            pipe.watch(FENCE_KEY)  # type: ignore[no-untyped-call]  # the transaction also fails if it expires
+            if pipe.get(FENCE_KEY) != token:
                 raise PrimetimeError("the fence expired before all corrections were made", hint="run the command again")
             pipe.multi()
             add(pipe)
@@ -382,7 +394,7 @@ def _transact(client: redis.Redis, token: str, add: Callable[[Any], None]) -> No
             return
 
 
-def _set(pipe: Any, key: str, has: Value | None, wanted: Value | None) -> None:
+def _queue_correction(pipe: Any, key: str, has: Value | None, wanted: Value | None) -> None:
     if wanted is None:
         pipe.delete(key)
     elif isinstance(wanted, str):
@@ -391,7 +403,7 @@ def _set(pipe: Any, key: str, has: Value | None, wanted: Value | None) -> None:
         before = has if isinstance(has, dict) else {}
         gone = list(before.keys() - wanted.keys())
         new = [(name, value) for name, value in wanted.items() if before.get(name) != value]
-        for start in range(0, len(gone), _CHUNK):
-            pipe.hdel(key, *gone[start : start + _CHUNK])
-        for start in range(0, len(new), _CHUNK):
-            pipe.hset(key, mapping=dict(new[start : start + _CHUNK]))
+        for start in range(0, len(gone), _REDIS_BATCH):
+            pipe.hdel(key, *gone[start : start + _REDIS_BATCH])
+        for start in range(0, len(new), _REDIS_BATCH):
+            pipe.hset(key, mapping=dict(new[start : start + _REDIS_BATCH]))

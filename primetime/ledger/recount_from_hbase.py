@@ -9,7 +9,7 @@ from itertools import groupby
 from operator import itemgetter
 
 from primetime.core.event import DIGEST_LENGTH, SALTS, digest, rows_of_show
-from primetime.ledger.uncounted_events import Undecided
+from primetime.ledger.uncounted_events import UndecidedEvents
 from primetime.ledger.vote_store import Ballots
 from primetime.storage.classify import Rejected, kind, select
 from primetime.storage.counts.encoding import vote_of
@@ -53,7 +53,7 @@ def recount(
     pending: Container[bytes],
     since_ms: int,
     ballots: Ballots,
-    undecided: Undecided,
+    undecided: UndecidedEvents,
     windows: Windows,
     past_since_ms: int | None = None,
 ) -> Counts:

@@ -11,16 +11,16 @@ import orjson
 import redis
 
 from primetime.core import program
-from primetime.ledger.segment_status import MISPLACED, NOT_COUNTED, Account, Problem
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.segment_status import BAD_POSITION, COUNT_GAP, Account, Discrepancy
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.segment_stream import POSITION
 from primetime.storage.tables import spool_records
 from primetime.storage.tables.spool_records import SpoolRecord
 
-AT_ONCE = 5000  # keys; Redis does nothing else for some milliseconds
+SCAN_COUNT = 5000  # keys; Redis does nothing else for some milliseconds
 # Every past spool has positions. As one text, they are parsed much faster than as single values.
-_SCAN = """#!lua flags=no-writes
+_SCAN_SCRIPT = """#!lua flags=no-writes
 local page, values = redis.call('SCAN', ARGV[1], 'MATCH', ARGV[2] .. '*', 'COUNT', ARGV[3]), {}
 for _, key in ipairs(page[2]) do values[key:sub(#ARGV[2] + 1)] = redis.call('MGET', key)[1] or '' end
 return {page[1], cjson.encode(values)}
@@ -29,11 +29,11 @@ return {page[1], cjson.encode(values)}
 
 @dataclass(frozen=True)
 class RedisProgress:
-    """`positions` by source, `totals` by show. `error`: why Redis was not read."""
+    """How far Redis has counted: `positions` by source, `totals` by show. `error`: why Redis was not read."""
 
     positions: dict[str, str] = field(default_factory=dict)
     totals: dict[str, int] = field(default_factory=dict)
-    gaps: Sequence[Problem] = ()
+    gaps: Sequence[Discrepancy] = ()
     error: str = ""
     spools: dict[str, SpoolRecord] = field(default_factory=dict)  # recorded while HBase was out of reach
 
@@ -52,18 +52,18 @@ class RedisProgress:
             if account.node and account.segment.number > self.counted.get(account.segment.source, 0)
         )
 
-    def problems(self, spools: Sequence[Surveyed]) -> Iterator[Problem]:
+    def problems(self, spools: Sequence[SurveyedSpool]) -> Iterator[Discrepancy]:
         """Positions that no sink can have written, and gaps in the counts."""
         last = {source: number for spool in spools for source, number in spool.last.items()}
         for source in sorted(source for source in self.positions if source in last or source not in self.counted):
             position = self.positions[source]
             number, _, offset = position.partition(":")
             if not (number.isdecimal() and offset.isdecimal() and int(number) > 0):
-                why = f"Redis' position is {position!r}: correct it with {_repair()}"
-                yield Problem(MISPLACED, f"position:{source}", why)
+                why = f"Redis' position is {position!r}: correct it with {_repair_command()}"
+                yield Discrepancy(BAD_POSITION, f"position:{source}", why)
             elif source in last and (int(number), int(offset)) > (last[source] + 1, 0):
                 why = f"Redis' position is {position}, but the spool ends at {last[source]}"
-                yield Problem(MISPLACED, str(SegmentId(source, int(number))), why)
+                yield Discrepancy(BAD_POSITION, str(SegmentId(source, int(number))), why)
         yield from self.gaps
 
 
@@ -73,11 +73,13 @@ def read(client: redis.Redis | None) -> RedisProgress:
     try:
         positions = read_positions(client)
         gaps = [
-            Problem(NOT_COUNTED, source, f"Redis was down too long to count {start!s} to {end!s}: run {_repair()}")
-            for source in (str(key).removeprefix("gap:") for key in client.scan_iter("gap:*", count=AT_ONCE))
+            Discrepancy(
+                COUNT_GAP, source, f"Redis was down too long to count {start!s} to {end!s}: run {_repair_command()}"
+            )
+            for source in (str(key).removeprefix("gap:") for key in client.scan_iter("gap:*", count=SCAN_COUNT))
             for start, end in client.hgetall(f"gap:{source}").items()
         ]
-        totals = {show: int(text) for show, text in _values(client, "total:") if text.isdecimal()}
+        totals = {show: int(text) for show, text in _scan_values(client, "total:") if text.isdecimal()}
         records = client.hgetall(spool_records.IN_REDIS)
     except redis.RedisError as error:
         return RedisProgress(error=str(error) or type(error).__name__)
@@ -86,15 +88,15 @@ def read(client: redis.Redis | None) -> RedisProgress:
 
 
 def read_positions(client: redis.Redis) -> dict[str, str]:
-    return {source: intern(text) for source, text in _values(client, "position:") if "deadletter-" not in source}
+    return {source: intern(text) for source, text in _scan_values(client, "position:") if "deadletter-" not in source}
 
 
-def _values(client: redis.Redis, prefix: str) -> Iterator[tuple[str, str]]:
+def _scan_values(client: redis.Redis, prefix: str) -> Iterator[tuple[str, str]]:
     cursor = ""
     while cursor != "0":
-        cursor, values = client.eval(_SCAN, 0, cursor or "0", prefix, AT_ONCE)
+        cursor, values = client.eval(_SCAN_SCRIPT, 0, cursor or "0", prefix, SCAN_COUNT)
         yield from orjson.loads(values).items()
 
 
-def _repair() -> str:
+def _repair_command() -> str:
     return program.command("ledger", "reconcile", "--apply")

@@ -10,7 +10,7 @@ from pathlib import Path
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import CROCKFORD, SALTS, ULID, salt
-from primetime.ledger.segment_status import Problem
+from primetime.ledger.segment_status import Discrepancy
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import RUN_LENGTH, event_id, started_ms
 from primetime.rehearsal.read_back import StoredEvents
@@ -18,12 +18,12 @@ from primetime.rehearsal.record import Record
 from primetime.rehearsal.worker_messages import ACKED
 from primetime.storage.hbase import Hbase
 
-READ_WHOLE = 100_000  # events of a run; they take a fraction of a second
-DRAWS = 2000  # nearly always enough for each salt
-_RUN = re.compile(rf"[0-7][{CROCKFORD}]{{{RUN_LENGTH - 1}}}")
+MAX_FULL_READ_EVENTS = 100_000  # events of a run; they take a fraction of a second
+SAMPLE_DRAWS = 2000  # nearly always enough for each salt
+_RUN_NAME = re.compile(rf"[0-7][{CROCKFORD}]{{{RUN_LENGTH - 1}}}")
 
 
-def of_this_cluster(folder: Path, sources: Iterable[str], most: int) -> list[Path]:
+def recent_runs(folder: Path, sources: Iterable[str], most: int) -> list[Path]:
     """Records of the last `most` runs on this cluster, newest first.
 
     Runs before the creation of the oldest spool belong to an earlier cluster of the same name. A spool's name begins
@@ -34,7 +34,7 @@ def of_this_cluster(folder: Path, sources: Iterable[str], most: int) -> list[Pat
         return []
     born_ms = min(started_ms(ulid) for ulid in ulids)
     runs = sorted((path.parent for path in folder.glob("*/run.json")), reverse=True)
-    return [run for run in runs if _RUN.fullmatch(run.name) and started_ms(run.name) >= born_ms][:most]
+    return [run for run in runs if _RUN_NAME.fullmatch(run.name) and started_ms(run.name) >= born_ms][:most]
 
 
 def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], None]) -> list[Certificate]:
@@ -62,7 +62,7 @@ def spot_checked(folder: Path, hbase: Hbase) -> Certificate | None:
         record, first = Record.load(folder), Certificate.load(folder / "certificate.json")
     except (PrimetimeError, OSError, ValueError, TypeError):
         return None
-    if first.missing or first.acked <= READ_WHOLE:
+    if first.missing or first.acked <= MAX_FULL_READ_EVENTS:
         return None
     found, numbers = StoredEvents(record.burst), _one_of_each_salt(record)
     found.look_up(hbase, numbers)
@@ -72,22 +72,22 @@ def spot_checked(folder: Path, hbase: Hbase) -> Certificate | None:
 def _one_of_each_salt(record: Record) -> list[int]:
     """Random acknowledged events; fewer than SALTS if nearly no request was acknowledged."""
     burst, drawn = record.burst, dict[int, int]()
-    for number in random.choices(range(burst.plan.updates), k=DRAWS):
+    for number in random.choices(range(burst.plan.updates), k=SAMPLE_DRAWS):
         if record.outcomes[number // burst.plan.batch] == ACKED:
             drawn[salt(event_id(burst.run_bytes, number))] = number
     return list(drawn.values())
 
 
-def problems(certificates: Iterable[Certificate]) -> list[Problem]:
+def problems(certificates: Iterable[Certificate]) -> list[Discrepancy]:
     """Missing events of these runs. Certificates name only some of the ids; the rest is one problem."""
     found = []
     for certificate in certificates:
         named = [
-            Problem("missing", id_, f"acknowledged in run {certificate.run}, not stored")
+            Discrepancy("missing", id_, f"acknowledged in run {certificate.run}, not stored")
             for id_ in certificate.missing_ids
         ]
         more = certificate.missing - len(named)
-        rest = Problem(
+        rest = Discrepancy(
             "missing",
             f"{more} more of run {certificate.run}",
             f"{program.command('rehearse', '--check', certificate.run)} shows them",

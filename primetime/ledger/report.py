@@ -14,14 +14,14 @@ from primetime.core.event import SALTS
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.verdict import Verdict
-from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD, Account, Problem
+from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Discrepancy
 from primetime.ledger.stored_events import Comparison
 from primetime.rehearsal.certificate import Certificate
 from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, RANGES, is_merged
 
-_COUNTS = ("read", "stored", "dead", "gated")
+_COUNT_FIELDS = ("read", "stored", "dead", "gated")
 _STATES = (OPEN, DONE, GATED, CORRUPT, LOST)
-_HEAD = ("spool", "worker", "segments", "state", "read", "stored", "dead letters", "gated", "waiting", "node")
+_TABLE_HEADER = ("spool", "worker", "segments", "state", "read", "stored", "dead letters", "gated", "waiting", "node")
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ class Report:
     topology: str
     accounts: Sequence[Account]
     runs: Sequence[Certificate] = ()
-    problems: Sequence[Problem] = ()
+    problems: Sequence[Discrepancy] = ()
     notes: Sequence[str] = field(default_factory=list)
     sampled: Sequence[str] = ()  # runs that had only a spot check
     compared: Sequence[str] = ("the spools with the ledger",)
@@ -50,8 +50,8 @@ class Report:
     @property
     def verdict(self) -> Verdict:
         """The verdict of "every acknowledged event is stored, waits in a spool, or was given up"."""
-        is_any_unread = any(problem.what == UNREAD for problem in self.problems)
-        open_kinds = (UNREAD, LEFT_BEHIND) if is_any_unread else ()
+        is_any_unread = any(problem.what == UNREAD_SPOOL for problem in self.problems)
+        open_kinds = (UNREAD_SPOOL, LEFT_BEHIND) if is_any_unread else ()
         return Verdict(
             (*self.compared, *([f"lost hosts only up to backup {self.backup}"] if self.backup else [])),
             tuple(str(problem) for problem in self.problems if problem.what not in open_kinds),
@@ -63,7 +63,7 @@ class Report:
             "topology": self.topology,
             "totals": self.totals(),
             "waiting": self.waiting(),
-            "segments": [_segment(account) for account in self.accounts],
+            "segments": [_segment_json(account) for account in self.accounts],
             "runs": [
                 {"run": run.run, "acked": run.acked, "stored": run.stored, "missing": run.missing} for run in self.runs
             ],
@@ -81,7 +81,7 @@ class Report:
     def totals(self) -> dict[str, int]:
         """Number of events by outcome, and of segments by state (each number in a range of lost segments counts)."""
         counts = {
-            name: sum(getattr(account.row, name) for account in self.accounts) for name in (*_COUNTS, "forgotten")
+            name: sum(getattr(account.row, name) for account in self.accounts) for name in (*_COUNT_FIELDS, "forgotten")
         }
         counts["read"] -= sum(account.row.probes for account in self.accounts)  # they belong to no show
         states = {
@@ -104,9 +104,9 @@ class Report:
 
 def text_lines(report: Report) -> Iterator[str]:
     """The report as lines of text. The result comes last."""
-    yield table(list(_lines(report.accounts)), _HEAD)
+    yield table(list(_table_rows(report.accounts)), _TABLE_HEADER)
     totals = report.totals()
-    yield ", ".join(f"{totals[name]:,} {name.replace('dead', 'dead letters')}" for name in _COUNTS) + (
+    yield ", ".join(f"{totals[name]:,} {name.replace('dead', 'dead letters')}" for name in _COUNT_FIELDS) + (
         f"; {totals['waiting']:,} waiting in a spool"
     )
     if totals["forgotten"]:
@@ -139,11 +139,11 @@ def text_lines(report: Report) -> Iterator[str]:
         yield report.verdict.sentence(f"{scope}no events are missing")
 
 
-def _segment(account: Account) -> dict[str, Any]:
+def _segment_json(account: Account) -> dict[str, Any]:
     row = account.row
     source, worker = account.segment.source.split("-")
     numbers = {"first": account.segment.number, "last": account.last}
-    counts = {name: getattr(row, name) for name in _COUNTS}
+    counts = {name: getattr(row, name) for name in _COUNT_FIELDS}
     named = {
         "segment": str(account.segment),
         "spool": source,
@@ -155,7 +155,7 @@ def _segment(account: Account) -> dict[str, Any]:
     return {**named, **numbers, **counts, "waiting": account.waiting, **notes}
 
 
-def _lines(accounts: Sequence[Account]) -> Iterator[tuple[str, ...]]:
+def _table_rows(accounts: Sequence[Account]) -> Iterator[tuple[str, ...]]:
     """A line for each segment. Consecutive completed segments of a worker share a line."""
 
     def kind(numbered: tuple[int, Account]) -> tuple[object, ...]:
@@ -164,13 +164,13 @@ def _lines(accounts: Sequence[Account]) -> Iterator[tuple[str, ...]]:
         return (account.segment.source, place - account.segment.number) if shared else (place,)
 
     if merged := [account for account in accounts if is_merged(account.segment)]:
-        sums = (f"{sum(getattr(account.row, name) for account in merged):,}" for name in _COUNTS)
+        sums = (f"{sum(getattr(account.row, name) for account in merged):,}" for name in _COUNT_FIELDS)
         yield "earlier ones, merged", "", f"{sum(account.width for account in merged):,}", DONE, *sums, "", ""
     for _, group in groupby(enumerate(account for account in accounts if not is_merged(account.segment)), kind):
         several = [account for _, account in group]
         first, last = several[0], several[-1]
         spool, worker = first.segment.source.split("-")
         until = f"-{last.last}" if last.last > first.segment.number else ""
-        counts = [f"{sum(getattr(account.row, name) for account in several):,}" for name in _COUNTS]
+        counts = [f"{sum(getattr(account.row, name) for account in several):,}" for name in _COUNT_FIELDS]
         waiting = f"{first.waiting:,}" if first.waiting else ""
         yield spool, worker, f"{first.segment.number}{until}", first.row.state, *counts, waiting, first.node

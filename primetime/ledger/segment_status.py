@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 from primetime.core.event import ID_LENGTH
 from primetime.core.plurals import plural
-from primetime.ledger.spool_survey import Surveyed, SurveyedSegment
+from primetime.ledger.spool_survey import SurveyedSegment, SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import (
     ACCEPTED,
@@ -30,14 +30,20 @@ from primetime.storage.tables.segment_ranges import SegmentRanges
 from primetime.storage.tables.spool_records import SpoolRecord
 
 # Kinds of problems, besides the states LOST, CORRUPT and GATED. They are the values of `what` in JSON.
-LEFT_BEHIND, POSSIBLY_LOST, DISAPPEARED, UNCERTAIN = "left behind", "possibly lost", "disappeared", "uncertain"
-MISPLACED, NOT_COUNTED, UNREAD = "position", "not counted", "not looked at"
-LOSSES = (LOST, LEFT_BEHIND, POSSIBLY_LOST, DISAPPEARED, UNCERTAIN)  # can be given up, like a corrupt segment
+LEFT_BEHIND, POSSIBLY_LOST, GONE_FROM_HBASE, UNCERTAIN_LOSS = "left behind", "possibly lost", "disappeared", "uncertain"
+BAD_POSITION, COUNT_GAP, UNREAD_SPOOL = "position", "not counted", "not looked at"
+LOSS_KINDS = (
+    LOST,
+    LEFT_BEHIND,
+    POSSIBLY_LOST,
+    GONE_FROM_HBASE,
+    UNCERTAIN_LOSS,
+)  # can be given up, like a corrupt segment
 _NO_ROW = Row()
 
 
 @dataclass(frozen=True)
-class Problem:
+class Discrepancy:
     """Something that is or may be missing: its kind, the name of a segment, spool, show, event or node, and why."""
 
     what: str
@@ -48,7 +54,7 @@ class Problem:
     events: int = 0  # the best known count; 0 if there is none
 
     @classmethod
-    def of_range(cls, what: str, first: SegmentId, last: int, why: str) -> Problem:
+    def of_range(cls, what: str, first: SegmentId, last: int, why: str) -> Discrepancy:
         return cls(what, f"{first} to {last}" if last > first.number else str(first), why, first, last)
 
     def __str__(self) -> str:
@@ -77,7 +83,7 @@ class Accounts:
     """All segments in order, and their problems."""
 
     segments: list[Account]
-    problems: list[Problem] = field(default_factory=list)
+    problems: list[Discrepancy] = field(default_factory=list)
     sources: Collection[str] = ()  # of past ones, only the oldest
     elsewhere: Sequence[str] = ()  # hosts with a working shipper that were not surveyed
     given_up: Mapping[str, SpoolRecord] = field(default_factory=dict)
@@ -87,18 +93,19 @@ class Accounts:
 
 def reconcile_segments(
     rows: Mapping[SegmentId, Row],
-    spools: Sequence[Surveyed],
+    spools: Sequence[SurveyedSpool],
     counted: Mapping[str, int] | None = None,
     recorded: Mapping[str, int] | None = None,
     elsewhere: Collection[str] = (),
 ) -> Accounts:
-    """`rows`: the complete ledger, read after `spools`. `elsewhere`: ULIDs of spools on hosts that were not surveyed.
+    """Account for each segment, and find the discrepancies between the ledger and the spools.
 
+    `rows`: the complete ledger, read after `spools`. `elsewhere`: ULIDs of spools on hosts that were not surveyed.
     `counted` and `recorded`: source → its last segment according to Redis, and to the record of spools.
     """
     seen = {SegmentId.parse(name): (spool.node, file) for spool in spools for name, file in spool.segments.items()}
     last = {source: number for spool in spools for source, number in spool.last.items()}
-    problems = [Problem(UNREAD, spool.node, spool.trouble) for spool in spools if spool.trouble]
+    problems = [Discrepancy(UNREAD_SPOOL, spool.node, spool.trouble) for spool in spools if spool.trouble]
     # A spool that was not read may still have the segments that only these witnesses know.
     counted, recorded = ({}, {}) if problems else (counted or {}, recorded or {})
     accounts, current = [], {*(segment.source for segment in (*rows, *seen)), *last, *recorded}
@@ -121,7 +128,7 @@ def reconcile_segments(
 def _without_past_sources(
     rows: Mapping[SegmentId, Row], current: set[str], counted: Mapping[str, int]
 ) -> tuple[SegmentRanges, dict[str, int]]:
-    """The merged ranges and `counted`, without the sources that one range covers. An old cluster has few others."""
+    """The merged ranges and `counted`, without past sources that one range covers: most sources of an old cluster."""
     kept = current | {word.partition(":")[0] for word in merged_words(rows) if ":1:" not in word}
     kept.add(min(merged_words(rows), default="").partition(":")[0])
     words, remaining = [], dict(counted)
@@ -143,40 +150,42 @@ def _account(segment: SegmentId, row: Row, node: str, file: SurveyedSegment | No
     return Account(segment, last, node, row, file.events - row.read, min(begun[-1:] + later, default=None))
 
 
-def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str, int]) -> Iterator[Problem]:
+def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str, int]) -> Iterator[Discrepancy]:
     row, name = account.row, str(account.segment)
     if row.state == LOST:
         if ACCEPTED not in row.notes:
             why = f"disappeared from the spool when {row.read} of its events were stored"
-            yield Problem.of_range(LOST, account.segment, account.last, why)
+            yield Discrepancy.of_range(LOST, account.segment, account.last, why)
     elif row.state == CORRUPT:
         at = f" at byte {row.notes['offset']}" if "offset" in row.notes else ""
         why = f"{row.notes.get('reason', 'unreadable')}{at}; everything before it is stored"
         if "unreadable" in row.notes:  # only the row is damaged, so there is nothing to give up
-            yield Problem(CORRUPT, name, why)
+            yield Discrepancy(CORRUPT, name, why)
         elif not row.is_given_up:
-            yield Problem.of_range(CORRUPT, account.segment, account.last, why)
+            yield Discrepancy.of_range(CORRUPT, account.segment, account.last, why)
     elif row.state == GATED:
-        yield Problem(
+        yield Discrepancy(
             GATED,
             name,
             f"{plural(row.gated, 'event')} can neither be stored nor become dead letters, "
             "because their limit is reached",
         )
     elif row.state == OPEN and not file:
-        yield from _vanished(account, last)
+        yield from _missing_file_problems(account, last)
     if file and file.fault:
         if row.state != CORRUPT:
-            yield Problem(CORRUPT, name, f"{file.fault.reason} at byte {file.fault.offset} of the file in the spool")
-    elif file and row.state != CORRUPT and (why := _misplaced(row, file)):
-        yield Problem(MISPLACED, name, why)
+            yield Discrepancy(
+                CORRUPT, name, f"{file.fault.reason} at byte {file.fault.offset} of the file in the spool"
+            )
+    elif file and row.state != CORRUPT and (why := _position_error(row, file)):
+        yield Discrepancy(BAD_POSITION, name, why)
     if row.state != LOST and not row.is_balanced:
-        yield Problem(
-            MISPLACED, name, f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
+        yield Discrepancy(
+            BAD_POSITION, name, f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
         )
 
 
-def _vanished(account: Account, last: Mapping[str, int]) -> Iterator[Problem]:
+def _missing_file_problems(account: Account, last: Mapping[str, int]) -> Iterator[Discrepancy]:
     source, number = account.segment
     if source not in last and RESTORED in account.row.notes:
         why = (
@@ -184,12 +193,12 @@ def _vanished(account: Account, last: Mapping[str, int]) -> Iterator[Problem]:
             "stored, so later "
             "ones may be lost: attach its volume again, or give them up with `ledger accept`"
         )
-        yield Problem.of_range(LEFT_BEHIND, account.segment, number, why)
+        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
     elif source not in last:
         why = f"{account.row.read} of its events are stored, but no collector has its spool: attach its volume again"
-        yield Problem.of_range(LEFT_BEHIND, account.segment, number, why)
+        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
     elif number <= last[source]:
-        yield Problem.of_range(
+        yield Discrepancy.of_range(
             LOST,
             account.segment,
             number,
@@ -197,7 +206,7 @@ def _vanished(account: Account, last: Mapping[str, int]) -> Iterator[Problem]:
         )
 
 
-def _misplaced(row: Row, file: SurveyedSegment) -> str:
+def _position_error(row: Row, file: SurveyedSegment) -> str:
     """Why a position is impossible; empty if it is possible."""
     if "hbase" in file.misplaced:
         return (
@@ -217,6 +226,6 @@ def _misplaced(row: Row, file: SurveyedSegment) -> str:
     return ""
 
 
-def _gaps(known: SegmentRanges, source: str, highest: int) -> Iterator[Problem]:
+def _gaps(known: SegmentRanges, source: str, highest: int) -> Iterator[Discrepancy]:
     for first, last in known.gaps(source, 1, highest):
-        yield Problem.of_range(LOST, SegmentId(source, first), last, "neither in the spool nor in the ledger")
+        yield Discrepancy.of_range(LOST, SegmentId(source, first), last, "neither in the spool nor in the ledger")

@@ -16,22 +16,25 @@ from primetime.inventory import phones
 from primetime.inventory.model import Inventory
 from primetime.ledger import redis_progress, spool_survey
 from primetime.ledger.accounts import Survey, read_accounts
-from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD, Account, Accounts
-from primetime.ledger.spool_survey import Surveyed, SurveyedSegment
+from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Accounts
+from primetime.ledger.spool_survey import SurveyedSegment, SurveyedSpool
 from primetime.rehearsal.read_back import events_read
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, RESTORED, TABLE, is_merged
 
 LEDGER_EVERY_S = 0.2
-STALLED_LOOKS = 8  # a shipper that works updates the ledger more often
+STALLED_AFTER_READS = 8  # a shipper that works updates the ledger more often
 FILE_CLOCK_MS = 10  # the time of a file is up to one tick of the kernel behind
 _CORRUPT_HINT = ": replace it with a good copy, or give up its rest with `ledger accept`"
 
 
 @dataclass(frozen=True)
 class Shipped:
-    """Sentences that name hosts, spools or segments. `compared` also has the losses that do not prevent the proof."""
+    """The result of `check_shipped`.
+
+    `compared`, `lost` and `waiting` are sentences. `compared` also names the losses that do not prevent the proof.
+    """
 
     compared: tuple[str, ...]
     lost: tuple[str, ...]
@@ -49,16 +52,16 @@ class Shipped:
 
 
 def longest_commit_ms(inventory: Inventory) -> int:
-    """An event gets its time before it is written, and is refused if writing takes longer than this."""
+    """The longest time from an event's timestamp until it is in the spool. A collector refuses a slower write."""
     return int(phones.settings(inventory.topology).commit_deadline_ms)
 
 
 def shipped_beyond(
     inventory: Inventory, hbase: Hbase, show: str, until_ms: int, since_ms: int = 0, client: redis.Redis | None = None
 ) -> Shipped:
-    """Look once at a cluster. See `check_shipped`."""
+    """Run `check_shipped` once on a cluster's spools, including the volumes of lost members."""
 
-    def survey(positions: dict[str, Any]) -> list[Surveyed]:
+    def survey(positions: dict[str, Any]) -> list[SurveyedSpool]:
         return [*spool_survey.awaiting_adoption(inventory), *spool_survey.survey(inventory, positions)]
 
     return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=longest_commit_ms(inventory))
@@ -84,7 +87,7 @@ def check_shipped(
     accounts, spools = read_accounts(hbase, lambda positions: survey(positions | {"redis": {}}), counts)
     files = {name: file for spool in spools for name, file in spool.segments.items()}
     period = _Period(hbase, files, since_ms, until_ms)
-    waiting, lost = list(_waiting(accounts, spools, until_ms, commit_ms)), list[str]()
+    waiting, lost = list(_reasons_to_wait(accounts, spools, until_ms, commit_ms)), list[str]()
     waiting += [
         f"{account.node}: {account.segment} must be shipped again, because the table events was replaced"
         for account in accounts.segments
@@ -93,7 +96,7 @@ def check_shipped(
     is_any_unread = any(spool.trouble for spool in spools)
     for problem in accounts.problems:
         segment = problem.segment or (SegmentId.parse(problem.name) if problem.name in files else None)
-        if problem.what == UNREAD or (is_any_unread and problem.what == LEFT_BEHIND):
+        if problem.what == UNREAD_SPOOL or (is_any_unread and problem.what == LEFT_BEHIND):
             waiting.append(str(problem))
         elif problem.what != GATED and not (segment and period.excludes(segment, problem.last or segment.number)):
             lost.append(f"{problem}{_CORRUPT_HINT if problem.what == CORRUPT and problem.segment else ''}")
@@ -113,17 +116,19 @@ def wait_for_backlog(hbase: Hbase, show: str, shipped: Shipped, until: float) ->
     This proves nothing. It saves surveys, each of which reads all spools and slows the shippers down.
     """
     totals, wanted = [shipped.read], shipped.read + shipped.backlog
-    while totals[-1] < wanted and totals.count(totals[-1]) < STALLED_LOOKS and time.monotonic() < until:
+    while totals[-1] < wanted and totals.count(totals[-1]) < STALLED_AFTER_READS and time.monotonic() < until:
         pause(LEDGER_EVERY_S)
         totals.append(sum(events_read(hbase, show).values()))
 
 
-def _backlog(accounts: Accounts, spool: Surveyed, until_ms: int) -> int:
+def _backlog(accounts: Accounts, spool: SurveyedSpool, until_ms: int) -> int:
     own = (account for account in accounts.segments if account.node == spool.node)
     return sum(account.waiting for account in own if (account.oldest_ms or 0) <= until_ms)
 
 
-def _waiting(accounts: Accounts, spools: Sequence[Surveyed], until_ms: int, commit_ms: int) -> Iterator[str]:
+def _reasons_to_wait(
+    accounts: Accounts, spools: Sequence[SurveyedSpool], until_ms: int, commit_ms: int
+) -> Iterator[str]:
     yield from (f"{node}: its spool is in use, but the host is not in the topology" for node in accounts.elsewhere)
     for spool in spools:
         if events := _backlog(accounts, spool, until_ms):
@@ -148,9 +153,9 @@ class _Period:
                 return True
             if file.kind != "open" and file.modified_ms and file.modified_ms + FILE_CLOCK_MS < self.since_ms:
                 return True
-        if self._early_state(SegmentId(first.source, last + 1)):  # a worker writes one segment at a time
+        if self._state_before_period(SegmentId(first.source, last + 1)):  # a worker writes one segment at a time
             return True
-        state = self._early_state(first)
+        state = self._state_before_period(first)
         # Damage is judged after a segment's end, but a file that cannot be read may still have grown.
         return state == LOST or (
             state == CORRUPT and not self._cells(first).get("reason", ("",))[0].startswith("cannot")
@@ -169,7 +174,7 @@ class _Period:
             if any(restored_ms >= self.since_ms for *_, restored_ms in marks):
                 yield f"lost hosts only up to backup {accounts.only_witness}"
 
-    def _early_state(self, segment: SegmentId) -> str:
+    def _state_before_period(self, segment: SegmentId) -> str:
         """The segment's state if it was written before the period, otherwise empty."""
         state, written_ms = self._cells(segment).get("state", ("", 0))
         return state if written_ms < self.since_ms else ""

@@ -20,12 +20,12 @@ from primetime.inventory.model import HostsDown, Inventory
 
 # This module name works with every released shipper (primetime/released_names.py). The unit's environment has the path
 # of the installed bundle. Runs as the shipper's user with low priority.
-_SURVEY = (
+_SURVEY_COMMAND = (
     "cd / && export $(systemctl show -P Environment primetime-shipper) && exec runuser -u shipper -- "
     "nice -n 19 /usr/bin/python3 -B -m primetime.shipper.survey --config /etc/primetime/shipper/shipper.toml"
 )
 TIMEOUT_S = 300  # a full spool takes a minute
-LAUNCHING_S = 3  # for a member that has not served yet, whose spool is empty
+LAUNCHING_TIMEOUT_S = 3  # for a member that has not served yet, whose spool is empty
 
 
 class SurveyedFault(msgspec.Struct, frozen=True):
@@ -47,7 +47,7 @@ class SurveyedSegment(msgspec.Struct, frozen=True):
 
 
 @dataclass(frozen=True)
-class Surveyed:
+class SurveyedSpool:
     """The contents of a collector's spool, or why it cannot be read. `last`: source → the last segment number used.
 
     `at_ms`: when it was read, by the clock that timestamps received events.
@@ -64,8 +64,8 @@ class Surveyed:
         object.__setattr__(self, "segments", msgspec.convert(self.segments, dict[str, SurveyedSegment]))
 
     @classmethod
-    def parse(cls, node: str, output: str) -> Surveyed:
-        """Read a survey's output. An incomplete one is trouble, and never an empty spool."""
+    def parse(cls, node: str, output: str) -> SurveyedSpool:
+        """Parse a survey's output. Incomplete output sets `trouble`, so that it is never taken for an empty spool."""
         try:
             report = json.loads(output)
             last = msgspec.convert(report["last"], dict[str, int])
@@ -74,34 +74,34 @@ class Surveyed:
             return cls(node, trouble=f"{node}: the survey of its spool is invalid ({error!r})")
 
 
-def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[Surveyed]:
+def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
     """Read the spools of all collectors in parallel. `trouble` is set for collectors that cannot be queried.
 
     A launching member that cannot be queried is left out. If its spool has a record, the ledger still misses it.
     """
-    launching = _launching(inventory)
+    launching = _launching_members(inventory)
 
-    def read_spool(node: str) -> Surveyed:
+    def read_spool(node: str) -> SurveyedSpool:
         try:
-            return Surveyed.parse(node, _survey(inventory, node, positions, is_launching=node in launching))
+            return SurveyedSpool.parse(node, _run_survey(inventory, node, positions, is_launching=node in launching))
         except PrimetimeError as error:
-            return Surveyed(node, trouble=str(error))
+            return SurveyedSpool(node, trouble=str(error))
 
     spools = in_parallel(read_spool, [node.name for node in inventory.topology.in_group("shipper")])
     return [spool for spool in spools if not (spool.trouble and spool.node in launching)]
 
 
-def awaiting_adoption(inventory: Inventory) -> list[Surveyed]:
+def awaiting_adoption(inventory: Inventory) -> list[SurveyedSpool]:
     """The volumes of lost members that are not shipped yet, as spools that cannot be read."""
     topology = inventory.topology
     why = f"the spool of a lost member awaits its adoption: wait, or see {topology.command('spool', 'list')}"
     try:
-        return [Surveyed(volume, trouble=why) for volume in locator_of(topology).unshipped_volumes()]
+        return [SurveyedSpool(volume, trouble=why) for volume in locator_of(topology).unshipped_volumes()]
     except PrimetimeError as error:
-        return [Surveyed("a lost member's volume", trouble=f"the volumes cannot be listed: {error}")]
+        return [SurveyedSpool("a lost member's volume", trouble=f"the volumes cannot be listed: {error}")]
 
 
-def _launching(inventory: Inventory) -> set[str]:
+def _launching_members(inventory: Inventory) -> set[str]:
     try:
         return locator_of(inventory.topology).launching_members() if inventory.members else set()
     except PrimetimeError:  # then every member must be read
@@ -110,8 +110,8 @@ def _launching(inventory: Inventory) -> set[str]:
 
 def pending(inventory: Inventory, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:
     """(digest, received_ms) of the events that Redis has yet to count after these positions. Raises PrimetimeError."""
-    for node in sorted({node.name for node in inventory.topology.in_group("shipper")} - _launching(inventory)):
-        for line in _survey(inventory, node, positions, "--pending").splitlines():
+    for node in sorted({node.name for node in inventory.topology.in_group("shipper")} - _launching_members(inventory)):
+        for line in _run_survey(inventory, node, positions, "--pending").splitlines():
             identity, received_ms = line.split()
             yield bytes.fromhex(identity), int(received_ms)
 
@@ -124,14 +124,14 @@ def restart(inventory: Inventory, node: str) -> None:
         _run_on_node(inventory, node, "systemctl restart primetime-shipper", "", TIMEOUT_S)
 
 
-def _survey(
+def _run_survey(
     inventory: Inventory, node: str, positions: Mapping[str, Any], *options: str, is_launching: bool = False
 ) -> str:
     if node not in inventory.down and (local := inventory.processes(node)):
         words = ("primetime.agents.shipper.spool_survey", "--config", SHIPPER_CONFIG, *options)
         return local.run_module(*words, within_s=TIMEOUT_S, stdin=json.dumps(positions))
-    within_s = LAUNCHING_S if is_launching else TIMEOUT_S
-    return _run_on_node(inventory, node, " ".join([_SURVEY, *options]), json.dumps(positions), within_s)
+    within_s = LAUNCHING_TIMEOUT_S if is_launching else TIMEOUT_S
+    return _run_on_node(inventory, node, " ".join([_SURVEY_COMMAND, *options]), json.dumps(positions), within_s)
 
 
 def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str, within_s: float) -> str:

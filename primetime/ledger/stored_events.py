@@ -15,22 +15,23 @@ from zlib import crc32
 from primetime.core.event import DIGEST_LENGTH, SALTS, rows_of_show
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.ledger.segment_status import DISAPPEARED, UNCERTAIN, Account, Problem
+from primetime.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS, Account, Discrepancy
 from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.thrift_gateway import NoSuchTable
 from primetime.storage.tables import digests, erasures, evidence, forgotten
 from primetime.storage.tables.ledger import DONE, is_merged
 
 PROBED_SHOWS = 5  # the latest ones; looking at every show would take longer with each week
-PARTS = 256  # only one part of the digests is a Python set at a time
-_DROPPED = "dropped"  # in place of the identity of a table that does not exist
+DIGEST_PARTITIONS = 256  # only one part of the digests is a Python set at a time
+_NO_TABLE = "dropped"  # in place of the identity of a table that does not exist
 
 
 @dataclass(frozen=True)
 class Comparison:
-    """`missing`: the digests of absent events. `short`: further absent ones that are known only by number.
+    """The events of a show that were stored, but that HBase no longer returns.
 
-    `doubtful` events have no digest, and are either absent or were repeats.
+    `missing` has their digests, and `short` counts further ones that are known only by number. `doubtful` events have
+    no digest, and are either absent or were repeats.
     """
 
     show: str
@@ -41,19 +42,19 @@ class Comparison:
     stored: int = 0  # the ledger's count, if it was needed
 
     @property
-    def problem(self) -> Problem | None:
+    def problem(self) -> Discrepancy | None:
         if gone := len(self.missing) // DIGEST_LENGTH + self.short:
             why = (
                 f"{plural(gone, 'stored event is', 'stored events are')} no longer in HBase, which has "
                 f"{self.events:,}: run `restore` or `snapshot restore`, or give them up with `ledger accept`"
             )
-            return Problem(DISAPPEARED, self.show, why, events=gone)
+            return Discrepancy(GONE_FROM_HBASE, self.show, why, events=gone)
         if self.doubtful:
             why = (
                 f"HBase has {plural(self.doubtful, 'event')} fewer than the ledger. They may be repeats, but neither "
                 "digests nor Redis show it: `ledger accept` settles this"
             )
-            return Problem(UNCERTAIN, self.show, why, events=self.doubtful)
+            return Discrepancy(UNCERTAIN_LOSS, self.show, why, events=self.doubtful)
         return None
 
 
@@ -62,7 +63,7 @@ class StoredEvents:
 
     def __init__(self, hbase: Hbase, accounts: Sequence[Account], totals: Mapping[str, int]) -> None:
         self._hbase, self._totals = hbase, totals
-        self.erased, self.notes, self._table = erasures.Erasures(), digests.read_notes(hbase), _DROPPED
+        self.erased, self.notes, self._table = erasures.Erasures(), digests.read_notes(hbase), _NO_TABLE
         with evidence.if_table_exists(hbase, forgotten.TABLE):  # version 0.1.0 has none
             self.erased = erasures.read(hbase)
         with suppress(NoSuchTable):
@@ -79,12 +80,14 @@ class StoredEvents:
 
     @property
     def has_table(self) -> bool:
-        return self._table != _DROPPED
+        return self._table != _NO_TABLE
 
     def counted_only_by_redis(self) -> int:
         """A lower bound of the events that Redis has counted, and that are neither stored nor waiting."""
         shows = {*self._totals, *self.notes} - self.erased.shows.keys()
-        return max(0, sum(max(0, self._counted(show) - self._stored[show].total()) for show in shows) - self._waiting)
+        return max(
+            0, sum(max(0, self._redis_total(show) - self._stored[show].total()) for show in shows) - self._waiting
+        )
 
     def check(self, only: str, every_id: bool, progress: Progress) -> list[Comparison]:
         """Compare the shows that need it: all, or `only` this one."""
@@ -92,7 +95,7 @@ class StoredEvents:
         kept = [show for show in shows if show in self._order and show not in self.erased.shows]
         latest, comparisons = sorted(kept, key=self._order.__getitem__)[-PROBED_SHOWS:], []
         for show in shows:
-            is_due = self.notes[show].compared != self._history(show)
+            is_due = self.notes[show].compared != self._tables_checksum(show)
             if every_id or is_due or (show in latest and not any(self._keys(show))):
                 progress(f"comparing the events of {show}")
                 comparison = self.compare(show)
@@ -102,14 +105,14 @@ class StoredEvents:
         return comparisons
 
     def remember(self, comparison: Comparison) -> None:
-        """A complete show is not read again, and one with a loss is, until the loss is repaired or given up."""
+        """Record a result, so that later checks skip a complete show, and read a show with a loss again."""
         show, problem = comparison.show, comparison.problem
-        value = -1 if problem else self._history(show)
+        value = -1 if problem else self._tables_checksum(show)
         if value != self.notes[show].compared and not comparison.doubtful:
             with evidence.if_table_exists(self._hbase):
                 digests.write_notes(self._hbase, show, {"compared": value})
 
-    def _history(self, show: str) -> int:
+    def _tables_checksum(self, show: str) -> int:
         """A checksum of the tables that have had the show's events. 0 if there was only the present one."""
         earlier = sorted({*self._stored[show], *self.notes[show].tables} - {"", self._table})
         counts = [(table, self._stored[show][table]) for table in earlier]
@@ -144,24 +147,24 @@ class StoredEvents:
             show,
             events,
             missing,
-            *self._judge(show, events, len(missing) // DIGEST_LENGTH, shortfall),
+            *self._classify_shortfall(show, events, len(missing) // DIGEST_LENGTH, shortfall),
             self._stored[show].total(),
         )
 
-    def _judge(self, show: str, events: int, missing: int, shortfall: int) -> tuple[int, int]:
+    def _classify_shortfall(self, show: str, events: int, missing: int, shortfall: int) -> tuple[int, int]:
         """Return (short, doubtful) for a show with events that have no digests. The ledger counts repeats too."""
-        stored, counted = self._stored[show], self._counted(show)
+        stored, counted = self._stored[show], self._redis_total(show)
         if (surplus := counted - self._waiting - events - missing - self.notes[show].accepted) > 0:
             # Redis also counts a late repeat twice, so a loss needs a second sign.
-            return (min(surplus, shortfall), 0) if self._history(show) or not events else (0, shortfall)
+            return (min(surplus, shortfall), 0) if self._tables_checksum(show) or not events else (0, shortfall)
         if events and counted >= events:
             return 0, 0
         # Earlier versions did not record which events `forget` has deleted, and 0.2.0 not even deleted shows.
         may_be_erased = bool(self.erased.viewers.hashes or stored[""])
-        is_gone = events <= stored[self._table] if self._history(show) else not (events or may_be_erased)
+        is_gone = events <= stored[self._table] if self._tables_checksum(show) else not (events or may_be_erased)
         return (shortfall, 0) if is_gone else (0, shortfall)
 
-    def _counted(self, show: str) -> int:
+    def _redis_total(self, show: str) -> int:
         return self._totals.get(show, 0) + self.notes[show].uncounted
 
     def _keys(self, show: str) -> Iterator[bytes]:
@@ -174,7 +177,7 @@ class Digests:
     """A multiset of digests with 8 bytes for each."""
 
     def __init__(self, joined: bytes | bytearray = b"") -> None:
-        self._parts = [array("Q") for _ in range(PARTS)]
+        self._parts = [array("Q") for _ in range(DIGEST_PARTITIONS)]
         self.add(joined)
 
     def __len__(self) -> int:
@@ -183,7 +186,7 @@ class Digests:
     def add(self, joined: bytes | bytearray) -> None:
         parts = self._parts
         for digest in array("Q", joined):
-            parts[digest % PARTS].append(digest)
+            parts[digest % DIGEST_PARTITIONS].append(digest)
 
     def add_keys(self, qualifiers: Iterable[bytes]) -> None:
         joined = bytearray()

@@ -7,11 +7,11 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from primetime.ledger.disk_partitions import Parts
+from primetime.ledger.disk_partitions import DiskPartitions
 from primetime.storage.spool.segment_stream import QUARTER_MS
 
 
-class Pending:
+class PendingEvents:
     """Identities of events behind Redis' positions, and the quarter-hour of their first delivery: 12 bytes each."""
 
     def __init__(self, found: Iterable[tuple[bytes, int]]) -> None:
@@ -40,10 +40,10 @@ class Event(NamedTuple):
     event: bytes
 
 
-class Undecided:
+class UndecidedEvents:
     """Events that are kept on disk until all positions are known."""
 
-    def __init__(self, parts: Parts) -> None:
+    def __init__(self, parts: DiskPartitions) -> None:
         self._parts = parts
 
     def keep(self, show: str, digest: bytes, event: bytes) -> None:

@@ -9,18 +9,18 @@ from datetime import UTC, datetime
 from primetime.core.event import ID_LENGTH
 from primetime.core.plurals import plural
 from primetime.core.waiting import wait_for
-from primetime.ledger.segment_status import POSSIBLY_LOST, Problem
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.segment_status import POSSIBLY_LOST, Discrepancy
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.hbase import Hbase
 from primetime.storage.tables import spool_records
 from primetime.storage.tables.spool_records import HEARTBEAT_S, SpoolRecord, SpoolState
 
-SILENT_S = 1.5 * HEARTBEAT_S  # on an idle machine
-RECENT_MS = 60_000  # an older heartbeat is not waited for
+HEARTBEAT_TIMEOUT_S = 1.5 * HEARTBEAT_S  # on an idle machine
+MAX_HEARTBEAT_AGE_MS = 60_000  # an older heartbeat is not waited for
 
 
-def unseen(
-    records: Mapping[str, SpoolRecord], spools: Sequence[Surveyed], highest: Mapping[str, int]
+def find_absent(
+    records: Mapping[str, SpoolRecord], spools: Sequence[SurveyedSpool], highest: Mapping[str, int]
 ) -> dict[str, SpoolRecord]:
     """Return the records of spools that may have unknown events. `highest`: source → its last known segment."""
     seen = {name for spool in spools for name in (*spool.spools, *(source[:ID_LENGTH] for source in spool.last))}
@@ -45,17 +45,17 @@ def changed_since(hbase: Hbase, records: Mapping[str, SpoolRecord]) -> dict[str,
         for name in records.keys() - changed.keys():
             if (record := spool_records.read(hbase, name)) != records[name]:
                 changed[name] = record
-        return all(name in changed or now_ms - record.at_ms > RECENT_MS for name, record in records.items())
+        return all(name in changed or now_ms - record.at_ms > MAX_HEARTBEAT_AGE_MS for name, record in records.items())
 
-    wait_for(have_all_answered, SILENT_S, 0.5)
+    wait_for(have_all_answered, HEARTBEAT_TIMEOUT_S, 0.5)
     return changed
 
 
-def problem(name: str, record: SpoolRecord) -> Problem:
+def problem(name: str, record: SpoolRecord) -> Discrepancy:
     seen = datetime.fromtimestamp(record.at_ms // 1000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     waiting = f"about {plural(record.waiting, 'event')}" if record.waiting else "no events"
     why = (
         f"the spool of {record.node or 'an unknown host'} disappeared without a drain. At {seen} it had {waiting} "
         "to store, and it may have accepted more: attach its volume again, or give it up with `ledger accept`"
     )
-    return Problem(POSSIBLY_LOST, name, why, events=record.waiting)
+    return Discrepancy(POSSIBLY_LOST, name, why, events=record.waiting)

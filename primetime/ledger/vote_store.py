@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import orjson
 
-from primetime.ledger.disk_partitions import Parts
+from primetime.ledger.disk_partitions import DiskPartitions
 from primetime.storage.counts.encoding import Ballot, vote_keys
 
 
@@ -40,7 +40,7 @@ class Vote(NamedTuple):
 class Ballots:
     """Collects votes on disk until all are known."""
 
-    def __init__(self, parts: Parts) -> None:
+    def __init__(self, parts: DiskPartitions) -> None:
         self._parts = parts
 
     def cast(self, show: str, poll: str, user: str, ballot: Ballot, *, verified: bool = True) -> None:
@@ -68,9 +68,11 @@ class Ballots:
             for show, poll, user, verified in list(hbase):
                 if verified:
                     hbase.pop((show, poll, user, False), None)
-            yield [Vote(*place, redis.get(place), _text(hbase.get(place))) for place in sorted(redis.keys() | hbase)]
+            yield [
+                Vote(*place, redis.get(place), _redis_value(hbase.get(place))) for place in sorted(redis.keys() | hbase)
+            ]
 
 
-def _text(ballot: Ballot | None) -> str | None:
+def _redis_value(ballot: Ballot | None) -> str | None:
     """A vote in Redis' format."""
     return None if ballot is None else f"{ballot[0]}:{ballot[1]}:{ballot[2]}"

@@ -15,7 +15,7 @@ from primetime.core.event import digest
 from primetime.ledger import reconcile
 from primetime.ledger.recount_from_hbase import is_void
 from primetime.ledger.redis_progress import read_positions
-from primetime.ledger.uncounted_events import Event, Pending
+from primetime.ledger.uncounted_events import Event, PendingEvents
 from primetime.shows.forget_viewer import StoredEvent
 from primetime.storage.classify import Rejected, kind, select
 from primetime.storage.counts import past
@@ -35,7 +35,7 @@ class LiveCounts:
     def __init__(self, client: redis.Redis, collectors: reconcile.Collectors) -> None:
         self._client = client
         self._since_ms = min((spool.at_ms for spool in collectors.survey({})), default=reconcile.NEVER_MS)
-        self._pending = Pending(collectors.pending(read_positions(client)))
+        self._pending = PendingEvents(collectors.pending(read_positions(client)))
 
     def subtract(self, viewers: Collection[str], events: Sequence[StoredEvent], listed: Forgotten) -> None:
         """Remove the viewers' ballots, and their events from the counts. Call it before these leave HBase."""

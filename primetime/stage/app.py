@@ -24,7 +24,7 @@ from primetime.stage.director import Director
 from primetime.stage.phone_votes import MAX_BYTES, Audience
 from primetime.stage.poller import Watch
 from primetime.stage.recording import Recording
-from primetime.stage.request_auth import Guard
+from primetime.stage.request_auth import AuthMiddleware
 
 TICK_S = 0.25  # between two snapshots
 KEEP_ALIVE_S = 10.0
@@ -72,7 +72,7 @@ class Stage:
             Route("/nodes/{name}", self.node),
             Route("/moments/{id}", self.moment, methods=["POST"]),
             Route("/script", self.script, methods=["POST"]),
-            Route("/expiry", self.stay, methods=["POST"]),
+            Route("/expiry", self.postpone_expiry, methods=["POST"]),
             Route("/session.html", self.session),
         ]
         open_paths = set(PAGES)
@@ -83,7 +83,7 @@ class Stage:
             open_paths |= {*ROOM, "/poll", "/vote.svg", "/votes"}
             routes += clip.routes(self.watch.billing.show, lambda: self.secure_url, self.watch.billing.brand.texts)
             open_paths |= {*clip.OPEN_PATHS}
-        return Guard(Starlette(routes=routes), hosts=hosts, token=token, open_paths=open_paths)
+        return AuthMiddleware(Starlette(routes=routes), hosts=hosts, token=token, open_paths=open_paths)
 
     async def page(self, name: str, media_type: str, request: Request) -> Response:
         """A file of page/."""
@@ -155,10 +155,10 @@ class Stage:
         """Start or stop the presenter's script."""
         return json({"runs": self.watch.script.toggle()})
 
-    async def stay(self, request: Request) -> Response:
+    async def postpone_expiry(self, request: Request) -> Response:
         """Keep the hosts for another hour."""
         try:
-            await run_in_threadpool(self.director.cluster.stay, MORE_S)
+            await run_in_threadpool(self.director.cluster.postpone_expiry, MORE_S)
         except PrimetimeError as error:
             return json({"refused": str(error)}, 409)
         return json({"more_s": MORE_S})

@@ -18,7 +18,7 @@ from primetime.core.texts import ENGLISH
 from primetime.stage.act import Action, ActionContext, Cluster, Outage, StageEnds
 from primetime.stage.actions import ACTIONS
 from primetime.stage.cue_script import now_ms
-from primetime.workflows.control.session_state import Broken, StateFile
+from primetime.workflows.control.session_state import PendingRepair, StateFile
 from primetime.workflows.control.snapshot import ActionState, Snapshot
 
 SENDING = ("burst", "vote")
@@ -95,7 +95,7 @@ class Director:
         if moment_id not in self._moments:
             raise PrimetimeError(f"unknown action {moment_id}", hint=f"choose from {', '.join(self._moments)}")
         moment = self._moments[moment_id]
-        busy = self.cluster.at_work() if not self._commands_run() else ""
+        busy = self.cluster.running_command() if not self._commands_run() else ""
         with self._lock:
             why = self.refused(moment_id) or (busy and f"{busy} is running on this topology")
             if why or self.ending.is_set():
@@ -133,7 +133,7 @@ class Director:
                 if self._states[moment.id].state != "running":
                     self._states[moment.id] = _ready(moment)
 
-    def repair(self, broken: Broken) -> None:
+    def repair(self, broken: PendingRepair) -> None:
         """Repair a fault of this live page or a killed one."""
         verb, node = broken
         cluster = self.cluster
@@ -144,7 +144,7 @@ class Director:
     def _remove(self, node: str) -> None:
         self.cluster.remove(node, lambda line: None)
 
-    def repair_all(self) -> list[Broken]:
+    def repair_all(self) -> list[PendingRepair]:
         """Repair all faults of a killed live page, and return them."""
         left = list(self.kept.broken)
         for broken in left:

@@ -23,7 +23,7 @@ from primetime.stage import clip
 from primetime.stage.cue_script import Script
 from primetime.stage.rate_window import WINDOW_S, Window
 from primetime.stage.room import Room
-from primetime.workflows.control.cluster_readers import Counted, queues
+from primetime.workflows.control.cluster_readers import CountReading, queues
 from primetime.workflows.control.snapshot import (
     ActionState,
     Clients,
@@ -43,7 +43,7 @@ RETRY_S = 1.0
 class CountsReader(Protocol):
     counted: str
 
-    def read(self) -> Counted: ...
+    def read(self) -> CountReading: ...
     def follow(self, inventory: Inventory) -> None: ...
 
 

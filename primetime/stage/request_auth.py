@@ -28,7 +28,7 @@ HEADERS = {
 }
 
 
-class Guard:
+class AuthMiddleware:
     """ASGI middleware. `hosts` are valid Host headers like `127.0.0.1:8300`; `open_paths` need no token."""
 
     def __init__(self, app: ASGIApp, *, hosts: Collection[str], token: str, open_paths: Collection[str]) -> None:

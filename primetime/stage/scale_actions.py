@@ -17,7 +17,7 @@ SHARED, SHARED_S = 2_000, 2.0  # a small burst to test the new collector
 
 
 def add_collector(act: ActionContext) -> str:
-    node = act.cluster.further()
+    node = act.cluster.next_collector_name()
     with act.lasting_change("remove", node):
         act.print(act.text("creating", node=node))
         made = act.cluster.add(act.print_step)

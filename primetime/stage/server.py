@@ -24,7 +24,7 @@ POLL_S = 0.05
 
 
 @dataclass(frozen=True)
-class Public:
+class PublicAddress:
     """The address of the page behind a forwarded port. With a `certificate`, all sockets serve HTTPS."""
 
     url: str
@@ -73,7 +73,7 @@ class Server:
         sockets: Sequence[socket.socket],
         token: str,
         audience: Audience | None = None,
-        public: Public | None = None,
+        public: PublicAddress | None = None,
     ) -> None:
         self._public = public
         self._watch, self._director, self._audience = watch, director, audience

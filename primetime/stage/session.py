@@ -32,14 +32,14 @@ from primetime.stage.phone_votes import Audience
 from primetime.stage.poll_actions import with_poll_actions
 from primetime.stage.poller import Billing, Readers, Watch
 from primetime.stage.room import room_of
-from primetime.stage.server import EVERY_ADDRESS, LOOPBACK, Public, Server, listening, own_address
+from primetime.stage.server import EVERY_ADDRESS, LOOPBACK, PublicAddress, Server, listening, own_address
 from primetime.topology import Topology, series
 from primetime.topology.schedule import broadcasts
 from primetime.workflows.control import page_process
 from primetime.workflows.control.cluster_control import ClusterControl
-from primetime.workflows.control.cluster_readers import Books, Counts, Hosts, Spools
-from primetime.workflows.control.collector_metrics import Accepted
-from primetime.workflows.control.session_state import StateFile, alone
+from primetime.workflows.control.cluster_readers import Counts, Hosts, LedgerReader, Spools
+from primetime.workflows.control.collector_metrics import AcceptedCounter
+from primetime.workflows.control.session_state import StateFile, session_lock
 from primetime.workflows.control.snapshot import Next
 from primetime.workflows.polls import PollControl
 
@@ -67,13 +67,15 @@ def serve(topology: Topology, options: StageOptions, reporter: Reporter, on_read
     proved = StateFile.proved_of(topology.name)
     if not options.attend and page_process.background_process(topology.name).end():
         reporter.print("stopped the live page that `demo` had started; this one replaces it")
-    with alone(topology.name), ExitStack() as block:
+    with session_lock(topology.name), ExitStack() as block:
         addresses = [shared] if shared in (LOOPBACK, EVERY_ADDRESS) else [LOOPBACK, shared]
         port = options.port
         if port is None:  # the address of --public leads to a fixed port
             port = PORT if options.public else background.free_port(PORT)
         listens = [block.enter_context(listening(where, port)) for where in addresses if where]
-        public = Public(options.public, _certificate(topology, options.public, reporter)) if options.public else None
+        public = (
+            PublicAddress(options.public, _certificate(topology, options.public, reporter)) if options.public else None
+        )
         vote_at = f"{options.public or f'http://{shared}:{port}'}/vote" if shared else ""
         name, show = topology.name, _show_on_air(topology, datetime.now(UTC))
         prices = price_of(topology), bill(topology), capacity(topology)
@@ -92,7 +94,7 @@ def url(listens: list[socket.socket]) -> str:
     return f"http://{LOOPBACK if host == EVERY_ADDRESS else host}:{port}/"
 
 
-def presenter_url(listens: list[socket.socket], public: Public | None) -> str:
+def presenter_url(listens: list[socket.socket], public: PublicAddress | None) -> str:
     """The loopback keeps the token off the network, but does not lead to a container that publishes another port."""
     host, port = listens[0].getsockname()
     if public and (public.certificate or (host == EVERY_ADDRESS and (urlsplit(public.url).port or 80) != port)):
@@ -115,7 +117,7 @@ def _serve(
     inventory: Inventory,
     billing: Billing,
     listens: list[socket.socket],
-    public: Public | None,
+    public: PublicAddress | None,
     kept: StateFile,
     reporter: Reporter,
     on_ready: OnReady,
@@ -190,8 +192,10 @@ def readers(inventory: Inventory) -> Readers:
     connected = partial(warehouse_of, inventory, "reader")
     shows = series.current_shows(inventory.topology, datetime.now(UTC))
     curve = AudienceCurve(connected, shows) if inventory.topology.in_group("warehouse") else None
-    counts = Accepted(inventory, Counts(inventory))
-    return Readers(counts, Spools(inventory), Books(inventory), Hosts(inventory), curve, _client_timeline(inventory))
+    counts = AcceptedCounter(inventory, Counts(inventory))
+    return Readers(
+        counts, Spools(inventory), LedgerReader(inventory), Hosts(inventory), curve, _client_timeline(inventory)
+    )
 
 
 def _client_timeline(inventory: Inventory) -> ClientTimeline | None:

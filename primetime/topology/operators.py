@@ -34,7 +34,7 @@ def _validate(source: Source, value: Any) -> Iterator[Problem]:
     for name, keys in value.items():
         at = source.key(KEY, name)
         if not (isinstance(name, str) and _NAME.fullmatch(name)):
-            yield Problem(f"{at}: this is no name of an operator", "use at most 64 letters, digits and . _ @ -")
+            yield Problem(f"{at}: invalid operator name", "use at most 64 letters, digits and . _ @ -")
             continue
         for line in _listed(keys) or [None]:
             if isinstance(line, str) and "PRIVATE KEY" in line:

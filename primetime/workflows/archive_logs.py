@@ -20,7 +20,7 @@ from primetime.logs.query import STORE_FOLDER, Query, parse_time
 from primetime.logs.reading import Journals
 
 HOUR_US = 3_600_000_000
-SINCE = "24h"
+DEFAULT_SINCE = "24h"
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class ArchivedLogs:
 
 def archive_logs(inventory: Inventory, start: str | None, to: Destination, reporter: Reporter) -> ArchivedLogs:
     """Archive the logs since `start`, from the log store if it answers, else from each host."""
-    since = parse_time(start or SINCE, None, datetime.now(UTC))
+    since = parse_time(start or DEFAULT_SINCE, None, datetime.now(UTC))
     stores = inventory.topology.in_group("logs_store")
     asked: dict[str, tuple[str, tuple[str, ...] | None]]  # host → (node with its journal, name there)
     inventory = probed(inventory, stores)
@@ -67,6 +67,6 @@ def archive_logs(inventory: Inventory, start: str | None, to: Destination, repor
 
 
 def _by_hour(entries: Iterator[Entry]) -> Iterator[tuple[datetime, Iterator[Entry]]]:
-    """Group entries by hour. After a clock was set back, an hour can come twice; `keep` then appends to it."""
+    """Group entries by hour. After a clock was set back, an hour can come twice; `archive_hour` then appends to it."""
     for hour, of_hour in groupby(entries, lambda entry: entry[0] // HOUR_US):
         yield datetime.fromtimestamp(hour * HOUR_US / 1e6, UTC), of_hour

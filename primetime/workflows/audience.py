@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class ShowAudience(NamedTuple):
-    """`audiences` maps each name to its number of viewers, and those of them who watched the show."""
+    """A show's audience by part. `audiences`: name → (its viewers, those of them who watched the show)."""
 
     parts: list[PartAudience]
     events: int

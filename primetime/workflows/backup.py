@@ -34,12 +34,12 @@ from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.changing import changing
 
-DRILL_METRIC = "/etc/primetime/base/exporter/backup.prom"  # read by the monitoring host's exporter
+METRIC_FILE = "/etc/primetime/base/exporter/backup.prom"  # read by the monitoring host's exporter
 
 
 @dataclass(frozen=True)
-class Checked:
-    """`damaged`: backup → its damaged files, oldest first."""
+class BackupCheck:
+    """The result of `backup check`. `damaged`: backup → its damaged files, oldest backup first."""
 
     damaged: dict[str, list[str]]
     verdict: Verdict
@@ -85,18 +85,18 @@ def list_backups(topology: Topology, address: str, region: str = "") -> dict[str
     return dict(reversed(list(manifest.newest_first(vault, topology.name))))
 
 
-def check_backups(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> Checked:
+def check_backups(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> BackupCheck:
     """Read every file of every backup, and compare the newest backup with its ledger."""
     vault = backup_places.vault_of(topology, address, region)
     with reporter.stage("check"):
         damaged = snapshot.check(vault, topology.name, reporter.progress)
         if not damaged:
-            return Checked(damaged, Verdict.not_proved("no backups"))
+            return BackupCheck(damaged, Verdict.not_proved("no backups"))
         failures = tuple(f"{name} has {plural(len(files), 'damaged file')}" for name, files in damaged.items() if files)
         verdicts = [Verdict((f"every file of {plural(len(damaged), 'backup')} with its checksum",), failures)]
         if not damaged[newest := max(damaged)]:
             verdicts.append(has_every_show(vault, snapshot.read(vault, topology.name, newest)))
-    return Checked(damaged, Verdict.combine(verdicts))
+    return BackupCheck(damaged, Verdict.combine(verdicts))
 
 
 def set_key(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> tuple[Path, int]:
@@ -129,9 +129,9 @@ def retire(topology: Topology, address: str) -> None:
 def export_drill(inventory: Inventory, tested_s: int) -> None:
     """Pass the time of the last tested backup to Prometheus, for the alert RestoreUntested."""
     if backup_places.declared(inventory.topology):  # the scheduled job exports it
-        script = f"rm -f {DRILL_METRIC}"
+        script = f"rm -f {METRIC_FILE}"
     else:
-        script = f"echo '{drills.METRIC} {tested_s}' >{DRILL_METRIC}.new; mv {DRILL_METRIC}.new {DRILL_METRIC}"
+        script = f"echo '{drills.METRIC} {tested_s}' >{METRIC_FILE}.new; mv {METRIC_FILE}.new {METRIC_FILE}"
     for node in inventory.topology.in_group("monitoring"):
         with suppress(PrimetimeError):  # the next backup passes it again
             inventory.host(node.name).run(script)

@@ -19,7 +19,7 @@ from primetime.inventory import phones
 from primetime.machines.maintenance import collector_certificates
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows.changing import Change, changing, require_quiet
+from primetime.workflows.changing import Change, changing, check_show_and_freeze
 from primetime.workflows.policy import Overrides
 
 
@@ -34,7 +34,7 @@ class Renewal:
 
 def store(topology: Topology, files: Sequence[str]) -> pem.Bundle:
     """Store a certificate and its key from PEM files. The next converge installs them."""
-    _require_given(topology)
+    _require_own_certificate(topology)
     try:
         text = "\n".join(decoded(Path(file).read_bytes(), file) for file in files)
     except OSError as error:
@@ -73,7 +73,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
 
 
 def _issue_if_due(topology: Topology, now: bool, overrides: Overrides, reporter: Reporter) -> pem.Bundle:
-    _require_given(topology)
+    _require_own_certificate(topology)
     settings = phones.settings(topology)
     if not settings.acme_dns or not settings.names:
         raise UsageError(
@@ -88,7 +88,7 @@ def _issue_if_due(topology: Topology, now: bool, overrides: Overrides, reporter:
         if issuer.leftovers(settings.names):
             issuer.remove_leftovers(settings.names, dns.records(settings.acme_dns), reporter.progress)
     else:
-        require_quiet(topology, "certificate renew", overrides)
+        check_show_and_freeze(topology, "certificate renew", overrides)
         with reporter.stage("issue"):
             reporter.progress(reason or "renewing it now")
             bundle = renewal.issue_and_store(
@@ -103,7 +103,7 @@ def _issue_if_due(topology: Topology, now: bool, overrides: Overrides, reporter:
     return bundle
 
 
-def _require_given(topology: Topology) -> None:
+def _require_own_certificate(topology: Topology) -> None:
     if phones.certificate(topology) != "given":
         raise UsageError(
             f"{topology.name} uses no certificate of yours", hint="add collector_certificate: given to its settings"

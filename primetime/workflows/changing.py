@@ -54,18 +54,18 @@ class Change:
         return state_of(self._topology)
 
     def check_variables(self) -> None:
-        """Do not silently take an empty variable for the default project, or the default folder of local clusters."""
+        """Refuse, ask or warn if a variable that locates the project or the local clusters is set but empty."""
         for name in filter(is_empty_variable, self.provider.locating_variables):
-            object_to_empty_variable(name, self.policy, lambda: self._topology)
+            handle_empty_variable(name, self.policy, lambda: self._topology)
 
     def check_owner(self, *, dry: bool = False) -> None:
-        """Object to a second file with the name of a local cluster."""
+        """Refuse, ask or warn if another topology file has created the local cluster of this name."""
         if conflict := self.provider.owner_conflict():
             self._is_foreign_file = True
-            _object(conflict, READ if dry else self.policy, lambda: self._topology)
+            _handle_ambiguous_cluster(conflict, READ if dry else self.policy, lambda: self._topology)
 
     def read_record(self) -> None:
-        """Go by the cluster's record too. If it is unreadable, nothing is destroyed, and other actions warn."""
+        """Add the protections of the cluster's guard record. If it is unreadable, refuse to destroy, or else warn."""
         try:
             self.record = guard_record.read(self._topology, self._state)
         except PrimetimeError as error:
@@ -77,7 +77,7 @@ class Change:
             self._strictest = self.record.tightened_by(self._topology).imposed_on(self._topology)
 
     def check_recorded_shows(self) -> None:
-        """`recheck`, if the record has a show or `protect_shows` that the file lacks."""
+        """Check show and freeze again if the record has a show or `protect_shows` that the file lacks."""
         declared, strictest = self._topology, self._strictest
         if strictest.protect_shows != declared.protect_shows or set(strictest.timed) != set(declared.timed):
             self.recheck()
@@ -116,12 +116,12 @@ class Change:
         if rule is OnAir.ALLOWED or self._overrides.during_show:
             return
         if rule is OnAir.ONLY_WARNS:
-            if show := self._show():
+            if show := self._show_refusal():
                 notices.send(f"warning: {show.message}")
             return
         is_refused = rule is OnAir.REFUSED or (rule is OnAir.REFUSED_ON_EC2 and topology.can(Ability.FREEZE))
         is_refused |= topology.protect_shows
-        if obstacle := self._show() or self._freeze(is_refused):
+        if obstacle := self._show_refusal() or self._freeze_refusal(is_refused):
             if is_refused:
                 raise obstacle
             notices.send(f"warning: {obstacle.message}: to refuse this, add protect_shows: true to {topology.given}")
@@ -138,7 +138,7 @@ class Change:
         if self._checkout:
             self._checkout.record()
 
-    def _show(self) -> PrimetimeError | None:
+    def _show_refusal(self) -> PrimetimeError | None:
         for show in shows_within(self._strictest, timedelta(seconds=self.policy.margin_s)):
             name = show.name if show.show in self._topology.timed else f"{show.name}, as last applied,"
             if self.policy.margin_s:
@@ -149,7 +149,7 @@ class Change:
             return ShowOnAir(problem, hint="wait, or add --during-show")
         return None
 
-    def _freeze(self, is_refused: bool) -> PrimetimeError | None:
+    def _freeze_refusal(self, is_refused: bool) -> PrimetimeError | None:
         name, frozen = self._topology.name, self.provider.frozen_groups()
         if self._groups is not None:
             frozen = sorted({ec2_names.group(name, group) for group in self._groups}.intersection(frozen))
@@ -230,12 +230,14 @@ def changing(
         yield change
 
 
-def object_to_empty_variable(name: str, policy: Policy, topology: Callable[[], Topology]) -> None:
+def handle_empty_variable(name: str, policy: Policy, topology: Callable[[], Topology]) -> None:
     """Refuse, ask or warn, because a default would take the place of this variable."""
-    _object(EmptySelector(f"{name} is set but empty", hint="give it a value, or unset it"), policy, topology)
+    _handle_ambiguous_cluster(
+        EmptySelector(f"{name} is set but empty", hint="give it a value, or unset it"), policy, topology
+    )
 
 
-def _object(doubt: Refusal, policy: Policy, topology: Callable[[], Topology]) -> None:
+def _handle_ambiguous_cluster(doubt: Refusal, policy: Policy, topology: Callable[[], Topology]) -> None:
     """Handle a doubt about which cluster is meant. Actions without a lock only warn: they are needed on air."""
     if policy.effect is Effect.DESTROYS:
         raise doubt
@@ -251,7 +253,7 @@ def require_hosts(topology: Topology, action: str) -> None:
         raise topology.needs_hosts(action)
 
 
-def require_quiet(cluster: Topology | Provider, action: str, overrides: Overrides = NO_OVERRIDES) -> None:
+def check_show_and_freeze(cluster: Topology | Provider, action: str, overrides: Overrides = NO_OVERRIDES) -> None:
     """The guard's check of show and freeze by the file alone, for work that must precede the lock."""
     Change(cluster if isinstance(cluster, Provider) else provider_for(cluster), action, overrides, None).recheck()
 

@@ -16,7 +16,7 @@ from primetime.machines.providers import provider_for
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinning
-from primetime.workflows.changing import changing, require_allowed, require_quiet
+from primetime.workflows.changing import changing, check_show_and_freeze, require_allowed
 from primetime.workflows.control import page_process
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 
@@ -115,7 +115,7 @@ def down(
 
 
 def delete_identified(topology: Topology, identity: ClusterIdentity) -> Deleted:
-    """`down`, or OtherCluster if another cluster has taken the name."""
+    """Delete exactly this cluster. Raises OtherCluster if another one has taken its name."""
     identity.require(topology)
     return _delete(topology, DownOptions(), NO_OVERRIDES, SILENT, identity)
 
@@ -126,7 +126,7 @@ def _delete(
     provider = provider_for(topology)
     if topology.protect_data:
         raise deletion_refusal(topology, "down")
-    require_quiet(provider, "down", overrides)  # before the operator is asked to confirm
+    check_show_and_freeze(provider, "down", overrides)  # before the operator is asked to confirm
     provider.check_down(None, options, reporter)
     if topology.can(Ability.RUN_HERE):
         require_allowed(topology, "down", overrides)

@@ -26,7 +26,7 @@ def find_by_name(named: str) -> Topology:
 
 
 def find_by_identity(identity: ClusterIdentity) -> Topology:
-    """The topology of a local cluster. Its file can add protections, but cannot lead elsewhere."""
+    """The topology of a local cluster. Its file can add protections, but cannot select another cluster."""
     topology = _without_file(identity.name, identity.provider)
     with suppress(UsageError):
         return _with_own_file(topology)

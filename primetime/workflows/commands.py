@@ -21,7 +21,7 @@ _DEMO = _APPLY._replace(on_air=WARNS)  # it converges local hosts
 _PARENT = CHANGE  # its child commands take the lock, so it must not hold it
 _SHELL = Policy(CHANGES, selectors=("node",), trace=Trace.NONE)  # the operator's own command may contain secrets
 _RECOUNT = Policy(READS, on_air=OnAir.ONLY_WARNS, harm="the live counts stand still while they are compared")
-_TABLES = "a restore would change its tables"
+_RESTORE_HARM = "a restore would change its tables"
 
 
 def _ledger_action(given: Any) -> str:
@@ -269,7 +269,7 @@ COMMANDS = {
         OPERATE,
         "restore a backup, or test it on scratch hosts",
         ("restore --from /mnt/backups --drill",),
-        {"": Policy(CHANGES, CLUSTER, WARNS, harm=_TABLES), "--drill": CHANGE},
+        {"": Policy(CHANGES, CLUSTER, WARNS, harm=_RESTORE_HARM), "--drill": CHANGE},
         lambda given: "--drill" if given.drill else "",
     ),
     "snapshot": Command(
@@ -279,7 +279,7 @@ COMMANDS = {
         {
             "list": READ,
             "take": CHANGE,
-            "restore": Policy(DESTROYS, CLUSTER, WARNS, ("name",), harm=_TABLES, deletes_data=True),
+            "restore": Policy(DESTROYS, CLUSTER, WARNS, ("name",), harm=_RESTORE_HARM, deletes_data=True),
         },
     ),
     "secret": Command(

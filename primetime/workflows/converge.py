@@ -17,7 +17,7 @@ from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology
 from primetime.topology.handover import pinning
-from primetime.workflows.changing import changing, require_quiet
+from primetime.workflows.changing import changing, check_show_and_freeze
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.selected_hosts import require_selection, selected
 
@@ -59,7 +59,7 @@ def converge(
     if purge:
         provider.check_purge()
     if not dry:
-        require_quiet(provider, action, overrides)  # before any host is asked
+        check_show_and_freeze(provider, action, overrides)  # before any host is asked
     limit = selected(topology, selection or Selection())
     with (
         changing(provider, action, overrides, dry=dry) as change,

@@ -35,7 +35,7 @@ from primetime.workflows.changing import changing
 
 @dataclass(frozen=True)
 class Deletion:
-    """`shows`: their data before the deletion. `outcome` is None after a dry run, or if no show is old."""
+    """The result of `show delete`, with the data that `shows` had. No `outcome` after a dry run, or without shows."""
 
     shows: list[ShowData]
     outcome: erasure.Outcome | None = None
@@ -63,7 +63,7 @@ def delete_shows(
                 problem = f"{show} is declared in the last applied topology, so phones may still send its events"
                 hint = f"if {topology.given} is current, run {_apply_command(topology)} first"
                 confirm_risk(topology, problem, hint, yes=dry)
-            old = _old_by_both(stores.hbase, topology, applied) if show is None else []
+            old = _expired_shows(stores.hbase, topology, applied) if show is None else []
             shows = [survey(past.show) for past in old] if show is None else [survey(show)]
         announce(old, shows)
         if dry or not shows:  # a show without data goes on: backups may have some, or an earlier run was interrupted
@@ -76,8 +76,10 @@ def delete_shows(
             outcome = erasure.start(inventory, stores.hbase, erasures.record(stores.hbase, deleted))
             for data in shows:
                 if not data.is_nothing:
-                    delete.remove(*stores, data, partial(_forget_file, inventory, data.show), reporter.progress)
-                outcome.checks.append(_is_gone(survey(data.show)))
+                    delete.remove(
+                        *stores, data, partial(_delete_warehouse_file, inventory, data.show), reporter.progress
+                    )
+                outcome.checks.append(_deletion_verdict(survey(data.show)))
         erasure.finish(inventory, outcome, reporter)
         change.exit_code = outcome.verdict.exit_code()
     return Deletion(shows, outcome)
@@ -101,7 +103,7 @@ def _apply_command(topology: Topology) -> str:
     return topology.command(provider_for(topology).applied_by)
 
 
-def _old_by_both(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:
+def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:
     """The shows that are old by the file, and by the cluster's record."""
     now, hint = datetime.now(UTC), f"if {declared.given} is current, apply it with {_apply_command(declared)}"
     old = retention.old(hbase, declared, now)
@@ -116,7 +118,10 @@ def _old_by_both(hbase: Hbase, declared: Topology, applied: Topology) -> list[re
 
 
 def _confirm_if_accepted(inventory: Inventory, applied: Topology, shows: list[str]) -> None:
-    """Ask the collectors too: a converge may have missed some. They always accept past broadcasts and rehearsals."""
+    """Warn or refuse if a collector still accepts a show, because a converge has missed that collector.
+
+    Past broadcasts and rehearsals are always accepted, so they are not checked.
+    """
     for show in shows:
         is_always_accepted = series.broadcast_named(applied, show) or show == series.rehearsal_show(applied)
         if not is_always_accepted and show_names.is_accepted(inventory, show):
@@ -124,13 +129,13 @@ def _confirm_if_accepted(inventory: Inventory, applied: Topology, shows: list[st
             confirm_risk(inventory.topology, f"a collector still accepts events of {show}", hint, yes=True)
 
 
-def _is_gone(remaining: ShowData) -> Verdict:
+def _deletion_verdict(remaining: ShowData) -> Verdict:
     if remaining.is_nothing:
         return Verdict.proved(f"every store, searched again for {remaining.show}")
     return Verdict.failed(f"{remaining.show} still has data, perhaps of events that just arrived: delete it again")
 
 
-def _forget_file(inventory: Inventory, show: str) -> None:
+def _delete_warehouse_file(inventory: Inventory, show: str) -> None:
     done = subprocess.run(
         dies_with_parent(job(inventory, "settle", "--remove", show)), capture_output=True, text=True, check=False
     )

@@ -37,13 +37,13 @@ from primetime.topology.abilities import Ability
 from primetime.topology.series import rehearsal_show
 from primetime.verify import VerifyReport, readiness, verify
 from primetime.workflows import demo_reset
-from primetime.workflows.changing import Change, changing, require_quiet
+from primetime.workflows.changing import Change, changing, check_show_and_freeze
 from primetime.workflows.cluster import creating
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.rehearse import burst
 
 NEVER = 0.0  # as a lifetime
-Planted = dict[str, Any] | None  # the seeded state; None if the topology lacks a role that events need
+SeededState = dict[str, Any] | None  # the seeded state; None if the topology lacks a role that events need
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,7 +63,7 @@ class Demo:
 
     inventory: Inventory
     started: int
-    planted: Planted
+    planted: SeededState
     converged: ConvergeReport | None = None
     verified: VerifyReport | None = None
     app_release: str = ""
@@ -77,11 +77,11 @@ class Demo:
 
 @dataclass(frozen=True)
 class Reset:
-    """`keys` counts the deleted keys of Redis, and `unexpected` what other clients have sent meanwhile."""
+    """The result of `demo reset`: repairs, deleted `keys` of Redis, and `unexpected` data sent meanwhile."""
 
     healed: list[str]
     keys: int
-    planted: Planted
+    planted: SeededState
     unexpected: dict[str, int] = field(default_factory=dict)
 
 
@@ -119,7 +119,7 @@ def start(
 ) -> Demo:
     """Start a demo, or bring a running one up to date. NotAsDeclared if a check of the hosts fails."""
     recipe = recipe_for(topology)
-    require_quiet(topology, "demo", overrides)  # before anything is installed
+    check_show_and_freeze(topology, "demo", overrides)  # before anything is installed
     recipe.install(topology, reporter)
     provider_for(topology).require_own_name("demo", options.take_over)
     seed = seed_events.SEED if options.seed is None else options.seed
@@ -162,7 +162,7 @@ def _start_processes(topology: Topology, seed: int, reporter: Reporter) -> Demo:
         count = process_nodes.up(topology, reporter.progress)
     inventory = live(as_processes(topology))  # with the ports that it has got
     with reporter.stage("seed"):
-        return Demo(inventory, count, _plant(inventory, seeded.result(), reporter))
+        return Demo(inventory, count, _send_seed(inventory, seeded.result(), reporter))
 
 
 def _install_for_hosts(topology: Topology, reporter: Reporter) -> None:
@@ -190,7 +190,7 @@ def _start_hosts(topology: Topology, seed: int, reporter: Reporter) -> Demo:
 
         with reporter.stage("app"):
             release = first_release(topology, reporter)
-    verified, planted = _verify_and_plant(inventory, converged, seeded, reporter)
+    verified, planted = _verify_and_seed(inventory, converged, seeded, reporter)
     viewer = _prepare_suggestions(inventory, seeded, reporter) if planted else ""
     return Demo(inventory, count, planted, converged, verified, release, viewer)
 
@@ -209,13 +209,13 @@ def _converge_and_compute_seed(
         return converge(topology, progress=progress, runner=runner), compute().result()
 
 
-def _verify_and_plant(
+def _verify_and_seed(
     inventory: Inventory, converged: ConvergeReport, seeded: Seeded, reporter: Reporter
-) -> tuple[VerifyReport, Planted]:
+) -> tuple[VerifyReport, SeededState]:
     """Verify and seed in parallel, since seeding mostly waits. Raises NotAsDeclared if a check fails."""
     give_up = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
-        planted = pool.submit(_plant, inventory, seeded, SILENT, give_up.is_set)
+        planted = pool.submit(_send_seed, inventory, seeded, SILENT, give_up.is_set)
         try:
             with reporter.stage("verify"):
                 readiness.wait_after(converged, inventory.topology, reporter.progress)
@@ -236,7 +236,7 @@ def plan_reset(topology: Topology, take_over: bool = False) -> list[str]:
         prerequisites.require_root("demo reset")
     ownership.require(topology, "demo reset", take_over)
     demo_reset.require_machines(topology)
-    return demo_reset.doomed(topology)
+    return demo_reset.planned_deletions(topology)
 
 
 def reset(
@@ -267,9 +267,9 @@ def _reset_processes(topology: Topology, seeded: Future[Seeded], reporter: Repor
     with reporter.stage("data"):
         process_nodes.stop_and_clear_spools(topology)
         process_nodes.up(topology, reporter.progress, only_stores=True)
-        keys = demo_reset.clear_data(inventory, plant_seed.after(demo_reset.SERVES_S), reporter.progress)
+        keys = demo_reset.clear_data(inventory, plant_seed.after(demo_reset.STORE_START_TIMEOUT_S), reporter.progress)
         process_nodes.up(topology, reporter.progress)
-        return inventory, Reset(healed, keys, _plant(inventory, seeded.result(), reporter))
+        return inventory, Reset(healed, keys, _send_seed(inventory, seeded.result(), reporter))
 
 
 def _reset_hosts(topology: Topology, seeded: Future[Seeded], reporter: Reporter) -> tuple[Inventory, Reset]:
@@ -277,14 +277,14 @@ def _reset_hosts(topology: Topology, seeded: Future[Seeded], reporter: Reporter)
         healed = demo_reset.heal(topology, reporter.progress)
     with reporter.stage("hosts"):
         broken = demo_reset.clear_hosts(live(topology), reporter.progress)
-        healed += demo_reset.remake(topology, broken, reporter.progress)
+        healed += demo_reset.recreate_hosts(topology, broken, reporter.progress)
         inventory = live(topology)
     with reporter.stage("data"):
         keys, planted, report = _reseed(inventory, seeded, reporter)
     if report.failures:
         with reporter.stage("remake"):
             broken = {failure.host: str(failure) for failure in reversed(report.failures)}
-            healed += demo_reset.remake(topology, broken, reporter.progress)
+            healed += demo_reset.recreate_hosts(topology, broken, reporter.progress)
             inventory = live(topology)
             demo_reset.clear_hosts(inventory, reporter.progress)  # spools may hold events of the deleted store
             keys, planted, report = _reseed(inventory, seeded, reporter)
@@ -299,7 +299,9 @@ def _reset_hosts(topology: Topology, seeded: Future[Seeded], reporter: Reporter)
     return inventory, Reset(healed, keys, planted)
 
 
-def _reseed(inventory: Inventory, seeded: Future[Seeded], reporter: Reporter) -> tuple[int, Planted, ConvergeReport]:
+def _reseed(
+    inventory: Inventory, seeded: Future[Seeded], reporter: Reporter
+) -> tuple[int, SeededState, ConvergeReport]:
     """Converge, then clear and seed the stores. Returns the number of Redis keys removed and the seeded state.
 
     Not side by side: a table is disabled for clearing, and a converge enables disabled tables.
@@ -307,8 +309,10 @@ def _reseed(inventory: Inventory, seeded: Future[Seeded], reporter: Reporter) ->
     report = converge(inventory.topology, progress=reporter.progress)
     if report.failures:
         return 0, None, report
-    keys = demo_reset.clear_data(inventory, plant_seed.after(demo_reset.SERVES_S * load_factor()), reporter.progress)
-    return keys, _plant(inventory, seeded.result(), reporter), report
+    keys = demo_reset.clear_data(
+        inventory, plant_seed.after(demo_reset.STORE_START_TIMEOUT_S * load_factor()), reporter.progress
+    )
+    return keys, _send_seed(inventory, seeded.result(), reporter), report
 
 
 def _require_no_failures(report: ConvergeReport) -> None:
@@ -316,9 +320,9 @@ def _require_no_failures(report: ConvergeReport) -> None:
         raise PrimetimeError(report.complaint())
 
 
-def _plant(
+def _send_seed(
     inventory: Inventory, seeded: Seeded, reporter: Reporter, should_give_up: plant_seed.ShouldGiveUp | None = None
-) -> Planted:
+) -> SeededState:
     if not plant_seed.fits(inventory.topology):
         return None
     should_give_up = should_give_up or plant_seed.after(scale_by_load(plant_seed.WITHIN_S))

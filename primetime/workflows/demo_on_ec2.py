@@ -25,8 +25,8 @@ from primetime.topology.abilities import Ability
 
 SIZE, RELEASE = "m6i.xlarge", "bookworm"
 LIFETIME = timedelta(hours=4)
-SHORTEST = timedelta(minutes=15)  # of a new demo, which first has to start
-LONGEST = timedelta(days=6)  # its certificate lasts 160 hours, and is not renewed
+MIN_LIFETIME = timedelta(minutes=15)  # of a new demo, which first has to start
+MAX_LIFETIME = timedelta(days=6)  # its certificate lasts 160 hours, and is not renewed
 
 
 class Interrupted(PrimetimeError):
@@ -37,7 +37,7 @@ class Interrupted(PrimetimeError):
 
 @dataclass(frozen=True, kw_only=True)
 class Ec2Options:
-    """`demo_words` are the options of `demo` on the instance."""
+    """The options of a demo on EC2. `demo_words` are passed to `demo` on the instance."""
 
     lifetime_s: float | None = None
     size: str | None = None
@@ -47,7 +47,7 @@ class Ec2Options:
 
 @dataclass(frozen=True)
 class CloudDemo:
-    """`stage` is the presenter's link, if this machine knows it, and `vote` the viewers'."""
+    """A demo on EC2. `stage` is the presenter's link, if this machine knows it, and `vote` the viewers' link."""
 
     name: str
     by: str
@@ -65,7 +65,7 @@ def start(topology: Topology, region: str | None, options: Ec2Options, reporter:
     """Start a demo. After an error or Ctrl-C, nothing is left at AWS."""
     lifetime = _lifetime(options.lifetime_s)
     topology.require(Ability.RUN_HERE, "demo --provider ec2", hint="choose a topology of local hosts, such as demo")
-    if lifetime < SHORTEST:
+    if lifetime < MIN_LIFETIME:
         raise UsageError("--expires is shorter than the demo needs to start", hint="choose 15m or more")
     services, size = _services(region), options.size or SIZE
     with tempfile.TemporaryDirectory(prefix="primetime-demo-") as scratch:
@@ -104,7 +104,7 @@ def _start(services: Aws, launch: Launch, topology: Topology, tar: Path, options
 def end(region: str | None, name: str | None, *, dry: bool = False, reporter: Reporter = SILENT) -> str:
     """Delete the named demo, or this person's only one, and return its name."""
     services = _services(region)
-    demo = _chosen(services, name)
+    demo = _select_demo(services, name)
     if not dry:
         _remove(services, demo.name, reporter)
     return demo.name
@@ -113,11 +113,11 @@ def end(region: str | None, name: str | None, *, dry: bool = False, reporter: Re
 def extend(region: str | None, name: str | None, lifetime_s: float) -> CloudDemo:
     """Let a demo end so many seconds from now."""
     services = _services(region)
-    demo = _chosen(services, name)
+    demo = _select_demo(services, name)
     expires = (datetime.now(UTC) + _lifetime(lifetime_s)).replace(microsecond=0)
     if not (demo.group and demo.instances):
         raise PrimetimeError(f"{demo.name} has no instance", hint="start a new demo")
-    if expires > (latest := datetime.fromisoformat(demo.group.extra["CreatedTime"]) + LONGEST):
+    if expires > (latest := datetime.fromisoformat(demo.group.extra["CreatedTime"]) + MAX_LIFETIME):
         raise UsageError(f"{demo.name} cannot run beyond {latest:%Y-%m-%d %H:%M} UTC", hint="start a new demo then")
     resources.set_end(services, demo, expires)
     return CloudDemo(demo.name, demo.by, "running", expires)
@@ -134,7 +134,7 @@ def list_demos(region: str | None) -> list[CloudDemo]:
     return demos
 
 
-def _chosen(services: Aws, name: str | None) -> Demo:
+def _select_demo(services: Aws, name: str | None) -> Demo:
     """The named demo, or else the only one that this person has."""
     require_named("the name", name)
     matching = [
@@ -155,8 +155,10 @@ def _remove(services: Aws, name: str, reporter: Reporter) -> None:
 def _lifetime(seconds: float | None) -> timedelta:
     if seconds is None:
         return LIFETIME
-    if not 0 < seconds <= LONGEST.total_seconds():
-        raise UsageError(f"a demo on EC2 ends within {LONGEST.days} days", hint="choose a shorter time for --expires")
+    if not 0 < seconds <= MAX_LIFETIME.total_seconds():
+        raise UsageError(
+            f"a demo on EC2 ends within {MAX_LIFETIME.days} days", hint="choose a shorter time for --expires"
+        )
     return timedelta(seconds=seconds)
 
 

@@ -37,12 +37,12 @@ from primetime.topology import NodeSpec, Topology
 from primetime.topology.abilities import Ability
 
 BATCH = 1_000
-SERVES_S = 90.0  # a killed store is back after about 25 s
+STORE_START_TIMEOUT_S = 90.0  # a killed store is back after about 25 s
 RESPONSE_TIMEOUT_S = 20.0  # a host boots within 3 s
-_SHIPPING = "primetime-shipper primetime-collector"
+_SPOOL_UNITS = "primetime-shipper primetime-collector"
 # Units with data of past events; each has its own folder in /var/lib.
-_WATCHING = ("primetime-prometheus", "primetime-alertmanager")
-_DATA = {
+_MONITORING_UNITS = ("primetime-prometheus", "primetime-alertmanager")
+_DATA_BY_GROUP = {
     "collector": "the spool",
     "hbase_regionserver": "all rows of HBase",
     "redis": "all keys of Redis",
@@ -60,10 +60,13 @@ def require_machines(topology: Topology) -> None:
         raise PrimetimeError(f"{topology.name} is not running", hint=f"start it with {topology.command('demo')}")
 
 
-def doomed(topology: Topology) -> list[str]:
+def planned_deletions(topology: Topology) -> list[str]:
     """Name the data and the hosts that a reset deletes."""
     data = [
-        f"{what} on {node.name}" for node in topology.nodes for group, what in _DATA.items() if group in node.groups
+        f"{what} on {node.name}"
+        for node in topology.nodes
+        for group, what in _DATA_BY_GROUP.items()
+        if group in node.groups
     ]
     undeclared = hosts.undeclared(topology, hosts.existing_states(topology))
     return [*data, *(f"{name}, which is not declared" for name in undeclared)]
@@ -92,12 +95,12 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
     allow_hdfs_format(topology, [node.name for node in topology.nodes if node.name not in nodes])
     started = hosts.up(topology, progress, wait=False)
     done += [f"created or started {plural(started, 'host')}"] if started else []
-    done += remake(topology, _silent(driver), progress)
+    done += recreate_hosts(topology, _unreachable_hosts(driver), progress)
     orphaned_spools.forget(topology)
     return done
 
 
-def remake(topology: Topology, broken: Mapping[str, str], progress: Progress) -> list[str]:
+def recreate_hosts(topology: Topology, broken: Mapping[str, str], progress: Progress) -> list[str]:
     """Create hosts (name → what is wrong) again from their image. Returns a sentence for each."""
     driver, done = driver_for(topology), []
     nodes = {node.name: node for node in driver.list_nodes()}
@@ -118,18 +121,20 @@ def allow_hdfs_format(topology: Topology, made: Iterable[str]) -> None:
         cluster_record.write(topology, "hdfs", cluster_record.NEW)
 
 
-def _silent(driver: Any) -> dict[str, str]:
+def _unreachable_hosts(driver: Any) -> dict[str, str]:
     """Running hosts whose ssh does not answer, with the error."""
-    return _errors(lambda node: driver.ex_wait_for_ssh([node], RESPONSE_TIMEOUT_S * load_factor()), driver.list_nodes())
+    return _errors_by_node(
+        lambda node: driver.ex_wait_for_ssh([node], RESPONSE_TIMEOUT_S * load_factor()), driver.list_nodes()
+    )
 
 
 def clear_hosts(inventory: Inventory, progress: Progress) -> dict[str, str]:
     """Empty spools, queues, buckets and metrics, and restart their services. Returns the errors by host."""
     progress("clearing spools and metrics")
-    return _errors(functools.partial(_clear_host, inventory), inventory.topology.nodes)
+    return _errors_by_node(functools.partial(_clear_host, inventory), inventory.topology.nodes)
 
 
-def _errors(work: Callable[[Any], None], nodes: Iterable[Any]) -> dict[str, str]:
+def _errors_by_node(work: Callable[[Any], None], nodes: Iterable[Any]) -> dict[str, str]:
     """Work on all nodes at once, and return the errors by node."""
 
     def attempt(node: Any) -> tuple[str, str]:
@@ -154,7 +159,7 @@ def _clear_host(inventory: Inventory, node: NodeSpec) -> None:
     if "moto" in node.groups:
         run("systemctl restart primetime-moto || true")  # it has queues and buckets only in memory
     if "monitoring" in node.groups:
-        run("\n".join(_restart_empty(unit, f"/var/lib/{unit}") for unit in _WATCHING))
+        run("\n".join(_restart_empty(unit, f"/var/lib/{unit}") for unit in _MONITORING_UNITS))
 
 
 def _clear_spool(inventory: Inventory, node: str, run: Callable[[str], str]) -> None:
@@ -165,7 +170,7 @@ def _clear_spool(inventory: Inventory, node: str, run: Callable[[str], str]) -> 
             candidate for candidate in driver_for(inventory.topology).list_nodes() if candidate.name == node
         )
         SpoolDisk(image_of(machine), run, spool).detach()
-    run(_restart_empty(_SHIPPING, spool))
+    run(_restart_empty(_SPOOL_UNITS, spool))
 
 
 def _restart_empty(units: str, folder: str) -> str:

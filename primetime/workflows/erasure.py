@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class Stores(NamedTuple):
-    """Connections. None for a store that the topology lacks."""
+    """Connections to the stores with viewers' data. None for a store that the topology lacks."""
 
     hbase: Hbase
     redis: Redis | None
@@ -32,7 +32,7 @@ class Stores(NamedTuple):
 
 @dataclass
 class Outcome:
-    """`places`: the known backup places. `failures` are of steps, and `checks` are of the resulting state."""
+    """The result of an erasure: known backup places, remaining copies, failed steps, and checks of the new state."""
 
     places: Mapping[str, erasure_records.Place]
     remains: list[str]

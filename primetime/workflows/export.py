@@ -27,7 +27,7 @@ def cloudformation(topology: Topology) -> Exported:
 
 
 def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_divided: bool) -> Exported:
-    """The policy. Without `account`, that comes from STS, which needs no permission."""
+    """The IAM policy for operators or demos. A missing `account` comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
     from primetime.drivers.aws.iam import Account, StsDriver
     from primetime.machines.ec2.demo import policy as of_demos
@@ -67,7 +67,7 @@ def load_plan(
 
     show = show or series.rehearsal_show(topology)
     series.require_show(topology, show)
-    targets, https = _entrance(to) if to else _phones(topology)
+    targets, https = _parse_target(to) if to else _phone_targets(topology)
     join_s, answer_s, tail_s = phases_s
     crowd = load_plans.Load(
         show=show,
@@ -83,7 +83,7 @@ def load_plan(
     return load_plans.plan(tool, crowd), crowd
 
 
-def _phones(topology: Topology) -> tuple[list[tuple[str, int]], bool]:
+def _phone_targets(topology: Topology) -> tuple[list[tuple[str, int]], bool]:
     """The addresses to which phones connect, and whether they use HTTPS."""
     from primetime.inventory import phones
     from primetime.inventory.live import live
@@ -92,7 +92,7 @@ def _phones(topology: Topology) -> tuple[list[tuple[str, int]], bool]:
     return targets, trust is not None
 
 
-def _entrance(url: str) -> tuple[list[tuple[str, int]], bool]:
+def _parse_target(url: str) -> tuple[list[tuple[str, int]], bool]:
     """The target in a URL, and whether it uses HTTPS. Raises UsageError for an invalid URL."""
     try:
         parts = urlsplit(url)

@@ -113,12 +113,12 @@ def erase(
 
 
 def wait_for_shippers(inventory: Inventory, listed: Forgotten, progress: Progress) -> Verdict:
-    """Whether every shipper has the list. Its file shows only the first lane that has it, so all get their time."""
+    """Wait until every shipper has the list. Its file shows only the fastest lane, so a fixed pause comes first."""
     progress("waiting until every shipper has the new list")
     pause(forgotten.PROPAGATION_S)
     lacking = nodes = [node.name for node in inventory.topology.in_group("shipper")]
     for _ in attempts(forgotten.PROPAGATION_S, forgotten.FILE_POLL_S):
-        lists = in_parallel(partial(_list_of, inventory), lacking)
+        lists = in_parallel(partial(_read_forgotten_list, inventory), lacking)
         lacking = [node for node, own in zip(lacking, lists, strict=True) if not listed.hashes <= own.hashes]
         if not lacking:
             return Verdict.proved(f"the list of forgotten viewers of {plural(len(nodes), 'shipper')}")
@@ -126,8 +126,8 @@ def wait_for_shippers(inventory: Inventory, listed: Forgotten, progress: Progres
     return Verdict.not_proved(f"{problem}: run this again when it runs and reaches HBase")
 
 
-def _list_of(inventory: Inventory, node: str) -> Forgotten:
-    """Empty if it cannot be read."""
+def _read_forgotten_list(inventory: Inventory, node: str) -> Forgotten:
+    """The list of forgotten viewers that a node's shipper has; empty if it cannot be read."""
     try:
         if local := inventory.processes(node):
             text = (local.folder / SHIPPER_RUN / forgotten.FILE).read_text()

@@ -18,13 +18,13 @@ from primetime.core.waiting import scale_by_load
 from primetime.inventory import history
 from primetime.topology import Topology
 
-SEND_S = 3.0
+SEND_TIMEOUT_S = 3.0
 is_command = threading.Event()  # set while a command runs, which adds its own entry
 _is_nested = ContextVar("is_nested", default=False)
 
 
 class PendingEntry:
-    """Create it when a change starts, since the checkout may move on meanwhile."""
+    """The history entry of a running change. Create it at the start, since the checkout may change meanwhile."""
 
     def __init__(self, topology_file: Path) -> None:
         self._began, self._began_s = datetime.now(UTC), time.monotonic()
@@ -48,7 +48,7 @@ class PendingEntry:
     def store(self, topology: Topology, command: str, exit_code: int) -> None:
         """Queue the entry, and send the queue to the cluster. After an error, the next change sends it."""
         self.queue(topology.name, command, exit_code)
-        within_s, problems = scale_by_load(SEND_S), list[Exception]()
+        within_s, problems = scale_by_load(SEND_TIMEOUT_S), list[Exception]()
         sender = threading.Thread(target=_send, args=(topology, within_s, problems), daemon=True)
         sender.start()
         sender.join(within_s + 0.5)  # ssh is ended in time; a call of AWS ends with this process

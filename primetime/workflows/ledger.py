@@ -18,7 +18,7 @@ from primetime.inventory.redis_client import client_of, translate_redis_errors
 from primetime.ledger import accepted_losses, check, dead_letters, spool_survey
 from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.report import Report
-from primetime.ledger.segment_status import UNCERTAIN, Problem
+from primetime.ledger.segment_status import UNCERTAIN_LOSS, Discrepancy
 from primetime.rolespec.settings import value
 from primetime.shows.erase_again import applying_new_erasures
 from primetime.storage.hbase import Hbase, admin
@@ -32,8 +32,8 @@ RUNS = 5  # rehearsals to compare
 
 
 @dataclass(frozen=True)
-class Checked:
-    """`exit_code` is 3 for a problem, and if the host of a silent Redis is down."""
+class LedgerCheck:
+    """The result of `ledger`. `exit_code` is 3 for a problem, or if Redis was not read because its host is down."""
 
     report: Report
     exit_code: int
@@ -41,12 +41,12 @@ class Checked:
 
 def check_ledger(
     topology: Topology, *, runs: int = RUNS, every_id: bool = False, reporter: Reporter = SILENT
-) -> Checked:
+) -> LedgerCheck:
     """Find missing events. `every_id` reads all keys, and so finds single deleted ones."""
     with _connected(topology, "shipper", "redis") as (inventory, hbase), reporter.stage("ledger"):
         report = check.of_cluster(inventory, hbase, reporter.progress, every_id=every_id, most_runs=runs)
     is_host_down = report.is_redis_silent and inventory.down_among(inventory.topology.in_group("redis"))
-    return Checked(report, NotAsDeclared.exit_code if report.problems or is_host_down else 0)
+    return LedgerCheck(report, NotAsDeclared.exit_code if report.problems or is_host_down else 0)
 
 
 def accept_losses(
@@ -56,14 +56,14 @@ def accept_losses(
     dry: bool = False,
     every_id: bool = False,
     reporter: Reporter = SILENT,
-) -> list[Problem]:
+) -> list[Discrepancy]:
     """Give up all losses, or that of one segment, spool or show. Returns them."""
     with changing(topology, "ledger accept", dry=dry), _connected(topology, "shipper", "redis") as (inventory, hbase):
         with reporter.stage("ledger"):
             volumes = spool_survey.awaiting_adoption(inventory)  # first: an adoption may end during the check
             report = check.of_cluster(inventory, hbase, reporter.progress, every_id=every_id)
         of_shows = (comparison.problem for comparison in report.comparisons)
-        doubts = [problem for problem in of_shows if problem and problem.what == UNCERTAIN]
+        doubts = [problem for problem in of_shows if problem and problem.what == UNCERTAIN_LOSS]
         losses = accepted_losses.select([*report.problems, *doubts], name)
         if losses and not dry:
             accepted_losses.require_no_adoption(losses, volumes)

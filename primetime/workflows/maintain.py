@@ -19,7 +19,7 @@ from primetime.workflows.changing import changing
 
 
 @dataclass(frozen=True)
-class Begun:
+class StartedMaintenance:
     """A host's maintenance, the roles that no other host can take over, and why its alerts are not silenced."""
 
     window: Window
@@ -27,13 +27,13 @@ class Begun:
     problem: str
 
 
-def begin(topology: Topology, host: str, seconds: float, reason: str, reporter: Reporter) -> Begun:
+def begin(topology: Topology, host: str, seconds: float, reason: str, reporter: Reporter) -> StartedMaintenance:
     """Hand a host's work over, or set a new end. Without a `reason`, an earlier one stays."""
     with _maintaining(topology, host) as (inventory, node), reporter.stage("hand over"):
         earlier = maintenance.windows(topology).get(host)
         reason = " ".join(reason.split()) or (earlier.reason if earlier and not earlier.is_patch else "")
         window, problem = maintain.begin(inventory, node, seconds, reporter.progress, Window(0, reason))
-        return Begun(window, maintain.sole_roles(inventory, node), problem)
+        return StartedMaintenance(window, maintain.sole_roles(inventory, node), problem)
 
 
 def end(topology: Topology, host: str, reporter: Reporter) -> tuple[bool, str]:

@@ -16,7 +16,7 @@ from primetime.inventory.selection import Selection
 from primetime.machines.maintenance import maintain, patch
 from primetime.machines.maintenance.updates import Pending
 from primetime.topology import NodeSpec, Topology
-from primetime.workflows.changing import changing, require_quiet
+from primetime.workflows.changing import changing, check_show_and_freeze
 from primetime.workflows.policy import Overrides
 
 
@@ -37,7 +37,7 @@ def install(
     """Patch the selected hosts. It stops before the next host if a show has come near."""
     with changing(topology, "patch", overrides) as change:
         inventory = live(topology)
-        nodes, skipped = _hosts(inventory, selection.names(inventory.topology), reporter)
+        nodes, skipped = _patchable_hosts(inventory, selection.names(inventory.topology), reporter)
         inventory = probed(inventory, inventory.fixed)
         _require_all_answer(inventory)
         with reporter.stage("list updates"):
@@ -57,7 +57,7 @@ def preview(
 ) -> Patches:
     """List the updates of the selected hosts."""
     inventory = live(topology)
-    nodes, skipped = _hosts(inventory, selection.names(inventory.topology), reporter)
+    nodes, skipped = _patchable_hosts(inventory, selection.names(inventory.topology), reporter)
     inventory = probed(inventory, inventory.fixed)
     with reporter.stage("list updates"):
         work = patch.survey(inventory, [node for node in nodes if node.name not in inventory.down], security)
@@ -66,14 +66,14 @@ def preview(
     refused = ""
     try:
         _require_all_answer(inventory)
-        require_quiet(topology, "patch", overrides)
+        check_show_and_freeze(topology, "patch", overrides)
         patch.require_possible(inventory, work)
     except PrimetimeError as error:
         refused = str(error)
     return Patches(work, skipped, down=sorted(inventory.down), refused=refused)
 
 
-def _hosts(inventory: Inventory, names: list[str], reporter: Reporter) -> tuple[list[NodeSpec], list[str]]:
+def _patchable_hosts(inventory: Inventory, names: list[str], reporter: Reporter) -> tuple[list[NodeSpec], list[str]]:
     """The selected hosts that can be patched, and the names of the others."""
     topology = inventory.topology
     in_maintenance = {name: window for name, window in patch.skipped(topology).items() if name in names}
@@ -88,7 +88,7 @@ def _hosts(inventory: Inventory, names: list[str], reporter: Reporter) -> tuple[
 
 
 def _require_all_answer(inventory: Inventory) -> None:
-    """HostsDown, unless those hosts are in maintenance: the cluster must bear the loss of one more."""
+    """Raise HostsDown for hosts that are down and not in maintenance: a patch takes one more out of service."""
     away = patch.skipped(inventory.topology)
     if down := inventory.down_among(node for node in inventory.fixed if node.name not in away):
         raise HostsDown(inventory.topology, down, "nothing was done")

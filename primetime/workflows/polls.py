@@ -36,8 +36,8 @@ from primetime.storage.polls.records import Poll, parse_polls
 from primetime.topology import series
 from primetime.workflows.changing import changing
 
-QUICK_S = 2.0  # on air, a store that hangs must not hold up the other one
-PATIENT_S = 30.0
+SHORT_TIMEOUT_S = 2.0  # on air, a store that hangs must not hold up the other one
+LONG_TIMEOUT_S = 30.0
 RETRY_S = 0.3
 
 
@@ -60,14 +60,14 @@ class PollControl:
     ) -> None:
         if len(name) > MAX_POLL:
             raise UsageError(f"no vote can name poll {name}", hint=f"give it a name of up to {MAX_POLL} characters")
-        self._current, self._show, self._name = current, show, name
-        self._number, self._asks = number, asks
+        self._current_inventory, self._show, self._name = current, show, name
+        self._round, self._asks = number, asks
         self._inventory = current()
         self._topology = self._inventory.topology
         self._spec = spec or spec_of(self._topology, name)
 
     def open(self, at: str | None = None, *, again: bool = False, given_s: float | None = None) -> Poll:
-        """Votes count from `at`, or from the monotonic time `given_s`, or from now. UsageError if it was closed."""
+        """Open the poll at `at`, or at the monotonic time `given_s`, or now. UsageError if it was closed."""
 
         def write(stores: Stores, poll: Poll, order: Order) -> Poll:
             if again:
@@ -84,7 +84,7 @@ class PollControl:
         return poll
 
     def close(self, grace_s: float = 0, at: str | None = None, *, given_s: float | None = None) -> Poll:
-        """Votes count until `grace_s` after the time that `open` would take."""
+        """Close the poll `grace_s` after `at`, or after the monotonic time `given_s`, or from now."""
 
         def write(stores: Stores, before: Poll, order: Order) -> Poll:
             if not before.marks:
@@ -109,19 +109,19 @@ class PollControl:
     def _give_order(
         self, action: str, write: Callable[[Stores, Poll, Order], Poll], at: str | None, given_s: float | None
     ) -> tuple[Poll, Poll, Order]:
-        """Return the poll before and after, and the order. Slow hosts and questions do not move its time."""
+        """Record an opening or closing. Returns (poll before, poll after, order). Delays do not move its time."""
         # Rounded up, so that a vote from just before the command is before it by its millisecond too.
         local_ms = int((time.time() - (time.monotonic() - given_s if given_s else 0)) * 1000) + 1
         zone, order = times.zone_of(self._topology, self._show), None
         at_ms = local_ms if at is None else times.parse_time(at, zone, local_ms)
         with changing(self._topology, f"poll {action}"):
             self._check_on_air(asks=self._asks)
-            for timeout_s in (QUICK_S, PATIENT_S):
+            for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
                 try:
                     with _stores(self._inventory, self._show, timeout_s) as stores:
-                        before = self._poll(stores)
+                        before = self._selected_round(stores)
                         if not order:
-                            now = self._clocks(stores)
+                            now = self._read_clocks(stores)
                             given_ms = local_ms + now.ahead_ms
                             at_ms = given_ms if at is None else times.parse_time(at, zone, given_ms)
                             order = Order(at_ms, given_ms, now, at is not None)
@@ -136,7 +136,9 @@ class PollControl:
     def _refill(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> None:
         if stores.needs_refill and stores.client and REDIS not in stores.failures:
             try:
-                with closing(_connect(self._inventory, QUICK_S if stores.failures else PATIENT_S)) as hbase:
+                with closing(
+                    _connect(self._inventory, SHORT_TIMEOUT_S if stores.failures else LONG_TIMEOUT_S)
+                ) as hbase:
                     live_counts.refill(hbase, stores.client, poll, now.now_ms() + clocks.TOLERANCE_MS)
             except (PrimetimeError, redis.RedisError) as error:
                 cause = error.message if isinstance(error, PrimetimeError) else error
@@ -146,45 +148,57 @@ class PollControl:
                 )
 
     def result(self, wait_s: float = 0, progress: Progress = SILENT.progress) -> Standing:
-        """The final result, which the first call records, or after `wait_s` or a loss a provisional one."""
+        """Return the final result, and record it if it is new. After `wait_s` or a loss, return a provisional one."""
         began_s = time.monotonic()
         with changing(self._topology, "poll result"):
             self._check_on_air(asks=False)
             while True:
                 is_last = time.monotonic() >= began_s + wait_s
                 try:
-                    if standing := self._look(began_s + wait_s, progress):
+                    if standing := self._attempt_result(began_s + wait_s, progress):
                         return standing
                 except NoStore as error:
                     if is_last:
                         raise
                     progress(f"waiting: {error.message}")
-                pause(min(RETRY_S + (time.monotonic() - began_s) / 30, QUICK_S))
-                self._inventory = self._current()
+                pause(min(RETRY_S + (time.monotonic() - began_s) / 30, SHORT_TIMEOUT_S))
+                self._inventory = self._current_inventory()
 
-    def _look(self, until: float, progress: Progress) -> Standing | None:
-        """Try once to make the result final. None if it is worth trying again."""
+    def _attempt_result(self, until: float, progress: Progress) -> Standing | None:
+        """Try once to make the result final. None if it is worth trying again.
+
+        The order matters. The poll's records come first, since they fix its window, then the clocks, which show that it
+        is over. The spools are read before HBase is counted, because a vote only moves from a spool to HBase.
+        """
         is_last = time.monotonic() >= until
-        with _stores(self._inventory, self._show, PATIENT_S) as stores:
-            poll = lifecycle.settle(stores, self._poll(stores))
-            if not poll.opened_ms and stores.has_all_records:
-                notices.send(f"warning: poll {poll.name} was never opened, so votes count from the start")
+        with _stores(self._inventory, self._show, LONG_TIMEOUT_S) as stores:
+            poll = self._sync_round(stores)
             if not poll.result:
-                now = self._clocks(stores)
+                now = self._read_clocks(stores)
                 verdict, poll = self._finalize(stores, poll, now, until, progress), stores.refreshed(poll)
             if poll.result:
-                if HBASE not in stores.copies and not self._number:
-                    notices.send(f"warning: HBase does not answer, and may have a later round than round {poll.round}")
-                _copy_to_warehouse(self._inventory, stores)
-                return results.final_standing(poll)
+                return self._publish_result(stores, poll)
             if is_last or verdict.is_failed:
                 return results.provisional_standing(stores, poll, now, verdict)
             progress(f"waiting: {verdict.reasons[0]}")
             return None
 
+    def _sync_round(self, stores: Stores) -> Poll:
+        poll = lifecycle.settle(stores, self._selected_round(stores))
+        if not poll.opened_ms and stores.has_all_records:
+            notices.send(f"warning: poll {poll.name} was never opened, so votes count from the start")
+        return poll
+
+    def _publish_result(self, stores: Stores, poll: Poll) -> Standing:
+        if HBASE not in stores.copies and not self._round:
+            notices.send(f"warning: HBase does not answer, and may have a later round than round {poll.round}")
+        _copy_to_warehouse(self._inventory, stores)
+        return results.final_standing(poll)
+
     def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress) -> Verdict:
+        """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
         if not (reason := results.why_not_due(stores, poll, now.now_ms())):
-            with stores.trying(HBASE):
+            with stores.recording_failure(HBASE):
                 return results.record_result(
                     stores, poll, now, self._await_shipping(stores, poll, now, until, progress)
                 )
@@ -193,14 +207,15 @@ class PollControl:
     def _await_shipping(
         self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
     ) -> Shipped:
+        """Check that the poll's votes have left the spools. If some have not, wait for them and check once more."""
         (opened_ms, closed_ms, _), client = poll.window, stores.client if REDIS in stores.copies else None
-        # A look during the last commits would only say "wait", and takes as long as waiting for them.
+        # A check during the last commits would only say "wait", and takes as long as waiting for them.
         pause(max(0, closed_ms + longest_commit_ms(self._inventory) - now.now_ms()) / 1000)
         shipped = shipped_beyond(self._inventory, stores.hbase, self._show, closed_ms, opened_ms, client)
         if not shipped.backlog or shipped.lost or time.monotonic() >= until:
             return shipped
         progress(f"waiting: {shipped.waiting[0]}")
-        wait_for_backlog(stores.hbase, self._show, shipped, min(until, time.monotonic() + PATIENT_S))
+        wait_for_backlog(stores.hbase, self._show, shipped, min(until, time.monotonic() + LONG_TIMEOUT_S))
         return shipped_beyond(self._inventory, stores.hbase, self._show, closed_ms, opened_ms, client)
 
     def export(self, standing: Standing, output: Path) -> Path:
@@ -210,16 +225,16 @@ class PollControl:
             pieces = in_hbase.read_ballots(hbase, self._show, standing.poll.result.ballots_sha256)
             return notary.write(standing, pieces, self._topology.brand, output)
 
-    def _poll(self, stores: Stores) -> Poll:
+    def _selected_round(self, stores: Stores) -> Poll:
         latest = self._latest_round(stores)
         for poll in latest.rounds:
-            if poll.round == (self._number or latest.round):
+            if poll.round == (self._round or latest.round):
                 return poll
         stores.require_hbase()
-        raise UsageError(f"poll {self._name} has no round {self._number}", hint=f"its latest is round {latest.round}")
+        raise UsageError(f"poll {self._name} has no round {self._round}", hint=f"its latest is round {latest.round}")
 
     def _latest_round(self, stores: Stores) -> Poll:
-        """A recorded poll stays readable when its declaration is gone."""
+        """The latest recorded round, even if the poll is no longer declared, or else a new poll as declared."""
         if recorded := parse_polls(stores.records).get((self._show, self._name)):
             return recorded
         series.require_show(self._topology, self._show)
@@ -228,14 +243,14 @@ class PollControl:
             raise UsageError(f"{self._topology.given} declares no poll {self._name}", hint=hint)
         return Poll(self._show, self._name, self._spec)
 
-    def _clocks(self, stores: Stores) -> clocks.Clocks:
+    def _read_clocks(self, stores: Stores) -> clocks.Clocks:
         inventory = self._inventory
         nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
         addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
         return clocks.read(addresses, stores.client if REDIS in stores.copies else None)
 
     def _command(self, action: str, *options: str) -> str:
-        number = ("--round", str(self._number)) if self._number and "--again" not in options else ()
+        number = ("--round", str(self._round)) if self._round and "--again" not in options else ()
         return self._topology.command("poll", action, self._show, self._name, *number, *options)
 
     def _check_on_air(self, *, asks: bool) -> None:
@@ -257,13 +272,13 @@ class PollControl:
 def create_token(inventory: Inventory, show: str) -> str:
     """A token that reads the polls of a show, or of all broadcasts of a series."""
     series.require_show(inventory.topology, show)
-    with changing(inventory.topology, "poll token"), _stores(inventory, show, PATIENT_S) as stores:
+    with changing(inventory.topology, "poll token"), _stores(inventory, show, LONG_TIMEOUT_S) as stores:
         return read_tokens.create(stores)
 
 
 def revoke_tokens(inventory: Inventory, show: str) -> int:
     """Revoke the read tokens that were created for this name, and return their number."""
-    with changing(inventory.topology, "poll token"), _stores(inventory, show, PATIENT_S) as stores:
+    with changing(inventory.topology, "poll token"), _stores(inventory, show, LONG_TIMEOUT_S) as stores:
         if not stores.records:
             series.require_show(inventory.topology, show)
         try:
@@ -273,7 +288,7 @@ def revoke_tokens(inventory: Inventory, show: str) -> int:
 
 
 def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:
-    """A warehouse that is down does not hold up a result."""
+    """Copy the show's final results to the warehouse, if there is one. A failure only warns."""
     topology = inventory.topology
     if topology.in_group("warehouse"):
         try:
@@ -288,10 +303,10 @@ def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:
 def _stores(inventory: Inventory, show: str, timeout_s: float) -> Iterator[Stores]:
     if not inventory.topology.in_group("hbase_thrift"):
         raise UsageError(f"polls need HBase, which {inventory.topology.given} lacks", hint="choose another topology")
-    with closing(Stores(show, lambda: _connect(inventory, timeout_s), client_of(inventory, QUICK_S))) as stores:
+    with closing(Stores(show, lambda: _connect(inventory, timeout_s), client_of(inventory, SHORT_TIMEOUT_S))) as stores:
         stores.load()
         if HBASE in stores.copies:
-            with stores.trying(HBASE):
+            with stores.recording_failure(HBASE):
                 upgrade_tables(stores.hbase)
         yield stores
 
@@ -309,8 +324,8 @@ def _connect(inventory: Inventory, timeout_s: float) -> Hbase:
 def upgrade_tables(hbase: Hbase) -> None:
     """Change a store of version 0.3.0, or one that has returned to a snapshot of it, as a converge would."""
     is_outdated = False
-    with suppress(HbaseUnavailable):  # only this question needs the master
-        is_outdated = not admin.keeps_receipts(*hbase.address, QUICK_S)
+    with suppress(HbaseUnavailable):  # only this request needs the master
+        is_outdated = not admin.keeps_receipts(*hbase.address, SHORT_TIMEOUT_S)
     if is_outdated:
         admin.keep_receipts(*hbase.address)
     if not hbase.has_table(in_hbase.TABLE):

@@ -44,7 +44,7 @@ from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.polls import upgrade_tables
 
 # One host with a complete store, like the demo's. Reading events back needs no other role.
-DRILL = """\
+DRILL_TOPOLOGY = """\
 name: {name}
 provider: nspawn
 image: bookworm
@@ -61,7 +61,7 @@ settings:
 
 @dataclass(frozen=True)
 class Restored:
-    """`erased`: events of the backup that were left out."""
+    """The result of a restore. `erased` counts the events of the backup that were left out."""
 
     name: str
     events: int
@@ -71,8 +71,8 @@ class Restored:
 
 
 @dataclass(frozen=True)
-class Drilled:
-    """`seconds` include the creation of the hosts. `window_s` is the backup's age."""
+class DrillResult:
+    """The result of a restore test. `seconds` include the creation of the hosts. `window_s` is the backup's age."""
 
     name: str
     events: int
@@ -91,7 +91,7 @@ def restore(
     reporter: Reporter = SILENT,
 ) -> Restored:
     """Write the backup `at`, or the newest, into the topology's store. Existing events stay."""
-    vault, backup = _open(topology, address, region, at, reporter)
+    vault, backup = _open_backup(topology, address, region, at, reporter)
     with changing(topology, "restore", overrides) as change:
         inventory = live(topology)
         with reporter.stage("erase"):
@@ -118,9 +118,9 @@ def restore(
     return Restored(backup.name, restored.events, backup.events - restored.events, failures, is_newest)
 
 
-def drill(topology: Topology, address: str, region: str = "", at: str = "", reporter: Reporter = SILENT) -> Drilled:
+def drill(topology: Topology, address: str, region: str = "", at: str = "", reporter: Reporter = SILENT) -> DrillResult:
     """Restore a backup to scratch hosts on this machine, compare every cell, and delete the hosts."""
-    vault, backup = _open(topology, address, region, at, reporter)
+    vault, backup = _open_backup(topology, address, region, at, reporter)
     prerequisites.require_root("restore --drill")
     with reporter.stage("read"):  # names a damaged piece before hosts are created; also those of the warehouse
         for piece in sorted(backup.pieces()):
@@ -129,7 +129,7 @@ def drill(topology: Topology, address: str, region: str = "", at: str = "", repo
     old_s = began - backup.began_ms / 1000
     with (
         changing(topology, "restore --drill"),
-        _scratch(topology, backup, reporter) as scratch,
+        _scratch_store(topology, backup, reporter) as scratch,
         closing(hbase_of(scratch)) as hbase,
     ):
         with reporter.stage("restore"):
@@ -141,10 +141,12 @@ def drill(topology: Topology, address: str, region: str = "", at: str = "", repo
     verdict = Verdict.combine([compared, has_every_show(vault, backup)])
     if not verdict.is_failed:
         _record_drill(topology, vault, backup.began_ms // 1000, reporter)
-    return Drilled(backup.name, restored.events, restored_s, old_s, differ, verdict)
+    return DrillResult(backup.name, restored.events, restored_s, old_s, differ, verdict)
 
 
-def _open(topology: Topology, address: str, region: str, at: str, reporter: Reporter) -> tuple[Vault, snapshot.Backup]:
+def _open_backup(
+    topology: Topology, address: str, region: str, at: str, reporter: Reporter
+) -> tuple[Vault, snapshot.Backup]:
     vault = backup_places.vault_of(topology, address, region)
     snapshot.require_key(vault, topology.name)
     backup = snapshot.read(vault, topology.name, at)
@@ -167,7 +169,7 @@ def _check_newest(vault: Vault, newest: snapshot.Backup, reporter: Reporter) -> 
 
 
 def _may_lack(later: snapshot.Backup, earlier: snapshot.Backup) -> bool:
-    """Backups of format 1 were not compared with the one before."""
+    """Whether `later` may lack events of `earlier`. Format 1 does not record that, so its counts are compared."""
     if later.version > 1:
         return later.accepted_loss
     return any(show not in later.shows or later.shows[show].cells < part.cells for show, part in earlier.shows.items())
@@ -186,7 +188,7 @@ def _read_back(
 
 
 def _restart_shippers(inventory: Inventory) -> list[str]:
-    """Shippers count lost segments in memory, for the alert EventsMissing. Returns the failures."""
+    """Restart the shippers to reset their counts of lost segments, which fire EventsMissing. Returns the failures."""
     failures = []
     for node in inventory.topology.in_group("shipper"):
         try:
@@ -233,12 +235,12 @@ def _record_drill(topology: Topology, vault: Vault, tested_s: int, reporter: Rep
 
 
 @contextmanager
-def _scratch(topology: Topology, backup: snapshot.Backup, reporter: Reporter) -> Iterator[Inventory]:
+def _scratch_store(topology: Topology, backup: snapshot.Backup, reporter: Reporter) -> Iterator[Inventory]:
     """A separate store, deleted afterwards."""
     name, commands = f"{topology.name[:24]}-drill", OwnCommands()
     file = home() / "drill" / f"{name}.yml"
     file.parent.mkdir(parents=True, exist_ok=True)
-    write_text(file, DRILL.format(name=name, shows=", ".join(backup.shows or topology.shows)))
+    write_text(file, DRILL_TOPOLOGY.format(name=name, shows=", ".join(backup.shows or topology.shows)))
     try:
         with reporter.stage("hosts"):
             commands.run(["up", "--yes"], str(file), reporter.progress)
@@ -248,6 +250,6 @@ def _scratch(topology: Topology, backup: snapshot.Backup, reporter: Reporter) ->
         yield live(load(str(file)))
     finally:
         with reporter.stage("delete"):
-            commands.run(["down", "--yes"], str(file), reporter.progress, even_at_the_end=True)
+            commands.run(["down", "--yes"], str(file), reporter.progress, is_cleanup=True)
         Path(file).unlink()
         unchanged.forget(name)

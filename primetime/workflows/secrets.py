@@ -14,7 +14,7 @@ from primetime.workflows.changing import changing
 
 
 @dataclass(frozen=True)
-class Listed:
+class SecretInfo:
     """A secret without its value. `set` is the time of that value, in ISO format."""
 
     name: str
@@ -25,18 +25,20 @@ class Listed:
 
 @dataclass(frozen=True)
 class Rotation:
-    """`not_rotated` has the reason for each secret that a rotation of all has left as it was."""
+    """The result of `secret rotate`. `not_rotated`: secret → why --all has skipped it."""
 
     rotated: list[str]
     not_rotated: Mapping[str, str]
 
 
-def list_secrets(topology: Topology) -> list[Listed]:
+def list_secrets(topology: Topology) -> list[SecretInfo]:
     """The declared secrets, then stored ones that no role uses."""
     since = {name: entry.since for name, entry in secrets.store(topology).entries().items()}
     declared = secrets.declared(topology)
-    used = [Listed(name, owner, secret.purpose, since.get(name)) for name, (owner, secret) in declared.items()]
-    return used + [Listed(name, None, "not used by any role", since[name]) for name in sorted(since.keys() - declared)]
+    used = [SecretInfo(name, owner, secret.purpose, since.get(name)) for name, (owner, secret) in declared.items()]
+    return used + [
+        SecretInfo(name, None, "not used by any role", since[name]) for name in sorted(since.keys() - declared)
+    ]
 
 
 def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SILENT) -> None:

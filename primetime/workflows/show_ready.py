@@ -27,7 +27,7 @@ def check_readiness(
     wait_s: float = 120,
     reporter: Reporter = SILENT,
 ) -> tuple[Readiness, Path]:
-    """The result and its page. `with_trial` makes pagers ring."""
+    """Run the checks, and return the result and the path of its page. `with_trial` makes pagers ring."""
     if output and Path(output).is_dir():  # before a pager rings
         raise UsageError(f"{output} is a folder", hint="give --output the name of a file")
     now, guard = datetime.now(UTC), partial(changing, topology, "show ready")

@@ -24,7 +24,7 @@ JUMP_MS = 250  # a larger difference between two fixes starts a new part of a re
 
 
 class Feed(NamedTuple):
-    """Raw samples between two files."""
+    """A live stream of raw audio samples: its input, its output and their format."""
 
     source: IO[Any]
     target: IO[Any]

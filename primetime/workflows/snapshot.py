@@ -19,7 +19,7 @@ def snapshots_of(inventory: Inventory) -> Snapshots:
 
 
 def find(topology: Topology, snapshots: Snapshots, name: str) -> Snapshot:
-    """UsageError if there is no such snapshot."""
+    """The snapshot of this name. Raises UsageError if there is none."""
     for snapshot in snapshots.list():
         if snapshot.name == name:
             return snapshot

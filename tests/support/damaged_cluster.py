@@ -19,7 +19,7 @@ from primetime.agents.shipper import spool_survey
 from primetime.core.paths import REPO
 from primetime.ledger import accepted_losses, check
 from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.machines.maintenance.snapshots import Snapshots
 from primetime.rehearsal.plan import Plan
 from primetime.rehearsal.run import rehearse
@@ -144,7 +144,7 @@ class Cluster(ExitStack):
 
     def survey(self, positions):
         reports = [spool_survey.survey(Spool(host.spool), positions) for host in self.hosts]
-        return [Surveyed.parse(f"collector-{number}", json.dumps(report)) for number, report in enumerate(reports)]
+        return [SurveyedSpool.parse(f"collector-{number}", json.dumps(report)) for number, report in enumerate(reports)]
 
     def ledger(self, every_id=False):
         with self.redis.client("controller") as client:

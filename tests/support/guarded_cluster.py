@@ -184,7 +184,7 @@ _BEFORE_THE_GUARD = {
     "workflows.demo._install_for_hosts": lambda *_: None,
     "workflows.demo._install_for_processes": lambda *_: None,
     "workflows.demo.plan_reset": lambda *_: [],
-    "workflows.restore._open": lambda *_: (None, None),
+    "workflows.restore._open_backup": lambda *_: (None, None),
     "workflows.app.deploy.declared": lambda _: None,
     "workflows.certificate._issue_if_due": lambda *_: SimpleNamespace(certificates=["new"]),
     "workflows.certificate.converge": admit,

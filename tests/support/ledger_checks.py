@@ -8,7 +8,7 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.spool_survey import survey
 from primetime.backup import snapshot
 from primetime.ledger import after_restore, check
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import Spool
 from tests.support.backups import TOPOLOGY
 
@@ -20,7 +20,7 @@ def ship(spool, hbase):
 
 
 def surveying(*spools):
-    return lambda positions: [Surveyed.parse("c-1", json.dumps(survey(Spool(path), positions))) for path in spools]
+    return lambda positions: [SurveyedSpool.parse("c-1", json.dumps(survey(Spool(path), positions))) for path in spools]
 
 
 def redis_with(strings):

@@ -77,8 +77,8 @@ class Studio(ExitStack):
             ((polls, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
             ((spool_survey,), "locator_of", lambda _: locator),
             ((spool_survey,), "_run_on_node", self._survey),
-            ((vanished_spools,), "SILENT_S", 0),
-            ((live_counts,), "BEHIND_S", 0),
+            ((vanished_spools,), "HEARTBEAT_TIMEOUT_S", 0),
+            ((live_counts,), "CATCH_UP_TIMEOUT_S", 0),
         ):
             for module in modules:
                 patch.setattr(module, name, replacement)

@@ -20,10 +20,10 @@ from primetime.storage.hbase import Hbase, side_by_side
 MAX_LISTED_IDS = 20
 READERS = 4  # connections to HBase's gateways
 ATTEMPTS = 3  # HBase may be behind the warehouse
-CATCHES_UP_S = 15.0  # stop waiting for missing events when none has arrived for this long
+STALL_TIMEOUT_S = 15.0  # stop waiting for missing events when none has arrived for this long
 
 # The ids for which HBase and the warehouse have different numbers of events, in one pass over both.
-_DIFFERING = """
+_DIFFERING_SQL = """
 CREATE TEMP TABLE differing ON COMMIT PRESERVE ROWS AS
 SELECT id, sum(stored) AS stored, sum(stored) - sum(copied) AS lacking FROM (
     SELECT id, 1 AS stored, 0 AS copied FROM in_hbase
@@ -32,12 +32,12 @@ SELECT id, sum(stored) AS stored, sum(stored) - sum(copied) AS lacking FROM (
 ) AS both_sides GROUP BY id HAVING sum(stored) <> sum(copied)
 """
 # The number of events with these ids that the warehouse still lacks.
-_MISSING = """
+_MISSING_SQL = """
 SELECT id, stored - (SELECT count(*) FROM events WHERE show_id = %(show)s AND id = differing.id)
     - (SELECT count(*) FROM odd WHERE show_id = %(show)s AND id = differing.id) AS lacking
 FROM differing WHERE lacking > 0
 """
-_EXTRA = "SELECT id, -lacking AS lacking FROM differing WHERE lacking < 0"
+_EXTRA_SQL = "SELECT id, -lacking AS lacking FROM differing WHERE lacking < 0"
 
 Connection = psycopg.Connection[Any]
 
@@ -67,7 +67,7 @@ def check(postgres: Connection, connect: Callable[[], Hbase], show: str, progres
         if not extra:
             break
     missing = _wait_for_missing(postgres, show, progress)
-    missing_ids = _query_ids(postgres, show, _MISSING) if missing else []
+    missing_ids = _query_ids(postgres, show, _MISSING_SQL) if missing else []
     stored, rows, odd = (
         _query_number(postgres, query, show)
         for query in (
@@ -84,7 +84,7 @@ def count_missing(
 ) -> int:
     """Return the number of events that the warehouse lacks now, without waiting for them."""
     _compare(postgres, connect, show, progress)
-    return _query_number(postgres, _sum_query(_MISSING), show)
+    return _query_number(postgres, _sum_query(_MISSING_SQL), show)
 
 
 def _compare(
@@ -101,9 +101,9 @@ def _compare(
                 progress(f"reading the ids of {show} in HBase: {number * 100 // SALTS}%")
         postgres.execute("ANALYZE in_hbase")
         postgres.execute("DROP TABLE IF EXISTS differing")
-        postgres.execute(_DIFFERING, {"show": show})
-        extra = _query_number(postgres, _sum_query(_EXTRA), show)
-        return extra, _query_ids(postgres, show, _EXTRA) if extra else []
+        postgres.execute(_DIFFERING_SQL, {"show": show})
+        extra = _query_number(postgres, _sum_query(_EXTRA_SQL), show)
+        return extra, _query_ids(postgres, show, _EXTRA_SQL) if extra else []
 
 
 def _ids_by_slice(connect: Callable[[], Hbase], show: str) -> Iterator[bytes]:
@@ -129,13 +129,13 @@ def _ids_by_slice(connect: Callable[[], Hbase], show: str) -> Iterator[bytes]:
 
 def _wait_for_missing(postgres: Connection, show: str, progress: Callable[[str], None]) -> int:
     """Return the number of missing events when no more of them arrive."""
-    missing = _query_number(postgres, _sum_query(_MISSING), show)
-    until = deadline(CATCHES_UP_S)
+    missing = _query_number(postgres, _sum_query(_MISSING_SQL), show)
+    until = deadline(STALL_TIMEOUT_S)
     while missing and time.monotonic() < until:
         progress(f"waiting for {plural(missing, 'event')} of {show}")
         pause(1)
-        if (now := _query_number(postgres, _sum_query(_MISSING), show)) < missing:
-            missing, until = now, deadline(CATCHES_UP_S)
+        if (now := _query_number(postgres, _sum_query(_MISSING_SQL), show)) < missing:
+            missing, until = now, deadline(STALL_TIMEOUT_S)
     return missing
 
 

@@ -10,7 +10,7 @@ import psycopg
 from primetime.inventory.model import Inventory
 from primetime.verify import prometheus_text
 
-_LAG = 'primetime_shipper_lag_{}{{sink="warehouse"}}'
+_LAG_METRIC = 'primetime_shipper_lag_{}{{sink="warehouse"}}'
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,10 @@ class Backlog:
 
 @dataclass(frozen=True)
 class Status:
-    """`arrived` includes the `resent` events. `gaps` are parts of spools that were deleted before they were read."""
+    """The warehouse's shows, backlogs and gaps.
+
+    `arrived` includes the `resent` events. `gaps` are parts of spools that were deleted before they were read.
+    """
 
     shows: list[Show]
     waiting: dict[str, Backlog]
@@ -77,7 +80,7 @@ def _backlogs(inventory: Inventory) -> dict[str, Backlog]:
     for node, endpoint in zip(nodes, inventory.every_endpoint("shipper", "metrics") if nodes else (), strict=True):
         try:
             samples = prometheus_text.samples(*endpoint)
-            backlogs[node] = Backlog(int(samples[_LAG.format("events")]), samples[_LAG.format("seconds")])
+            backlogs[node] = Backlog(int(samples[_LAG_METRIC.format("events")]), samples[_LAG_METRIC.format("seconds")])
         except (OSError, ValueError, KeyError):
             backlogs[node] = Backlog(None, None)
     return backlogs

@@ -91,7 +91,7 @@ class _Baker:
             found = find(self._aws, self._topology.name)
             image = found.get(("image", f"{self._group.name}/{self._version}"))
             if image and image.values["state"] == "available":
-                self._put_away(found)
+                self._terminate_builder_and_prune_images(found)
                 return image.id
             following = self._next(found, image)
             if following != reported:
@@ -157,7 +157,7 @@ class _Baker:
             return "the existing image"
         return str(made["imageId"])
 
-    def _put_away(self, found: Mapping[Key, ExistingResource]) -> None:
+    def _terminate_builder_and_prune_images(self, found: Mapping[Key, ExistingResource]) -> None:
         """Terminate the machine and remove images that no rollback needs."""
         if machine := found.get(("baking", self._group.name)):
             self._end(machine)

@@ -92,7 +92,9 @@ def _zones(services: Aws, groups: dict[str, Any]) -> list[str]:
     region = services.ec2.region_name
     zones = {zone for _, zone in offers if zone[:-1] == region and all((size, zone) in offers for size in sizes)}
     if len(zones) < 2:
-        raise PrimetimeError(f"{region} has no two zones with {', '.join(sorted(sizes))}", "choose another region")
+        raise PrimetimeError(
+            f"{region} has fewer than two zones that offer {', '.join(sorted(sizes))}", "choose another region"
+        )
     return sorted(zones)[:3]
 
 

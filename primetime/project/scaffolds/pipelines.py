@@ -101,7 +101,7 @@ def _memory_of_copy(topology: Topology) -> int:
 
 
 def requirement() -> str:
-    """pip's line for this primetime, from its repository. A bare name could install another package of an index."""
+    """The pip requirement that installs this revision from its repository. A bare name could be another package."""
     origin = (REPO / "origin").read_text().strip() if INSTALLED else _remote() or str(REPO)
     url = f"file://{origin}" if origin.startswith("/") else re.sub(r"^([^/:]+):(?!//)", r"ssh://\1/", origin)
     revision = version.revision().removesuffix("-dirty")

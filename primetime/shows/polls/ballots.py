@@ -24,10 +24,10 @@ from primetime.storage.hbase.key_values import KeyValues
 from primetime.storage.polls.records import Poll
 
 PARTITIONS = 1024  # with a million votes, one fits in the CPU cache
-BUFFERED = 50_000  # receipts in memory before they go to disk
+MAX_BUFFERED_RECEIPTS = 50_000  # receipts in memory before they go to disk
 PAGES_AHEAD = 6  # of up to 4 MiB. Their sizes differ, so with one the reader and the parser wait for each other
 CHUNK_EVENTS = 250  # parsed together: more do not fit in the CPU cache
-_SMALL = (1 << 30) - 1  # Python compares integers of 30 bits fastest
+_HASH_MASK = (1 << 30) - 1  # Python compares integers of 30 bits fastest
 
 # One receipt of a vote: a random hash of the user, the user, pos_ms, id, choice, the cell's digest, whether it came
 # in time, received_ms, and whether it had a valid token. The choice is empty if the vote is invalid.
@@ -35,7 +35,7 @@ Receipt = tuple[int, str, int, str, str, bytes, bool, int, bool]
 
 _decode_event = msgspec.json.Decoder(CountFields).decode
 _encode_receipt = msgspec.msgpack.Encoder().encode
-_ARRAY = b"\xdd"  # MessagePack: four bytes with the number of items follow
+_ARRAY_MARKER = b"\xdd"  # MessagePack: four bytes with the number of items follow
 _decode_receipts = msgspec.msgpack.Decoder(list[Receipt]).decode
 
 
@@ -71,7 +71,7 @@ class _Partitions:
     def add(self, page: KeyValues) -> None:
         for first in range(0, len(page), CHUNK_EVENTS):
             self._add_chunk(page, slice(first, first + CHUNK_EVENTS))
-        if sum(map(len, self._buffers)) >= BUFFERED:
+        if sum(map(len, self._buffers)) >= MAX_BUFFERED_RECEIPTS:
             offset = self._file.tell()
             for partition, buffer in enumerate(self._buffers):
                 size = self._file.write(b"".join(buffer))
@@ -103,7 +103,7 @@ class _Partitions:
                 user, choice = "\0" + event.id, ""
             elif type(choice) is not str or choice not in choices:
                 choice = ""
-            key, in_time = hash((salt, user)) & _SMALL, opened_ms <= at_ms < closed_ms
+            key, in_time = hash((salt, user)) & _HASH_MASK, opened_ms <= at_ms < closed_ms
             receipt = key, user, event.pos_ms, event.id, choice, digest, in_time, at_ms, verified
             buffers[key % PARTITIONS].append(_encode_receipt(receipt))
 
@@ -113,7 +113,7 @@ class _Partitions:
             if not (written or buffer):
                 continue
             on_disk = [os.pread(self._file.fileno(), *extent) for extent in extents]
-            yield _decode_receipts(b"".join([_ARRAY, (written + len(buffer)).to_bytes(4), *on_disk, *buffer]))
+            yield _decode_receipts(b"".join([_ARRAY_MARKER, (written + len(buffer)).to_bytes(4), *on_disk, *buffer]))
 
 
 def _decode(lines: list[bytes]) -> list[CountFields]:

@@ -19,9 +19,9 @@ from primetime.core import http_client
 
 TOLERANCE_MS = 500
 RESPONSE_S = 1.5
-FIRST_RESPONSE_S = 5.0  # through ssh, a question includes a login
-AT_ONCE = 16
-HEADER = "Primetime-Time"  # of a collector's GET /live, in epoch ms
+FIRST_RESPONSE_S = 5.0  # through ssh, a request includes a login
+MAX_PARALLEL_READS = 16
+TIME_HEADER = "Primetime-Time"  # of a collector's GET /live, in epoch ms
 TOKENS_HEADER = "Primetime-Tokens"  # its `collector_tokens`
 
 
@@ -32,19 +32,22 @@ class _Reading(NamedTuple):
 
 
 class Offset(NamedTuple):
-    """The range in which a clock is ahead of this machine's. A slow answer widens it, and so blames no clock."""
+    """The range in which a clock is ahead of this machine's. A slow response widens it, so delay is not skew."""
 
     least_ms: int
     most_ms: int
 
     def beyond(self, other_ms: int) -> int:
-        """The least difference from another offset."""
+        """The signed distance from `other_ms` to this range; 0 within it."""
         return min(max(other_ms, self.least_ms), self.most_ms) - other_ms
 
 
 @dataclass
 class Clocks:
-    """`ahead_ms`: of this machine. `off_ms`: collector → how far it is ahead of the cluster, beyond the tolerance."""
+    """The cluster's time, which is `ahead_ms` ahead of this machine's.
+
+    `off_ms`: collector → how far it is ahead of the cluster, for those beyond the tolerance.
+    """
 
     ahead_ms: int = 0
     off_ms: dict[str, int] = field(default_factory=dict)
@@ -67,31 +70,31 @@ def agree(collectors: Mapping[str, Offset], others: Sequence[Offset] = ()) -> Cl
 
 def read(collectors: Mapping[str, tuple[str, int]], client: redis.Redis | None) -> Clocks:
     """Ask the collectors at their HTTP addresses, and Redis. Those that do not answer in time are left out."""
-    questions = {"": partial(_redis_time, client)} if client else {}
-    questions |= {node: partial(_collector_time, *address) for node, address in collectors.items()}
-    answers = _ask_all(questions)
+    readers = {"": partial(_redis_time, client)} if client else {}
+    readers |= {node: partial(_collector_time, *address) for node, address in collectors.items()}
+    answers = _measure_all(readers)
     others = [answers.pop("")[0]] if "" in answers else []
     clocks = agree({node: answers[node][0] for node in collectors if node in answers}, others)
     return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
 
 
-def _ask_all(questions: Mapping[str, Callable[[], _Reading]]) -> dict[str, tuple[Offset, str]]:
-    """The threads are not waited for, because no timeout of a socket limits a login."""
-    queue, turns, ended = (
+def _measure_all(readers: Mapping[str, Callable[[], _Reading]]) -> dict[str, tuple[Offset, str]]:
+    """Read all clocks in parallel. Late threads are abandoned, because no socket timeout limits an ssh login."""
+    queue, slots, ended = (
         SimpleQueue[tuple[str, tuple[Offset, str] | None]](),
-        threading.Semaphore(AT_ONCE),
+        threading.Semaphore(MAX_PARALLEL_READS),
         threading.Event(),
     )
 
     def ask(name: str) -> None:
-        with turns:
-            queue.put((name, None if ended.is_set() else _measure(questions[name])))
+        with slots:
+            queue.put((name, None if ended.is_set() else _measure(readers[name])))
 
     began_s, answers = time.monotonic(), dict[str, tuple[Offset, str]]()
-    for name in questions:
+    for name in readers:
         threading.Thread(target=ask, args=(name,), daemon=True).start()
     with suppress(Empty):
-        for _ in questions:
+        for _ in readers:
             limit_s = RESPONSE_S if answers.keys() - {""} else FIRST_RESPONSE_S
             name, answer = queue.get(timeout=max(0.0, began_s + limit_s - time.monotonic()))
             answers |= {name: answer} if answer else {}
@@ -110,7 +113,7 @@ def _measure(ask: Callable[[], _Reading]) -> tuple[Offset, str] | None:
 
 def _collector_time(address: str, port: int) -> _Reading:
     with http_client.urlopen(f"http://{address}:{port}/live", RESPONSE_S) as response:
-        if exact := response.headers.get(HEADER):
+        if exact := response.headers.get(TIME_HEADER):
             return _Reading(int(exact), 1, response.headers.get(TOKENS_HEADER, ""))
         return _Reading(int(parsedate_to_datetime(response.headers["Date"]).timestamp()) * 1000, 1000)  # version 0.3.0
 

@@ -8,7 +8,7 @@ from itertools import pairwise
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.plurals import plural
 from primetime.core.verdict import Verdict
-from primetime.ledger.segment_status import DISAPPEARED, UNCERTAIN
+from primetime.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS
 from primetime.ledger.shipped import Shipped
 from primetime.ledger.stored_events import Digests, StoredEvents
 from primetime.shows.polls.counting import ALL_TIME, Count
@@ -27,15 +27,15 @@ def count_and_compare(hbase: Hbase, poll: Poll, shipped: Shipped) -> tuple[Count
     stored, summaries = StoredEvents(hbase, shipped.accounts, shipped.totals), segment_polls.read(hbase, poll.show)
     if poll.show not in stored.erased.shows and _cover_the_ledger(summaries, poll.show, shipped):
         own = {origin: summary for origin, summary in summaries.items() if summary.may_have(poll.name)}
-        count = Count(hbase, poll, _periods(poll, own.values(), shipped))
+        count = Count(hbase, poll, _periods_to_scan(poll, own.values(), shipped))
         losses, unknowns, may_lack_votes = _compare_segments(hbase, poll, own, count, shipped)
     else:
         listed = stored.read_listed(poll.show)  # first: an event is stored before it is listed
         count = Count(hbase, poll, ALL_TIME)
         stored.remember(comparison := stored.compare_with(poll.show, listed, Digests(count.identities)))
         problems = [comparison.problem] if comparison.problem else []
-        losses = [str(problem) for problem in problems if problem.what != UNCERTAIN]
-        unknowns, may_lack_votes = [str(problem) for problem in problems if problem.what == UNCERTAIN], True
+        losses = [str(problem) for problem in problems if problem.what != UNCERTAIN_LOSS]
+        unknowns, may_lack_votes = [str(problem) for problem in problems if problem.what == UNCERTAIN_LOSS], True
     if hbase.identity() != shipped.table:
         return count, Verdict.not_proved("the table events was replaced during the count")
     compared, notes, opened_ms = list(shipped.compared), stored.notes[poll.show], poll.window.opened_ms
@@ -64,10 +64,10 @@ def _cover_the_ledger(summaries: dict[str, Summary], show: str, shipped: Shipped
     return sum(summary.stored for summary in rest.values()) >= merged
 
 
-def _periods(poll: Poll, summaries: Iterable[Summary], shipped: Shipped) -> list[Period]:
+def _periods_to_scan(poll: Poll, summaries: Iterable[Summary], shipped: Shipped) -> list[Period]:
     """The poll's window, and the times of all segments that may have its early or late votes."""
     wanted = [poll.window[:2], *((summary.first_ms, summary.last_ms + 1) for summary in summaries)]
-    wanted += [(first_ms, NEVER_MS) for first_ms in _open_segments(poll.show, shipped)]
+    wanted += [(first_ms, NEVER_MS) for first_ms in _open_segment_starts(poll.show, shipped)]
     periods: list[Period] = []
     for start, end in sorted(period for period in wanted if period[0] < period[1]):
         if periods and start <= periods[-1][1]:
@@ -81,7 +81,7 @@ def _periods(poll: Poll, summaries: Iterable[Summary], shipped: Shipped) -> list
     return periods
 
 
-def _open_segments(show: str, shipped: Shipped) -> list[int]:
+def _open_segment_starts(show: str, shipped: Shipped) -> list[int]:
     """The first time of receipt in each unfinished segment that has stored events of the show."""
     return [
         min(file.seconds)[0]
@@ -108,7 +108,7 @@ def _compare_segments(
         digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too
         events = plural(missing, "event of the poll's time is", "events of the poll's time are")
         hint = "run `restore` or `snapshot restore`, or give them up with `ledger accept`"
-        return [f"{DISAPPEARED}: {poll.show}: {events} no longer in HBase: {hint}"], [], True
-    if not count.identities and _open_segments(poll.show, shipped):
+        return [f"{GONE_FROM_HBASE}: {poll.show}: {events} no longer in HBase: {hint}"], [], True
+    if not count.identities and _open_segment_starts(poll.show, shipped):
         return [], ["HBase returns no event of the open segments, which are compared when they are sealed"], True
     return [], [], len(absent) > 0

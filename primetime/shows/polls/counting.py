@@ -20,11 +20,11 @@ from primetime.storage.tables import ledger
 HEADER = "voter,recency,choice,received_ms,verified\n"
 PIECE_BYTES = 1024 * 1024  # HBase refuses cells above 10 MiB
 ALL_TIME = ((0, NEVER_MS),)
-_DATE = re.compile(r"-[12]\d{7}$")
+_DATE_SUFFIX = re.compile(r"-[12]\d{7}$")
 
 
 class Count:
-    """Counts when it is created. `pieces` are the compressed ballots.csv. Raises HbaseUnavailable."""
+    """A poll's tally, read from HBase on creation. `pieces`: the compressed ballots.csv. Raises HbaseUnavailable."""
 
     def __init__(self, hbase: Hbase, poll: Poll, periods: Sequence[Period] = ALL_TIME) -> None:
         self.tally = Tally(dict.fromkeys(poll.spec.choices, 0))
@@ -90,13 +90,13 @@ def _count_misnamed(hbase: Hbase, poll: Poll) -> int:
     """The distinct votes that came while the poll was open, for the series' bare name or another of its broadcasts."""
     if not poll.opened_ms or poll.opened_ms >= poll.window.closed_ms:
         return 0
-    series = _DATE.sub("", poll.show)
+    series = _DATE_SUFFIX.sub("", poll.show)
     cells = hbase.scan(ledger.TABLE, b"", b"", prefix=f"stored:{series}".encode())
     shows = {name.decode().removeprefix("stored:") for _, name, _, written_ms in cells if written_ms >= poll.opened_ms}
     return sum(
         len({receipt[5] for receipt in receipts})
         for show in shows - {poll.show}
-        if _DATE.sub("", show) == series
+        if _DATE_SUFFIX.sub("", show) == series
         for receipts in by_voter(hbase, replace(poll, show=show), [poll.window[:2]], bytearray())
     )
 

@@ -49,9 +49,9 @@ def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
             hint=f"begin a new round with {again}{'' if poll.result else ', or move the closing with close --at TIME'}",
         )
     if is_decision or (poll.closed and not poll.opened_ms):
-        _correct(stores, poll, OPENED, order)
+        _correct_time(stores, poll, OPENED, order)
     elif not poll.opened:
-        stores.save(_mark(stores, poll, OPENED, order), _live_keys(poll))
+        stores.save(_mark_records(stores, poll, OPENED, order), _live_keys(poll))
     stores.sync()
     return stores.refreshed(poll)
 
@@ -59,10 +59,10 @@ def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
 def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
     """Record or move the closing. A repeated order changes nothing."""
     if order.is_stated or _is_scheduled(poll.closed, order):
-        _correct(stores, poll, CLOSED, order)
+        _correct_time(stores, poll, CLOSED, order)
     elif not poll.closed:
-        _require_order(poll.window.opened_ms, order.at_ms)
-        stores.save(_mark(stores, poll, CLOSED, order))
+        _require_close_after_open(poll.window.opened_ms, order.at_ms)
+        stores.save(_mark_records(stores, poll, CLOSED, order))
     return settle(stores, poll)
 
 
@@ -72,19 +72,19 @@ def open_again(stores: Stores, poll: Poll, spec: PollSpec, order: Order) -> Poll
     if not poll.marks and stores.has_all_records:
         return open_poll(stores, poll, order)
     if poll.round > 1 and poll.opened_ms == order.at_ms and not poll.closed:  # only HBase's answer was lost
-        stores.save({}, _live_keys(poll))
+        stores.sync(_live_keys(poll))
         return poll
     following, revision = Poll(poll.show, poll.name, spec, round=poll.round + 1), stores.next_revision(poll)
-    records = _mark(stores, following, OPENED, order, revision)
+    records = _mark_records(stores, following, OPENED, order, revision)
     end = replace(order, at_ms=max(poll.window.opened_ms, min(order.at_ms, order.given_ms)))
     if poll.window.closed_ms > order.given_ms:
-        records |= _mark(stores, poll, CLOSED, end, revision if poll.closed else 0)
+        records |= _mark_records(stores, poll, CLOSED, end, revision if poll.closed else 0)
     stores.decide(poll, records, _live_keys(poll))
     return stores.refreshed(following)
 
 
 def settle(stores: Stores, poll: Poll) -> Poll:
-    """Give both stores all records. Once both are read, record that a closed poll was never opened."""
+    """Sync both stores. If neither has an opening of a closed poll, record that it was never opened."""
     stores.sync()
     poll = stores.refreshed(poll)
     if poll.closed and not poll.opened and stores.has_all_records:
@@ -93,11 +93,11 @@ def settle(stores: Stores, poll: Poll) -> Poll:
 
 
 def _is_scheduled(mark: Mark | None, order: Order) -> bool:
-    """Whether a stated time still lies ahead. A plain order brings it forward."""
+    """Whether the mark was set with --at to a time that is still ahead. An order without --at replaces it."""
     return mark is not None and mark.revision > 0 and mark.at_ms > max(order.at_ms, mark.given_ms)
 
 
-def _correct(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
+def _correct_time(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
     stores.require_hbase()
     present = poll.opened if kind == OPENED else poll.closed
     if present and present.at_ms == order.at_ms and (present.is_certain or poll.result):
@@ -107,14 +107,16 @@ def _correct(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
             f"the result of poll {poll.name} of {poll.show} is final, so its times cannot change",
             hint=f"begin a new round with {program.command('poll', 'open', poll.show, poll.name, '--again')}",
         )
-    _require_order(*((order.at_ms, poll.window.closed_ms) if kind == OPENED else (poll.window.opened_ms, order.at_ms)))
+    _require_close_after_open(
+        *((order.at_ms, poll.window.closed_ms) if kind == OPENED else (poll.window.opened_ms, order.at_ms))
+    )
     is_live = poll.round == stores.poll(poll.name, poll.spec).round
     moves_votes = kind == OPENED or min(poll.window.closed_ms, order.at_ms) < order.given_ms
-    records = _mark(stores, poll, kind, order, stores.next_revision(poll))
+    records = _mark_records(stores, poll, kind, order, stores.next_revision(poll))
     stores.decide(poll, records, _live_keys(poll) if is_live and moves_votes else ())
 
 
-def _require_order(opened_ms: int, closed_ms: int) -> None:
+def _require_close_after_open(opened_ms: int, closed_ms: int) -> None:
     if closed_ms <= opened_ms:
         raise UsageError(
             f"the closing at {utc(closed_ms)} would not be after the opening at {utc(opened_ms)}",
@@ -122,7 +124,7 @@ def _require_order(opened_ms: int, closed_ms: int) -> None:
         )
 
 
-def _mark(stores: Stores, poll: Poll, kind: str, order: Order, revision: int = 0) -> Records:
+def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision: int = 0) -> Records:
     unread = tuple(store for store in (HBASE, REDIS) if store in stores.failures and store not in stores.copies)
     clocks = order.clocks
     mark = Mark(

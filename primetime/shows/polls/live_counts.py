@@ -14,8 +14,8 @@ from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Poll
 from primetime.storage.tables import spool_records
 
-BEHIND_S = 5.0  # for HBase to store what Redis had counted
-AT_ONCE = 5000  # voters
+CATCH_UP_TIMEOUT_S = 5.0  # for HBase to store what Redis had counted
+BATCH_VOTERS = 5000  # voters
 
 
 def refill(hbase: Hbase, client: redis.Redis, poll: Poll, now_ms: int) -> None:
@@ -29,14 +29,14 @@ def refill(hbase: Hbase, client: redis.Redis, poll: Poll, now_ms: int) -> None:
     sources = spool_records.removed(spool_records.read_all(hbase))
     positions = {source: position for source, position in read_positions(client).items() if source in sources}
     try:
-        wait_for_hbase(hbase, positions, lambda text: None, BEHIND_S)
+        wait_for_hbase(hbase, positions, lambda text: None, CATCH_UP_TIMEOUT_S)
     finally:  # the other collectors' votes are still worth showing
         votes: dict[bool, dict[str, str]] = {True: {}, False: {}}
         for receipts in by_voter(hbase, poll, [(since_ms, until_ms)], bytearray()):
             for _, user, pos_ms, event_id, choice, _, _, _, verified in receipts:
                 if choice:
                     votes[verified].setdefault(user, f"{pos_ms}:{event_id}:{choice}")
-            if sum(map(len, votes.values())) >= AT_ONCE:
+            if sum(map(len, votes.values())) >= BATCH_VOTERS:
                 _cast(client, encode_votes(poll.show, poll.name, votes))
                 votes = {True: {}, False: {}}
         _cast(client, encode_votes(poll.show, poll.name, votes))

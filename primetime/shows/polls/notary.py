@@ -20,7 +20,7 @@ from primetime.shows.polls.lifecycle import utc
 from primetime.shows.polls.results import Standing
 
 RECOUNT = "sqlite3 :memory: '.import --csv ballots.csv ballots' '.import --csv poll.csv poll' '.read recount.sql'"
-_IDENTITY = ("show", "poll", "recorded_ms", "ballots_sha256")  # of a result, in the files of every version
+_IDENTITY_KEYS = ("show", "poll", "recorded_ms", "ballots_sha256")  # of a result, in the files of every version
 
 
 def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Path) -> Path:
@@ -28,12 +28,12 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     page = output if output.suffix.lower() in (".html", ".htm") else output / "result.html"
     folder, result = page.parent, standing.poll.result
     assert result
-    texts = _texts(standing, brand, page.name)
+    texts = _render_files(standing, brand, page.name)
     digests = {name: sha256(text.encode()).hexdigest() for name, text in texts.items()}
     digests["ballots.csv"] = result.ballots_sha256
     texts["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sorted(digests.items()))
     present, own = read_json(folder / "result.json"), standing.as_json()
-    is_same = isinstance(present, dict) and all(present.get(key) == own[key] for key in _IDENTITY)
+    is_same = isinstance(present, dict) and all(present.get(key) == own[key] for key in _IDENTITY_KEYS)
     if not is_same and (taken := [name for name in ("ballots.csv", *texts) if (folder / name).exists()]):
         raise UsageError(f"{folder / taken[0]} exists, and is not of this result", hint="choose a new folder")
     try:
@@ -52,7 +52,7 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     return page
 
 
-def _texts(standing: Standing, brand: Brand, page: str) -> dict[str, str]:
+def _render_files(standing: Standing, brand: Brand, page: str) -> dict[str, str]:
     poll, query = standing.poll, resources.files(__package__).joinpath("recount.sql").read_text()
     times = f"{poll.show},{csv_field(poll.name)},{poll.window.opened_ms},{poll.closed_ms}"
     values = {"poll": poll, "result": poll.result, "brand": brand, "query": query, "recount": RECOUNT}

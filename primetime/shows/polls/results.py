@@ -20,7 +20,7 @@ from primetime.storage.polls.records import KINDS, RESULT, FinalResult, Poll, Ta
 
 @dataclass(frozen=True)
 class Standing:
-    """A final or provisional result. Redis as the `source` knows no numbers of uncounted votes."""
+    """A final or provisional result. If its `source` is Redis, the numbers of uncounted votes are unknown."""
 
     poll: Poll
     tally: Tally
@@ -72,24 +72,24 @@ def why_not_due(stores: Stores, poll: Poll, now_ms: int) -> str:
         return f"HBase does not answer: {stores.failures[HBASE]}"
     if not stores.has_all_records:
         if not poll.closed or not poll.closed.is_certain:
-            return _needs_redis(stores, poll, "closing", "close")
+            return _why_redis_is_needed(stores, poll, "closing", "close")
         if not poll.opened or (not poll.opened.is_certain and REDIS in poll.closed.unread):
-            return _needs_redis(stores, poll, "opening", "open")
+            return _why_redis_is_needed(stores, poll, "opening", "open")
     if not poll.closed:
         return "the poll is not closed"
     if poll.closed.at_ms < poll.window.opened_ms:  # each store had only one of the two
-        return f"the poll was closed before it was opened: correct that with {_set_time(poll, 'close')}"
+        return f"the poll was closed before it was opened: correct that with {_set_time_command(poll, 'close')}"
     return f"votes count until {utc(poll.closed.at_ms)}" if now_ms < poll.closed.at_ms else ""
 
 
-def _needs_redis(stores: Stores, poll: Poll, mark: str, action: str) -> str:
+def _why_redis_is_needed(stores: Stores, poll: Poll, mark: str, action: str) -> str:
     return (
         f"Redis may have the time of the {mark} ({stores.failures[REDIS]}): "
-        f"start it, or state the time with {_set_time(poll, action)}"
+        f"start it, or state the time with {_set_time_command(poll, action)}"
     )
 
 
-def _set_time(poll: Poll, action: str) -> str:
+def _set_time_command(poll: Poll, action: str) -> str:
     return program.command("poll", action, poll.show, poll.name, "--round", str(poll.round), "--at", "TIME")
 
 
@@ -121,10 +121,10 @@ def provisional_standing(stores: Stores, poll: Poll, clocks: Clocks, verdict: Ve
     """The votes so far. `verdict` says why they are not final."""
     state, off_ms = poll.state(clocks.now_ms()), _clocks_off(poll, clocks)
     if HBASE not in stores.failures:
-        with stores.trying(HBASE):
+        with stores.recording_failure(HBASE):
             return Standing(poll, Count(stores.hbase, poll).tally, verdict, state, off_ms)
     if stores.client and poll.round == stores.poll(poll.name, poll.spec).round:
-        with stores.trying(REDIS):
+        with stores.recording_failure(REDIS):
             counts = stores.client.hmget(vote_keys(poll.show, poll.name)[1], list(poll.spec.choices))
             votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
             return Standing(poll, Tally(votes), verdict, state, off_ms, REDIS)

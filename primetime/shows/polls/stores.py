@@ -16,7 +16,7 @@ from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.polls.records import REVISION, Poll, Records, parse_polls, record, split_key
 
 HBASE, REDIS = "HBase", "Redis"
-_HIDDEN = "the record is hidden by a deletion: this machine's clock is behind"
+_HIDDEN_RECORD_ERROR = "the record is hidden by a deletion: this machine's clock is behind"
 
 
 class NoStore(PrimetimeError):
@@ -24,11 +24,11 @@ class NoStore(PrimetimeError):
 
 
 class Conflict(PrimetimeError):
-    """Another command has decided first."""
+    """Another command has written this revision of the poll first."""
 
 
 class Stores:
-    """`failures`: store → its error. A store that has failed is left alone until the next `load`."""
+    """A show's poll records in HBase and Redis. A store with an error in `failures` is skipped until `load`."""
 
     def __init__(self, show: str, connect: Callable[[], Hbase], client: redis.Redis | None) -> None:
         self.show, self.client, self._connect = show, client, connect
@@ -67,50 +67,50 @@ class Stores:
         """Add records as the poll's next revision. Raises Conflict if that exists by now, and NoStore."""
         claim = record(poll.show, poll.name, f"{REVISION}-{self.next_revision(poll)}", secrets.token_hex(8))
         [(key, own)] = claim.items()
-        with self.trying(HBASE):
+        with self.recording_failure(HBASE):
             if not new.keys() & in_hbase.read(self.hbase, self.show).keys():  # version 0.4.0 claims no revision
                 in_hbase.add_unless(self.hbase, new | claim, key)
             self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
             if not (new | claim).keys() & self.copies[HBASE].keys():
-                raise PrimetimeError(_HIDDEN)
+                raise PrimetimeError(_HIDDEN_RECORD_ERROR)
         self.require_hbase()
         if self.copies[HBASE].get(key) != own:
             raise Conflict("another command has changed the poll meanwhile", hint="look at it with poll result")
         self.save(new, obsolete_keys)
         self.needs_refill |= bool(obsolete_keys)
 
-    def sync(self) -> None:
-        """Copy the records that only one store has."""
-        self.save({})
+    def sync(self, obsolete_keys: Sequence[str] = ()) -> None:
+        """Copy the records that only one store has. If Redis lacked some, its `obsolete_keys` are deleted."""
+        self.save({}, obsolete_keys)
 
     def load(self) -> None:
         """Read both stores. Raises NoStore."""
         self.failures, self.copies = {}, {}
         if self.client:
-            with self.trying(REDIS):
+            with self.recording_failure(REDIS):
                 self.copies[REDIS] = in_redis.read(self.client, self.show)
-        with self.trying(HBASE):
+        with self.recording_failure(HBASE):
             self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
-        self._require_one()
+        self._require_any_store()
 
     def save(self, new: Records, obsolete_keys: Sequence[str] = ()) -> None:
         """Add records, and copy those that only one store has. Raises NoStore if no store has taken `new`."""
         records = new | self.records
         if self.client and (missing := self._missing(REDIS, records)):  # first: the live counts must know in time
-            with self.trying(REDIS):
+            with self.recording_failure(REDIS):
                 self.needs_refill |= in_redis.add(self.client, missing, obsolete_keys)
                 self.copies[REDIS] |= missing
         if missing := self._missing(HBASE, records):
-            with self.trying(HBASE):
+            with self.recording_failure(HBASE):
                 in_hbase.add(self.hbase, missing)
                 self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
                 if self._missing(HBASE, records).keys() - self.copies[HBASE].keys():
-                    raise PrimetimeError(_HIDDEN)
+                    raise PrimetimeError(_HIDDEN_RECORD_ERROR)
         if new:
-            self._require_one()
+            self._require_any_store()
 
     @contextmanager
-    def trying(self, store: str) -> Iterator[None]:
+    def recording_failure(self, store: str) -> Iterator[None]:
         """Note an error of a store instead of raising it."""
         try:
             yield
@@ -124,12 +124,12 @@ class Stores:
             self.client.close()
 
     def _missing(self, store: str, records: Records) -> Records:
-        """Openings come before closings: a stored closing vouches for the openings that its command has read."""
+        """The records that a store lacks, openings first: a stored closing implies the openings read before it."""
         return (
             {} if store in self.failures else dict(sorted(records.items() - self.copies[store].items(), reverse=True))
         )
 
-    def _require_one(self) -> None:
+    def _require_any_store(self) -> None:
         if not self.copies.keys() - self.failures.keys():
             causes = "; ".join(f"{store}: {cause}" for store, cause in self.failures.items())
             raise NoStore(f"no store for polls answers ({causes})", hint="start one, then run the command again")

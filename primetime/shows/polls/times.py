@@ -12,7 +12,7 @@ from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, series
 
 MAX_AHEAD = timedelta(days=1)
-_FORMS = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
+_FORMAT_HINT = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
 
 
 def parse_time(text: str, zone: tzinfo | None, now_ms: int) -> int:
@@ -31,9 +31,11 @@ def parse_time(text: str, zone: tzinfo | None, now_ms: int) -> int:
         stamps = (at.replace(tzinfo=at.tzinfo or zone, fold=fold).timestamp() for at in candidates for fold in (0, 1))
         at_ms = min((round(stamp * 1000) for stamp in stamps), key=lambda at_ms: abs(at_ms - now_ms))
     except (ValueError, OverflowError):
-        raise UsageError(f"--at {text!r} is not a time", hint=_FORMS) from None
+        raise UsageError(f"--at {text!r} is not a time", hint=_FORMAT_HINT) from None
     if not 0 < at_ms <= now_ms + MAX_AHEAD.total_seconds() * 1000:
-        raise UsageError(f"--at {text!r} is {'more than a day ahead' if at_ms > 0 else 'before 1970'}", hint=_FORMS)
+        raise UsageError(
+            f"--at {text!r} is {'more than a day ahead' if at_ms > 0 else 'before 1970'}", hint=_FORMAT_HINT
+        )
     return at_ms
 
 
@@ -43,7 +45,7 @@ def zone_of(topology: Topology, show: str) -> ZoneInfo | None:
 
 
 def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | None:
-    """None for a broadcast that is on air, and for a show without a declared time."""
+    """The reason to doubt a show's name now. None if it is on air, or has no declared time."""
     named = series.broadcast_named(topology, show)
     upcoming = series.next_broadcast(topology, named.show.name if named else show, now)
     hint = "check the name"

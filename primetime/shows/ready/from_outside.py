@@ -33,7 +33,7 @@ from primetime.verify import drift
 
 _NO_HOSTS = "the hosts cannot be reached"
 
-Guard = Callable[[], AbstractContextManager[object]]  # holds the cluster's lock for the dry converge
+LockFactory = Callable[[], AbstractContextManager[object]]  # holds the cluster's lock for the dry converge
 
 
 def check_show(
@@ -44,7 +44,7 @@ def check_show(
     *,
     with_trial: bool,
     wait_s: float,
-    guard: Guard = nullcontext,
+    guard: LockFactory = nullcontext,
 ) -> Readiness:
     """UsageError for a show that is not declared, or is over. Any other problem becomes a failed line."""
     broadcast = broadcast_of(topology, show, now)
@@ -63,7 +63,7 @@ class _Run:
     progress: Progress
     wait_s: float
     show: str  # as in events
-    guard: Guard
+    guard: LockFactory
 
     def checks(self) -> dict[str, Check]:
         gauges, topology = self._gauges(), self.topology

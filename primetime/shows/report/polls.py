@@ -28,7 +28,7 @@ def settle(live: Sequence[Result], stores: Stores, topology: Topology, period: P
         if poll.result:
             result = replace(result, votes=poll.result.tally.votes, basis="final")
         elif (poll.opened or poll.closed) and HBASE not in stores.failures:
-            with stores.trying(HBASE):
+            with stores.recording_failure(HBASE):
                 votes = {choice: count for choice, count in Count(stores.hbase, poll).tally.votes.items() if count}
                 result = replace(result, votes=votes, basis="provisional" if name in recorded else "period")
         results[name] = result

@@ -26,10 +26,10 @@ from primetime.inventory.live import live
 from primetime.machines.ec2.architectures import check_release
 from primetime.topology import Topology
 from primetime.topology.app import App
-from primetime.workflows.app.hosts import Process, answering, at_once, processes
+from primetime.workflows.app.hosts import Process, answering, map_processes, processes
 
 POLL_S = 1.0
-MIGRATE = "release"  # the process in the Procfile that runs once, before a release gets traffic
+MIGRATION_PROCESS = "release"  # the process in the Procfile that runs once, before a release gets traffic
 
 
 def declared(topology: Topology) -> App:
@@ -42,14 +42,14 @@ def declared(topology: Topology) -> App:
 def migrate_again(topology: Topology, progress: Progress) -> None:
     """Run the `release` process of the active release, if there is one, after the app's data was deleted."""
     if current := app_release.history(topology).current:
-        every, _ = answering(live(topology))
-        _migrate(every[0], releases.read(app_release.tar(topology, current)), progress)
+        targets, _ = answering(live(topology))
+        _migrate(targets[0], releases.read(app_release.tar(topology, current)), progress)
 
 
 def _migrate(process: Process, release: Release, progress: Progress) -> None:
-    if MIGRATE in release.processes:
-        progress(f"{process.node}: running the release's `{MIGRATE}` process")
-        process.tell("run", release.version, f"../run/{MIGRATE}", say=progress)
+    if MIGRATION_PROCESS in release.processes:
+        progress(f"{process.node}: running the release's `{MIGRATION_PROCESS}` process")
+        process.run_slots("run", release.version, f"../run/{MIGRATION_PROCESS}", say=progress)
 
 
 def deploy(topology: Topology, release: Release, progress: Progress) -> list[str]:
@@ -57,12 +57,12 @@ def deploy(topology: Topology, release: Release, progress: Progress) -> list[str
 
     PrimetimeError if it fails: then the previous release serves.
     """
-    every, down = _ready(topology, release)
+    targets, down = _check_targets(topology, release)
     app_release.store_release(topology, release)
-    at_once(lambda target: _bring(target, release, progress), _one_a_host(every))
-    _migrate(every[0], release, progress)
+    map_processes(lambda target: _upload(target, release, progress), _one_per_host(targets))
+    _migrate(targets[0], release, progress)
     now = Deployed(release.version, release.sha256, datetime.now(UTC).isoformat(timespec="seconds"))
-    _switch(topology, every, release, app_release.history(topology).then(now), progress)
+    _switch(topology, targets, release, app_release.history(topology).then(now), progress)
     return down
 
 
@@ -87,14 +87,14 @@ def roll_back(topology: Topology, version: str, progress: Progress) -> tuple[str
         versions = ", ".join(target.version for target in recorded.before)
         raise UsageError(f"{topology.name} has no earlier release {version}", hint=f"choose one of {versions}")
     release = releases.read(app_release.tar(topology, wanted))
-    every, down = _ready(topology, release)
-    at_once(lambda target: _bring(target, release, progress), _one_a_host(every))
-    _switch(topology, every, release, recorded.back_to(wanted), progress)
+    targets, down = _check_targets(topology, release)
+    map_processes(lambda target: _upload(target, release, progress), _one_per_host(targets))
+    _switch(topology, targets, release, recorded.back_to(wanted), progress)
     app_release.record(topology, replace(recorded.back_to(wanted), is_rolling_back=False))
     return wanted.version, down
 
 
-def _ready(topology: Topology, release: Release) -> tuple[list[Process], list[str]]:
+def _check_targets(topology: Topology, release: Release) -> tuple[list[Process], list[str]]:
     """The processes that are to run the release, and the hosts that are down. UsageError if it does not fit."""
     app, inventory = declared(topology), live(topology)
     if release.app != app.name:
@@ -107,55 +107,55 @@ def _ready(topology: Topology, release: Release) -> tuple[list[Process], list[st
             hint="build it again",
         )
     check_release(topology, release)
-    every, down = answering(inventory)
-    for process in every:
+    targets, down = answering(inventory)
+    for process in targets:
         if process.name not in release.processes:
             raise UsageError(
                 f"{process.node} runs the process {process.name}, which the Procfile of {app.name} lacks",
                 hint="add it there",
             )
-    return every, list(down)
+    return targets, list(down)
 
 
-def _one_a_host(every: Sequence[Process]) -> list[Process]:
-    return list({process.node: process for process in every}.values())
+def _one_per_host(targets: Sequence[Process]) -> list[Process]:
+    return list({process.node: process for process in targets}.values())
 
 
-def _bring(process: Process, release: Release, progress: Progress) -> None:
+def _upload(process: Process, release: Release, progress: Progress) -> None:
     progress(f"{process.node}: copying release {release.version}")
-    process.tell("receive", release.version, release.sha256, tar=release.tar)
+    process.run_slots("receive", release.version, release.sha256, tar=release.tar)
 
 
 def _switch(
-    topology: Topology, every: Sequence[Process], release: Release, wanted: History, progress: Progress
+    topology: Topology, targets: Sequence[Process], release: Release, wanted: History, progress: Progress
 ) -> None:
     """Switch one host after the other, then watch all of them. If one host goes back, all go back."""
     before, version, done = app_release.history(topology), release.version, list[Process]()
-    for process in every:
+    for process in targets:
         try:
-            process.tell("take", version, say=progress)
+            process.run_slots("take", version, say=progress)
         except PrimetimeError as error:
-            _back(done, before, progress)
-            raise _failed(topology, before, error) from None
+            _switch_back(done, before, progress)
+            raise _deploy_error(topology, before, error) from None
         done.append(process)
     app_release.record(topology, wanted)
-    for process in _newcomers(topology, every, progress):
-        _bring(process, release, progress)
-        process.tell("take", version, say=progress)
+    for process in _new_members(topology, targets, progress):
+        _upload(process, release, progress)
+        process.run_slots("take", version, say=progress)
         done.append(process)
-    if trouble := _watched(done, version, progress):
-        _back(done, before, progress)
+    if trouble := _watch_release(done, version, progress):
+        _switch_back(done, before, progress)
         app_release.record(topology, before)
-        raise _failed(topology, before, trouble)
+        raise _deploy_error(topology, before, trouble)
 
 
-def _newcomers(topology: Topology, every: Sequence[Process], progress: Progress) -> list[Process]:
+def _new_members(topology: Topology, targets: Sequence[Process], progress: Progress) -> list[Process]:
     """Members of scaling groups that joined during the deploy and still run the previous release.
 
     A member that is still being configured reads the record again before it is verified, so it needs no help.
     """
     joined = []
-    known = {process.node for process in every}
+    known = {process.node for process in targets}
     for process in processes(live(topology)) if topology.scaling_groups else []:
         if process.node in known:
             continue
@@ -168,12 +168,12 @@ def _newcomers(topology: Topology, every: Sequence[Process], progress: Progress)
     return joined
 
 
-def _watched(every: Sequence[Process], version: str, progress: Progress) -> str:
+def _watch_release(targets: Sequence[Process], version: str, progress: Progress) -> str:
     """Wait until no host keeps the previous release on standby. Returns the reason if a host went back to it."""
     reported = ""
     while True:
-        states = at_once(Process.status, every)
-        for process, status in zip(every, states, strict=True):
+        states = map_processes(Process.status, targets)
+        for process, status in zip(targets, states, strict=True):
             if status["version"] != version and not status["watched_until"]:
                 trouble = status["trouble"] or {"why": f"{status['version']} serves", "said": "no reason given"}
                 return f"{process.node}: switched back from release {version}: {trouble['why']}: {trouble['said']}"
@@ -188,20 +188,20 @@ def _watched(every: Sequence[Process], version: str, progress: Progress) -> str:
         pause(POLL_S)
 
 
-def _back(done: Sequence[Process], before: History, progress: Progress) -> None:
+def _switch_back(done: Sequence[Process], before: History, progress: Progress) -> None:
     if before.current:
         for process in done:
-            process.tell("take", before.current.version, say=progress)
+            process.run_slots("take", before.current.version, say=progress)
 
 
-def _failed(topology: Topology, before: History, why: PrimetimeError | str) -> PrimetimeError:
+def _deploy_error(topology: Topology, before: History, why: PrimetimeError | str) -> PrimetimeError:
     serves = f"{before.current.version} still serves" if before.current else "there is no previous release"
     return NotAsDeclared(prefixed(f"{topology.name}: {serves}. ", why))
 
 
-def status(every: Sequence[Process]) -> list[dict[str, Any]]:
+def status(targets: Sequence[Process]) -> list[dict[str, Any]]:
     """The state of every process: `node`, `process`, and the fields of Process.status."""
-    states = at_once(Process.status, every)
+    states = map_processes(Process.status, targets)
     return [
-        {"node": process.node, "process": process.name, **state} for process, state in zip(every, states, strict=True)
+        {"node": process.node, "process": process.name, **state} for process, state in zip(targets, states, strict=True)
     ]

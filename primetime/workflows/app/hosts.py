@@ -22,7 +22,7 @@ from primetime.topology import app
 
 T = TypeVar("T")
 TOOL = "/opt/primetime/bin/app-slots"
-AT_ONCE = 8
+MAX_PARALLEL = 8
 _SSH_FAILED = 255  # ssh's exit code when it cannot connect
 
 
@@ -40,7 +40,7 @@ class Process:
             self.ssh_config, self.node, shlex.join([TOOL, self.name, *words]), connect_s=ssh.login_limit()
         )
 
-    def tell(self, *words: str, say: Callable[[str], None] = lambda _: None, tar: Path | None = None) -> str:
+    def run_slots(self, *words: str, say: Callable[[str], None] = lambda _: None, tar: Path | None = None) -> str:
         """Run app-slots, pass its lines to `say`, and return the last one. PrimetimeError with its stderr."""
         with tar.open("rb") if tar else open("/dev/null", "rb") as given:  # noqa: PTH123
             process = subprocess.Popen(
@@ -65,7 +65,7 @@ class Process:
 
     def status(self) -> dict[str, Any]:
         """State of the process: version, slot, since, answers, watched_until, previous, trouble, requests, errors."""
-        state: dict[str, Any] = json.loads(self.tell("status"))
+        state: dict[str, Any] = json.loads(self.run_slots("status"))
         return state
 
 
@@ -84,12 +84,12 @@ def answering(inventory: Inventory) -> tuple[list[Process], dict[str, str]]:
     """The processes of the hosts that answer, and why the app's other hosts are down. HostsDown if none answers."""
     nodes = inventory.topology.in_group(app.ROLE)
     inventory = probed(maintenance.as_down(inventory, nodes), nodes)
-    every, down = processes(inventory), inventory.down_among(nodes)
-    if down and not every:
+    targets, down = processes(inventory), inventory.down_among(nodes)
+    if down and not targets:
         raise HostsDown(inventory.topology, down, "no host of the app runs")
-    return every, down
+    return targets, down
 
 
-def at_once(do: Callable[[Process], T], every: Iterable[Process]) -> list[T]:
+def map_processes(do: Callable[[Process], T], targets: Iterable[Process]) -> list[T]:
     """Run `do` for all processes in parallel; returns the results in order, or raises the first error."""
-    return in_parallel(do, every, AT_ONCE)
+    return in_parallel(do, targets, MAX_PARALLEL)

@@ -34,7 +34,7 @@ from primetime.workflows.control.own_commands import OwnCommands
 from primetime.workflows.policy import Overrides
 
 RESPONSE_TIMEOUT_S = 2.0
-MAX_COMPARED = 20  # rehearsals to compare, 1 to 2 s each
+MAX_COMPARED_RUNS = 20  # rehearsals to compare, 1 to 2 s each
 
 
 class ClusterControl:
@@ -63,7 +63,7 @@ class ClusterControl:
     def nodes(self, group: str) -> list[str]:
         return [node.name for node in self.inventory.topology.in_group(group)]
 
-    def at_work(self) -> str:
+    def running_command(self) -> str:
         """The command that is running on the topology, or an empty string."""
         return str(self._driver.ex_at_work() or "") if self._driver else ""
 
@@ -95,7 +95,7 @@ class ClusterControl:
 
     def ledger(self, say: Callable[[str], None]) -> dict[str, Any]:
         """The result of `ledger --json`, which compares all ids of recent rehearsals."""
-        report = self._command(["ledger", "--every-id", "--runs", str(MAX_COMPARED)], say)
+        report = self._command(["ledger", "--every-id", "--runs", str(MAX_COMPARED_RUNS)], say)
         self._compared(report)
         return report
 
@@ -104,16 +104,16 @@ class ClusterControl:
         argument = self._declared.topology.argument
         report = self._command(["demo", "reset"], say, argument)
         self._compared({})
-        self._declared = live(self._read_again())
-        self._stand_on(self._declared, "")
+        self._declared = live(self._reload_topology())
+        self._use_inventory(self._declared, "")
         return report
 
-    def _read_again(self) -> Topology:
-        """The file as it is now, since `demo` may have applied edits. OtherCluster if it leads elsewhere."""
+    def _reload_topology(self) -> Topology:
+        """Read the file again, since `demo` may have applied edits. OtherCluster if it now names another cluster."""
         self.identity.require(topology := read_file(self._declared.topology.argument))
         return topology
 
-    def stay(self, more_s: float) -> None:
+    def postpone_expiry(self, more_s: float) -> None:
         """Postpone the deletion of the hosts. Raises PrimetimeError if none is scheduled."""
         topology = self._declared.topology
         at_s = expiry.expires_at(topology.name)
@@ -135,20 +135,20 @@ class ClusterControl:
     def kill(self, node: str) -> None:
         """Kill a host with SIGKILL."""
         self.check_fault()
-        self._the_driver().ex_kill(self._node(node))
+        self._fault_driver().ex_kill(self._node(node))
 
     def start(self, node: str) -> None:
         """Start a host, if it is not running."""
-        self._the_driver().start_node(self._node(node))
+        self._fault_driver().start_node(self._node(node))
 
     def unplug(self, node: str) -> None:
         self.check_fault()
-        self._the_driver().ex_link_down(self._node(node))
+        self._fault_driver().ex_link_down(self._node(node))
 
     def plug(self, node: str) -> None:
-        self._the_driver().ex_link_up(self._node(node))
+        self._fault_driver().ex_link_up(self._node(node))
 
-    def further(self) -> str:
+    def next_collector_name(self) -> str:
         """The name for another collector."""
         return extra_collector.further(self._declared.topology)
 
@@ -157,12 +157,12 @@ class ClusterControl:
 
         Raises NotAsDeclared if a check fails. The caller must remove the collector again, even after an error.
         """
-        node, argument = self.further(), str(extra_collector.write(self._read_again()))
+        node, argument = self.next_collector_name(), str(extra_collector.write(self._reload_topology()))
         seconds = dict[str, float]()
         began = time.monotonic()
         self._command(["up", "--yes"], say, argument)
         seconds["created"] = time.monotonic() - began
-        self._stand_on(live(load(argument)), node)
+        self._use_inventory(live(load(argument)), node)
         self._command(["converge"], say, argument)
         seconds["converged"] = time.monotonic() - began - seconds["created"]
         report = self._command(["verify", "--node", node], say, argument)
@@ -183,22 +183,22 @@ class ClusterControl:
         if host := self._find_node(node):
             self.require_same()
             with changing(self._declared.topology, "down --node", Overrides(during_show=True), take_over=True):
-                self._the_driver().start_node(host)
-                self._the_driver().ex_link_up(host)
-                self._the_driver().ex_wait_for_ssh([host])
+                self._fault_driver().start_node(host)
+                self._fault_driver().ex_link_up(host)
+                self._fault_driver().ex_wait_for_ssh([host])
                 self._drain(node, say)
                 drained = time.monotonic()
                 say(f"{node} is drained; removing it")
-                self._the_driver().destroy_node(host)
-        self._stand_on(self._declared, "")
-        self._command(["converge"], say, even_at_the_end=True)
+                self._fault_driver().destroy_node(host)
+        self._use_inventory(self._declared, "")
+        self._command(["converge"], say, is_cleanup=True)
         extra_collector.forget(self._declared.topology.name)
         return drained - began
 
     def _drain(self, node: str, say: Callable[[str], None]) -> None:
         drain.drain(ssh.Host(str(self._node(node).extra["ssh_config"]), node), self._declared.topology.settings, say)
 
-    def _stand_on(self, inventory: Inventory, extra: str) -> None:
+    def _use_inventory(self, inventory: Inventory, extra: str) -> None:
         self.inventory, self.extra = inventory, extra
         self._follow(inventory)
 
@@ -221,7 +221,7 @@ class ClusterControl:
     def empty(self, node: str) -> None:
         """Move the spool back, with its content."""
         self.start(node)
-        self._the_driver().ex_wait_for_ssh([self._node(node)])
+        self._fault_driver().ex_wait_for_ssh([self._node(node)])
         self._disk(node).detach()
 
     def _disk(self, node: str) -> SpoolDisk:
@@ -263,12 +263,12 @@ class ClusterControl:
         self._commands.end()
 
     def _command(
-        self, words: list[str], say: Callable[[str], None], topology: str = "", even_at_the_end: bool = False
+        self, words: list[str], say: Callable[[str], None], topology: str = "", is_cleanup: bool = False
     ) -> dict[str, Any]:
         """The result of `primetime WORDS --json` for this topology."""
-        return self._commands.run(words, topology or self.inventory.topology.argument, say, even_at_the_end)
+        return self._commands.run(words, topology or self.inventory.topology.argument, say, is_cleanup)
 
-    def _the_driver(self) -> Any:
+    def _fault_driver(self) -> Any:
         if self._driver is None:
             raise PrimetimeError(f"{self.inventory.topology.name} is on EC2, where faults are not supported")
         return self._driver
@@ -279,4 +279,4 @@ class ClusterControl:
         raise PrimetimeError(f"{self._declared.topology.name} no longer has a host {name}")
 
     def _find_node(self, name: str) -> Any:
-        return next((node for node in self._the_driver().list_nodes() if node.name == name), None)
+        return next((node for node in self._fault_driver().list_nodes() if node.name == name), None)

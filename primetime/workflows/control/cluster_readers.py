@@ -56,7 +56,7 @@ class SourceUnavailable(PrimetimeError):
 
 
 @dataclass(frozen=True)
-class Counted:
+class CountReading:
     """The total number of updates, and the poll to show.
 
     `each` maps a collector's address to the updates that it has accepted; empty without metrics of collectors.
@@ -84,10 +84,10 @@ class Counts:
         self._shows: list[str] = []
         self._declared = inventory.topology.polls
         self._keys: dict[str, tuple[str, ...]] = {}  # key of a poll → its choices
-        self._polls = Polls()
-        self._looked_s = -POLLS_EVERY_S
+        self._polls = PollSelector()
+        self._scanned_s = -POLLS_EVERY_S
 
-    def read(self) -> Counted:
+    def read(self) -> CountReading:
         if self._client is None:
             raise SourceUnavailable("no live counts, since this topology has no Redis")
         try:
@@ -95,14 +95,14 @@ class Counts:
         except redis.RedisError as error:
             raise SourceUnavailable(f"Redis is unavailable: {error}") from error
 
-    def _read(self, client: redis.Redis) -> Counted:
-        if time.monotonic() > self._looked_s + POLLS_EVERY_S:
+    def _read(self, client: redis.Redis) -> CountReading:
+        if time.monotonic() > self._scanned_s + POLLS_EVERY_S:
             current = series.current_shows(self._topology, datetime.now(UTC))
             self._shows = list(dict.fromkeys([*self._shows, *current]))  # none leaves, or the total would fall
             scanned = map(str, client.scan_iter("tally:*", count=1000))
             known = {key: self._choices(key) for key in sorted(scanned)}
             self._keys = {key: choices for key, choices in known.items() if choices}
-            self._looked_s = time.monotonic()
+            self._scanned_s = time.monotonic()
         pipe = client.pipeline(transaction=False)
         for show in self._shows:
             pipe.get(f"total:{show}")
@@ -113,7 +113,9 @@ class Counts:
             (key, {choice: users for choice, users in zip(choices, counted, strict=True) if users})
             for (key, choices), counted in zip(self._keys.items(), answers[len(self._shows) :], strict=True)
         ]
-        return Counted(sum(int(answer or 0) for answer in answers[: len(self._shows)]), self._polls.select(tallies))
+        return CountReading(
+            sum(int(answer or 0) for answer in answers[: len(self._shows)]), self._polls.select(tallies)
+        )
 
     def _choices(self, tally: str) -> tuple[str, ...]:
         """The choices to show of a poll; empty for an undeclared one."""
@@ -121,7 +123,7 @@ class Counts:
         return public_choices(self._declared, poll) if show in self._shows else ()
 
 
-class Polls:
+class PollSelector:
     """Selects the poll to show: a new one, else the one that changed last, else the one with most votes.
 
     The present poll stays until it has not changed for HELD readings.
@@ -132,7 +134,7 @@ class Polls:
     def __init__(self) -> None:
         self._before: dict[tuple[str, str], Poll] | None = None
         self._shown: tuple[str, str] | None = None
-        self._still = 0
+        self._unchanged_readings = 0
 
     def select(self, tallies: Iterable[tuple[str, Mapping[str, str]]]) -> Poll | None:
         """Select from all `tally:<show>:<poll>` (choice → users). Returns None without votes."""
@@ -140,11 +142,11 @@ class Polls:
         before = now if self._before is None else self._before
         moved = {key: poll for key, poll in now.items() if poll != before.get(key)}
         new = {key: poll for key, poll in moved.items() if key not in before}
-        self._still = 0 if self._shown in moved else self._still + 1
+        self._unchanged_readings = 0 if self._shown in moved else self._unchanged_readings + 1
         if self._shown not in now:
             self._shown = _busiest(new or moved or now)
-        elif new or (moved and self._still > self.HELD):
-            self._shown, self._still = _busiest(new or moved), 0
+        elif new or (moved and self._unchanged_readings > self.HELD):
+            self._shown, self._unchanged_readings = _busiest(new or moved), 0
         self._before = now
         return now[self._shown] if self._shown else None
 
@@ -175,7 +177,7 @@ class Spools:
 
     def __init__(self, inventory: Inventory) -> None:
         self._inventory = inventory
-        self._lines: dict[str, _Line] = {}
+        self._connections: dict[str, _StatusConnection] = {}
 
     def follow(self, inventory: Inventory) -> None:
         """Use another inventory from the next reading on."""
@@ -187,25 +189,25 @@ class Spools:
         if local := [node for node in map(self._inventory.processes, shippers) if node]:
             return {node.name: node_details.local_shipper(node) for node in local}
         self._update_connections(self._inventory)
-        for line in self._lines.values():
-            line.invoke()
+        for connection in self._connections.values():
+            connection.invoke()
         until = deadline(TIMEOUT_S)
-        return {node: line.answer(until) for node, line in self._lines.items()}
+        return {node: connection.answer(until) for node, connection in self._connections.items()}
 
     def _update_connections(self, inventory: Inventory) -> None:
         """Open missing connections and close unneeded ones. Runs in the reader's thread."""
         nodes = [node.name for node in inventory.topology.in_group("shipper")]
-        for gone in self._lines.keys() - nodes:
-            self._lines.pop(gone).close()
+        for gone in self._connections.keys() - nodes:
+            self._connections.pop(gone).close()
         for node in nodes:
-            self._lines.setdefault(node, _Line(inventory.located[node].ssh_config, node))
+            self._connections.setdefault(node, _StatusConnection(inventory.located[node].ssh_config, node))
 
     def close(self) -> None:
-        for line in self._lines.values():
-            line.close()
+        for connection in self._connections.values():
+            connection.close()
 
 
-class _Line:
+class _StatusConnection:
     """An ssh connection that returns the shipper's status for each line sent. It is reopened if it was lost."""
 
     SCRIPT = "while read -r _; do cat /run/primetime-shipper/status.json || echo {}; echo; done"
@@ -262,7 +264,7 @@ def queues(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[Queue]
             yield Queue(node, sink, report["lag_events"], report["lag_seconds"], rate, failing)
 
 
-class Compared:
+class RunComparisons:
     """The last comparison of each rehearsal's ids, from its certificate or a later check."""
 
     def __init__(self) -> None:
@@ -279,14 +281,14 @@ class Compared:
         return max(own, self._since.get(certificate["run"], own), key=lambda candidate: candidate[1])
 
 
-class Books:
+class LedgerReader:
     """Reads the ledger and the certificates of this cluster's rehearsals."""
 
     def __init__(self, inventory: Inventory) -> None:
         self._hbase = hbase_of(inventory, timeout_s=5) if inventory.topology.in_group("hbase_thrift") else None
         self._records = runs(inventory.topology)
         self._certificates: dict[str, dict[str, Any]] = {}
-        self._compared = Compared()
+        self._compared = RunComparisons()
         self._verdict: Mapping[str, Any] = {}  # of the last `ledger`
         self._checked_table: str | None = ""  # the identity of `events` at that time; None until the next reading
 
@@ -308,10 +310,12 @@ class Books:
         doubts = self._reasons(Outcome.NOT_PROVED)
         if table != self._checked_table and not all(row.is_of(table) for row in rows.values()):
             doubts.append("the table events was replaced: press C")
-        folders = audit_runs.of_this_cluster(self._records, (segment.source for segment in rows), MAX_RUNS)
+        folders = audit_runs.recent_runs(self._records, (segment.source for segment in rows), MAX_RUNS)
         certificates = {folder: self._certificate(folder) for folder in folders}
         runs_ = [certificate for certificate in certificates.values() if certificate]
-        comparing = sum(_sent(folder) for folder, certificate in certificates.items() if not certificate)
+        comparing = sum(
+            _updates_being_compared(folder) for folder, certificate in certificates.items() if not certificate
+        )
         wrong = {LOST: "missing in the spool", CORRUPT: "corrupt", GATED: "too many dead letters"}
         return Proof(
             sent=sum(run["sent"] for run in runs_) + comparing,
@@ -346,7 +350,7 @@ class Books:
             self._hbase.close()
 
 
-def _sent(folder: Path) -> int:
+def _updates_being_compared(folder: Path) -> int:
     """The number of updates of a rehearsal that is being compared, or 0 if it was aborted."""
     if started_ms(folder.name) < time.time_ns() // 1_000_000 - READ_BACK_S * 1000:
         return 0

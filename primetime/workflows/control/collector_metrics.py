@@ -15,7 +15,7 @@ from primetime.core import http_client
 from primetime.core.errors import UsageError
 from primetime.core.waiting import stretch
 from primetime.inventory.model import Inventory
-from primetime.workflows.control.cluster_readers import TIMEOUT_S, Counted, Counts, SourceUnavailable
+from primetime.workflows.control.cluster_readers import TIMEOUT_S, CountReading, Counts, SourceUnavailable
 
 EVENTS = re.compile(r"^primetime_collector_events_total(?:\{[^}]*\})? ([0-9.e+]+)$", re.MULTILINE)
 READY = re.compile(r"^primetime_collector_ready(?:\{[^}]*\})? ([01])$", re.MULTILINE)
@@ -30,7 +30,7 @@ class CollectorState(NamedTuple):
     is_ready: bool
 
 
-class Accepted:
+class AcceptedCounter:
     """Counts accepted updates. `counts` provides polls, and totals if there are no metrics."""
 
     def __init__(self, inventory: Inventory, counts: Counts) -> None:
@@ -42,13 +42,13 @@ class Accepted:
     def follow(self, inventory: Inventory) -> None:
         """Use the collectors of another inventory. Counts of earlier collectors are kept."""
         try:
-            self._where = inventory.every_endpoint("collector", ENDPOINT)
+            self._endpoints = inventory.every_endpoint("collector", ENDPOINT)
         except UsageError:
-            self._where = []
-        self.counted = "accepted" if self._where else self._counts.counted
+            self._endpoints = []
+        self.counted = "accepted" if self._endpoints else self._counts.counted
 
-    def read(self) -> Counted:
-        asked = self._where
+    def read(self) -> CountReading:
+        asked = self._endpoints
         if not asked:
             return self._counts.read()
         answers = zip(asked, self._pool.map(read_state, asked), strict=True)
@@ -62,7 +62,7 @@ class Accepted:
             poll = None
         by_host = {host: answer.events for (host, _), answer in answered.items()}
         refusing = frozenset(host for (host, _), answer in answered.items() if not answer.is_ready)
-        return Counted(self._sum.add(known), poll, by_host, refusing)
+        return CountReading(self._sum.add(known), poll, by_host, refusing)
 
 
 class CounterSum:

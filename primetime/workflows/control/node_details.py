@@ -49,7 +49,7 @@ def local_details(node: ProcessNode) -> dict[str, Any]:
     state = "paused" if node.is_paused else "running"
     return {
         "services": [[service.name, state if node.pid_of(service.name) else "dead"] for service in node.services()],
-        "log": _texts(last_lines(node, LOG_LINES)),
+        "log": _format_lines(last_lines(node, LOG_LINES)),
         "shipper": local_shipper(node),
         "figures": [("load of this machine", f"{os.getloadavg()[0]:.2f}")],
     }
@@ -70,15 +70,15 @@ def last_log_lines(node: str, store: str, ssh_config: str) -> list[str]:
         texts = ssh.Host(ssh_config, store).run(read, within_s=10).splitlines()
     except PrimetimeError:
         return []
-    return _texts(filter(None, (parse(text.encode(), node) for text in texts)))
+    return _format_lines(filter(None, (parse(text.encode(), node) for text in texts)))
 
 
-def _texts(lines: Iterable[Line]) -> list[str]:
+def _format_lines(lines: Iterable[Line]) -> list[str]:
     return [f"{line.at:%Y-%m-%dT%H:%M:%S%z} {line.node} {line.unit}: {line.message}" for line in lines]
 
 
 def parse_metrics(text: str, around: bool) -> Iterator[tuple[str, str]]:
-    """Parse the last part of _LOOK's output: load, memory in KiB, disk.
+    """Parse the last part of _INSPECT's output: load, memory in KiB, disk.
 
     In a local container, these are the values of the whole machine (`around`), which their names mention.
     """

@@ -17,11 +17,11 @@ from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.topology.handover import EXPECTED_CLUSTER
 
-_ERROR = '{"error":'  # instead of a result, also with exit code 3
+_ERROR_PREFIX = '{"error":'  # instead of a result, also with exit code 3
 
 
 class OwnCommands:
-    """Running commands. They end with this process. With a `cluster`, they refuse to work on any other."""
+    """Runs commands as children that end with this process. With a `cluster`, they refuse to work on any other."""
 
     def __init__(self, cluster: ClusterIdentity | None = None) -> None:
         self._expected = {EXPECTED_CLUSTER: cluster.encode()} if cluster else {}
@@ -39,11 +39,11 @@ class OwnCommands:
         words: list[str],
         topology: str,
         say: Callable[[str], None],
-        even_at_the_end: bool = False,
+        is_cleanup: bool = False,
         codes: tuple[int, ...] = (0, 3),
     ) -> dict[str, Any]:
         """The result of `primetime WORDS --json -t TOPOLOGY`, if its exit code is one of `codes`."""
-        if self._ended.is_set() and not even_at_the_end:
+        if self._ended.is_set() and not is_cleanup:
             raise PrimetimeError("the live page is stopping")
         command = [sys.executable, "-P", "-m", "primetime", *words, "-t", topology, "--json"]
         child = subprocess.Popen(
@@ -57,7 +57,7 @@ class OwnCommands:
         )
         self._children.add(child)
         errors: list[str] = []
-        listener = threading.Thread(target=_listen, args=(child, say, errors), daemon=True)
+        listener = threading.Thread(target=_forward_progress, args=(child, say, errors), daemon=True)
         listener.start()
         try:
             assert child.stdout
@@ -70,17 +70,17 @@ class OwnCommands:
             raise
         finally:
             self._children.discard(child)
-        if child.returncode not in codes or not out or not out[-1].startswith("{") or out[-1].startswith(_ERROR):
+        if child.returncode not in codes or not out or not out[-1].startswith("{") or out[-1].startswith(_ERROR_PREFIX):
             raise PrimetimeError(errors[-1] if errors else f"{words[0]} failed with exit code {child.returncode}")
         return dict(json.loads(out[-1]))
 
 
-def grouped(words: str) -> str:
+def group_digits(words: str) -> str:
     """Format numbers: 100000 becomes 100,000."""
     return re.sub(r"\b\d{4,}\b", lambda match: f"{int(match[0]):,}", words)
 
 
-def _listen(child: subprocess.Popen[str], say: Callable[[str], None], errors: list[str]) -> None:
+def _forward_progress(child: subprocess.Popen[str], say: Callable[[str], None], errors: list[str]) -> None:
     """Forward the steps of a command, and collect its other lines."""
     assert child.stderr
     for line in child.stderr:
@@ -90,4 +90,4 @@ def _listen(child: subprocess.Popen[str], say: Callable[[str], None], errors: li
             errors += [line.strip().removeprefix("primetime: ")] if line.strip() else []
             continue
         if step:
-            say(grouped(step))
+            say(group_digits(step))

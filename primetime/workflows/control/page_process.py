@@ -3,12 +3,12 @@
 from primetime.machines.background import BackgroundProcess
 from primetime.workflows.control import session_state
 
-ENDS_S = 60.0  # it first repairs faults
+STOP_TIMEOUT_S = 60.0  # it first repairs faults
 
 
 def background_process(name: str) -> BackgroundProcess:
     """The background process of a topology. Its status has the `url`, without the token."""
-    return BackgroundProcess(name, "stage", ENDS_S)
+    return BackgroundProcess(name, "stage", STOP_TIMEOUT_S)
 
 
 def discard(name: str) -> None:

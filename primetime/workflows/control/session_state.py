@@ -19,13 +19,13 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import home
 from primetime.machines.background import BackgroundProcess
 
-Proved = tuple[dict[str, tuple[str, ...]], int]  # node → its failed checks; time of the checks
-Broken = tuple[str, str]  # repair ("start", "plug", "empty", "remove") and node
+CheckResults = tuple[dict[str, tuple[str, ...]], int]  # node → its failed checks; time of the checks
+PendingRepair = tuple[str, str]  # repair ("start", "plug", "empty", "remove") and node
 STAGE, DRILL = "stage", "drill"  # the commands that have such a state
 
 
 @contextlib.contextmanager
-def alone(topology: str, verb: str = STAGE) -> Iterator[None]:
+def session_lock(topology: str, verb: str = STAGE) -> Iterator[None]:
     """Allow one live page per topology, since a second one would repair the faults of the first."""
     with file_lock.locked(_lock(topology, verb), f"{verb} -t {topology}"):
         yield
@@ -48,7 +48,7 @@ def discard(topology: str) -> None:
     """Delete the state of a killed live page or drill, unless another one is running."""
     for verb in (STAGE, DRILL):
         if _file(topology, verb).exists() or _lock(topology, verb).exists():
-            with contextlib.suppress(PrimetimeError), alone(topology, verb):
+            with contextlib.suppress(PrimetimeError), session_lock(topology, verb):
                 StateFile(topology, verb).forget()
 
 
@@ -60,9 +60,9 @@ class StateFile:
         self._lock = threading.Lock()
         stored = self._read()
         self.token: str = stored.get("token") or secrets.token_urlsafe(18)
-        self.broken: list[Broken] = [(str(mend), str(node)) for mend, node in stored.get("broken", [])]
+        self.broken: list[PendingRepair] = [(str(mend), str(node)) for mend, node in stored.get("broken", [])]
         proved, at_ms = stored.get("proved", ({}, 0))
-        self.proved: Proved = {node: tuple(broken) for node, broken in proved.items()}, int(at_ms)
+        self.proved: CheckResults = {node: tuple(broken) for node, broken in proved.items()}, int(at_ms)
         self._write()
 
     @staticmethod
@@ -71,18 +71,18 @@ class StateFile:
         return str(json.loads(_file(topology).read_text())["token"])
 
     @staticmethod
-    def proved_of(topology: str) -> Proved:
+    def proved_of(topology: str) -> CheckResults:
         """Results of checks from a running or killed live page."""
         path = _file(topology)
         return StateFile(topology).proved if path.exists() else ({}, 0)
 
-    def add(self, broken: Broken) -> None:
+    def add(self, broken: PendingRepair) -> None:
         """Record a fault, before it is caused."""
         with self._lock:
             self.broken.append(broken)
             self._write()
 
-    def remove(self, broken: Broken) -> None:
+    def remove(self, broken: PendingRepair) -> None:
         """Remove a fault, after it was repaired."""
         with self._lock:
             if broken in self.broken:

@@ -18,8 +18,8 @@ from primetime.stage.act import ReportProgress
 from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Billing, Readers, Watch
-from primetime.stage.server import LOOPBACK, Public, Server, listening
-from primetime.workflows.control.cluster_readers import Counted
+from primetime.stage.server import LOOPBACK, PublicAddress, Server, listening
+from primetime.workflows.control.cluster_readers import CountReading
 from primetime.workflows.control.session_state import StateFile
 from primetime.workflows.control.snapshot import Clients, Node, Poll, Proof
 from tests.support.waiting import TIMEOUT_S, wait_for
@@ -59,8 +59,8 @@ class FakeReadings:
             clients=_FakeReader(lambda: self.clients) if self.clients else None,
         )
 
-    def counts(self) -> Counted:
-        return Counted(self.total, self.poll, dict(self.each), frozenset(self.refusing))
+    def counts(self) -> CountReading:
+        return CountReading(self.total, self.poll, dict(self.each), frozenset(self.refusing))
 
     def spools(self) -> dict[str, dict[str, Any] | None]:
         self.at_ms += 1000
@@ -125,7 +125,7 @@ class FakeCluster:
         if self.is_replaced:
             raise PrimetimeError("another cluster has this name")
 
-    def at_work(self) -> str:
+    def running_command(self) -> str:
         return self.busy
 
     def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, poll: str = "") -> dict[str, Any]:
@@ -170,7 +170,7 @@ class FakeCluster:
         seeded = {"updates": 20_013, "sha256": "b53e54629afcc360b7b0"}
         return {"seeded": seeded, "beside": self.beside}
 
-    def stay(self, more_s: float) -> None:
+    def postpone_expiry(self, more_s: float) -> None:
         self.did.append(f"stay {more_s:g}")
         if not self.expires:
             raise PrimetimeError("a-test has no expiry")
@@ -182,7 +182,7 @@ class FakeCluster:
         self.taken += 700
         return self.taken
 
-    def further(self) -> str:
+    def next_collector_name(self) -> str:
         return "collector-2"
 
     def add(self, say: ReportProgress) -> dict[str, Any]:
@@ -251,7 +251,7 @@ def stage(
     port: int = 0,
     audience: Audience | None = None,
     brand: Brand | None = None,
-    public: Public | None = None,
+    public: PublicAddress | None = None,
 ) -> Iterator[Running]:
     """A live page on a free port, or on `port`. Its token is stored in PRIMETIME_HOME, like a real one."""
     told, cluster = told or FakeReadings(), FakeCluster()

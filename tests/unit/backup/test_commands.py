@@ -200,7 +200,7 @@ class LeakyStore(Store):
 
 def drill(cluster, monkeypatch, scratch):
     monkeypatch.setattr(restoring.prerequisites, "require_root", len)
-    monkeypatch.setattr(restoring, "_scratch", lambda *_: nullcontext(cluster.inventory))
+    monkeypatch.setattr(restoring, "_scratch_store", lambda *_: nullcontext(cluster.inventory))
     cluster.store = scratch
     result = cluster.run("restore", "--drill")
     vault = backup_places.vault_of(cluster.inventory.topology, cluster.place, "")

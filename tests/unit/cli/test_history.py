@@ -36,7 +36,7 @@ def topology(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Topology:
     """A topology in a git repository, with the folder of a cluster."""
     monkeypatch.setattr(state, "STATE", tmp_path / "state")
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_S", 600)
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
     for folder in ("state/shared", "project"):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "project" / "shared.yml").write_text(TEXT)

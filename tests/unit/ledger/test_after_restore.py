@@ -7,8 +7,8 @@ import pytest
 from primetime.backup.cells import scanned
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.ledger import accepted_losses, after_restore
-from primetime.ledger.segment_status import Problem, reconcile_segments
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.segment_status import Discrepancy, reconcile_segments
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import DONE, LOST, OPEN, Ledger, Row, everything
 from tests.support.shipping import MemoryHbase
@@ -26,9 +26,9 @@ def restore(store: MemoryHbase, *states: str) -> bool:
     return after_restore.correct(store, cells, BACKUP, 2)
 
 
-def problems(store: MemoryHbase, last: int = 0, counted: dict[str, int] | None = None) -> list[Problem]:
+def problems(store: MemoryHbase, last: int = 0, counted: dict[str, int] | None = None) -> list[Discrepancy]:
     return reconcile_segments(
-        everything(store), [Surveyed("collector-1", last={SOURCE: last} if last else {})], counted
+        everything(store), [SurveyedSpool("collector-1", last={SOURCE: last} if last else {})], counted
     ).problems
 
 
@@ -71,9 +71,9 @@ def test_redis_shows_segments_after_the_backup_whose_collectors_are_gone() -> No
 
 def test_nothing_is_given_up_while_a_spool_cannot_be_read() -> None:
     with pytest.raises(PrimetimeError, match="collector-1 was not read"):
-        accepted_losses.select([Problem("not looked at", "collector-1", "no answer")], None)
+        accepted_losses.select([Discrepancy("not looked at", "collector-1", "no answer")], None)
 
 
 def test_a_corrupt_segment_cannot_be_given_up() -> None:
     with pytest.raises(UsageError, match="neither lost nor left behind"):
-        accepted_losses.select([Problem("corrupt", "S-w00-0000000001", "")], "S-w00-0000000001")
+        accepted_losses.select([Discrepancy("corrupt", "S-w00-0000000001", "")], "S-w00-0000000001")

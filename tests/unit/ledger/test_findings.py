@@ -14,7 +14,7 @@ from primetime.inventory.model import HostAccess, Inventory
 from primetime.ledger import check, rehearsal_check, spool_survey
 from primetime.ledger.report import Report, text_lines
 from primetime.ledger.segment_status import reconcile_segments
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import DONE, GATED, OPEN, Row
 from primetime.topology import parse
@@ -26,14 +26,14 @@ SOURCE = f"{SPOOL}-w00"
 FIRST = SegmentId(SOURCE, 1)
 
 
-def spool(events: int = 5, records: int = 2, size: int = 500) -> Surveyed:
+def spool(events: int = 5, records: int = 2, size: int = 500) -> SurveyedSpool:
     """With one sealed segment."""
     found = {"kind": "sealed", "bytes": size, "records": records, "events": events, "misplaced": [], "seconds": []}
-    return Surveyed("collector-1", 0, {SOURCE: 1}, {str(FIRST): found})
+    return SurveyedSpool("collector-1", 0, {SOURCE: 1}, {str(FIRST): found})
 
 
 def checked(client: Any, folder: Path) -> Report:
-    spools = [Surveyed("collector-1", 0, {SOURCE: 0})]
+    spools = [SurveyedSpool("collector-1", 0, {SOURCE: 0})]
     return check.report("test", MemoryHbase(), client, lambda positions: spools, folder, 5, len)
 
 
@@ -53,7 +53,7 @@ def test_a_position_of_redis_beyond_the_spool_is_a_problem(position: str, is_wro
 @pytest.mark.parametrize(("missing", "problems"), [(5, 0), (6, 1)])
 def test_missing_events_are_excused_only_by_as_many_that_wait(missing: int, problems: int) -> None:
     run, notes = SimpleNamespace(run="R", missing=missing, missing_ids=[]), list[str]()
-    assert len(check._missing([run], reconcile_segments({}, [spool()]), notes)) == problems
+    assert len(check._missing_id_problems([run], reconcile_segments({}, [spool()]), notes)) == problems
     assert ["5 events wait in a spool" in note for note in notes] == [True] * (1 - problems)
 
 

@@ -33,7 +33,7 @@ def account(first: int, last: int, state: str, **notes: str) -> Account:
 def test_a_restore_and_accepted_losses_are_never_left_unmentioned() -> None:
     restored = [account(number, number, DONE, **{check.RESTORED: f"backup-{number}"}) for number in (1, 2)]
     lost = [account(3, 5, LOST, **{check.ACCEPTED: "today"}), account(6, 6, LOST)]
-    first, second = check._history(Accounts([*restored, *lost], []))
+    first, second = check._history_notes(Accounts([*restored, *lost], []))
     assert first.startswith("restored from backup backup-2: ") and second == "3 segments with accepted losses"
 
 
@@ -75,9 +75,9 @@ def test_an_unknown_backlog_is_not_zero(answer: Any, monkeypatch: pytest.MonkeyP
 def test_the_warehouse_is_waited_for_while_missing_events_arrive(left: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """They arrive for longer than CATCHES_UP_S, one in each second."""
     slept: list[float] = []
-    missing = range(3 * int(warehouse_check.CATCHES_UP_S), left - 1, -1)
+    missing = range(3 * int(warehouse_check.STALL_TIMEOUT_S), left - 1, -1)
     monkeypatch.setattr(time, "sleep", slept.append)
     monkeypatch.setattr(time, "monotonic", lambda: sum(slept))
     monkeypatch.setattr(warehouse_check, "_query_number", Answers(*missing))
     assert warehouse_check._wait_for_missing(None, SHOW, len) == left
-    assert sum(slept) == len(missing) - 1 + left * warehouse_check.CATCHES_UP_S
+    assert sum(slept) == len(missing) - 1 + left * warehouse_check.STALL_TIMEOUT_S

@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.ledger import reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import DONE, OPEN, Row
 
@@ -14,9 +14,12 @@ from primetime.storage.tables.ledger import DONE, OPEN, Row
 )
 def test_hbase_must_have_all_that_redis_has_counted_and_the_spool_still_has(state, removed, last, beyond):
     rows = {SegmentId("s", 1): Row(state, bytes=50)}
-    assert [reconcile._behind(rows, {"s": position}, {"s": removed}) for position in (last, beyond)] == [[], ["s"]]
+    assert [reconcile._lagging_sources(rows, {"s": position}, {"s": removed}) for position in (last, beyond)] == [
+        [],
+        ["s"],
+    ]
 
 
 @pytest.mark.parametrize(("position", "corrected"), [("3:0", {}), ("3:1", {"s": "3:0"})])
 def test_only_a_position_beyond_the_start_of_the_next_segment_is_corrected(position, corrected):
-    assert reconcile._corrected_positions({"s": position}, [Surveyed("c-1", 0, {"s": 2})]) == corrected
+    assert reconcile._corrected_positions({"s": position}, [SurveyedSpool("c-1", 0, {"s": 2})]) == corrected

@@ -13,7 +13,7 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.spool_survey import survey
 from primetime.ledger.report import Report, text_lines
 from primetime.ledger.segment_status import Accounts, reconcile_segments
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.tables.ledger import CORRUPT, DONE, LOST, Row, everything
 from tests.support.shipping import RECEIVED_MS, SPOOL, MemoryHbase, Writer, event, record
@@ -29,7 +29,7 @@ def look(spool: Path, hbase: MemoryHbase, last: int | None = None, redis: str = 
     positions = {str(segment): [row.bytes, row.records, row.read] for segment, row in everything(hbase).items()}
     found = survey(Spool(spool), {"hbase": positions, "redis": {SOURCE: redis}})
     return reconcile_segments(
-        everything(hbase), [Surveyed("collector-1", found["at_ms"], found["last"], found["segments"])]
+        everything(hbase), [SurveyedSpool("collector-1", found["at_ms"], found["last"], found["segments"])]
     )
 
 
@@ -130,12 +130,12 @@ def test_a_spool_that_no_collector_has_is_named_while_something_of_it_is_open(tm
     hbase = MemoryHbase()
     ship(tmp_path, hbase)
     writer.die()
-    accounts = reconcile_segments(everything(hbase), [Surveyed("collector-2")])
+    accounts = reconcile_segments(everything(hbase), [SurveyedSpool("collector-2")])
     assert named(accounts) == [("left behind", FIRST)]
 
 
 def test_a_collector_that_cannot_be_asked_is_named() -> None:
-    assert named(reconcile_segments({}, [Surveyed("collector-1", trouble="no route")])) == [
+    assert named(reconcile_segments({}, [SurveyedSpool("collector-1", trouble="no route")])) == [
         ("not looked at", "collector-1")
     ]
 

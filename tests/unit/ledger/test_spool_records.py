@@ -13,8 +13,8 @@ from primetime.core.verdict import Outcome
 from primetime.ledger import accepted_losses, vanished_spools
 from primetime.ledger.accounts import read_accounts
 from primetime.ledger.redis_progress import RedisProgress
-from primetime.ledger.shipped import STALLED_LOOKS, check_shipped, wait_for_backlog
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.shipped import STALLED_AFTER_READS, check_shipped, wait_for_backlog
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.machines.ec2 import bootstrap
 from primetime.storage.spool.directory import Spool
 from tests.support.ledger_checks import checked, kinds, ship, surveying
@@ -33,7 +33,7 @@ def accept_segment(spool, number):
 @pytest.fixture
 def hbase(tmp_path, monkeypatch):
     """With the record of the spool in `tmp_path`."""
-    monkeypatch.setattr(vanished_spools, "SILENT_S", 0)
+    monkeypatch.setattr(vanished_spools, "HEARTBEAT_TIMEOUT_S", 0)
     (tmp_path / "spool.ulid").write_text(f"{SPOOL}\n")
     recorder(tmp_path, hbase := MemoryHbase()).step()
     return hbase
@@ -102,7 +102,7 @@ def test_a_working_collector_outside_of_the_topology_is_no_loss(hbase, tmp_path)
 
 @pytest.mark.parametrize("output", ["", "[]", '{"at_ms": 1, "last": {}, "segments": {"a-1": {}}}'])
 def test_an_invalid_survey_is_neither_a_loss_nor_a_proof(hbase, output):
-    shipped = check_shipped(hbase, lambda _: [Surveyed.parse("c-1", output)], SHOW, RECEIVED_MS)
+    shipped = check_shipped(hbase, lambda _: [SurveyedSpool.parse("c-1", output)], SHOW, RECEIVED_MS)
     assert shipped.verdict.outcome is Outcome.NOT_PROVED and "c-1" in shipped.waiting[0]
 
 
@@ -120,7 +120,7 @@ def test_only_events_before_a_time_are_waited_for_also_if_the_clock_goes_back(hb
     assert not is_shipped()
 
 
-@pytest.mark.parametrize(("is_shipping", "looks"), [(True, 1), (False, STALLED_LOOKS - 1)])
+@pytest.mark.parametrize(("is_shipping", "looks"), [(True, 1), (False, STALLED_AFTER_READS - 1)])
 def test_the_wait_for_a_backlog_ends_when_it_is_shipped_or_stalls(hbase, tmp_path, monkeypatch, is_shipping, looks):
     writer = accept_segment(tmp_path, 1)
     ship(tmp_path, hbase)

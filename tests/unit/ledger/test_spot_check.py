@@ -8,7 +8,7 @@ import pytest
 from primetime.core.event import SALTS, ulid
 from primetime.ledger import check, rehearsal_check
 from primetime.ledger.report import text_lines
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.rehearsal import certificate
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
@@ -18,7 +18,7 @@ from tests.support.hbase.memory_hbase import ReadHbase
 
 SENT, ACKNOWLEDGED = 3000, 2000
 BURST = Burst(new_run(time.time_ns() // 1_000_000), Plan("quiz-20261121", SENT, 5, batch=10))
-SPOOLS = [Surveyed("collector-1", 0, {f"{ulid(1, 1)}-w00": 0})]
+SPOOLS = [SurveyedSpool("collector-1", 0, {f"{ulid(1, 1)}-w00": 0})]
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def hbase():
 @pytest.fixture
 def folder(tmp_path, hbase, monkeypatch):
     """The record and the certificate of the run. Its last requests were refused."""
-    monkeypatch.setattr(rehearsal_check, "READ_WHOLE", ACKNOWLEDGED - 1)
+    monkeypatch.setattr(rehearsal_check, "MAX_FULL_READ_EVENTS", ACKNOWLEDGED - 1)
     outcomes = bytes([ACKED] * (ACKNOWLEDGED // 10)).ljust(SENT // 10, bytes([REFUSED]))
     Record.of(BURST, Tally(outcomes, 1.0, 2.0, [SENT], {1: 1}, {}, 0, [])).save(folder := tmp_path / BURST.run)
     certificate.check(folder, hbase).save(folder / "certificate.json")
@@ -63,7 +63,7 @@ def test_every_id_finds_a_single_deleted_event(folder, hbase):
 
 
 def test_a_small_run_is_read_whole(folder, hbase, monkeypatch):
-    monkeypatch.setattr(rehearsal_check, "READ_WHOLE", ACKNOWLEDGED)
+    monkeypatch.setattr(rehearsal_check, "MAX_FULL_READ_EVENTS", ACKNOWLEDGED)
     assert report(folder, hbase).sampled == []
 
 

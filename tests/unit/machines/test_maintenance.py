@@ -20,7 +20,7 @@ from primetime.machines.maintenance import handover, health, maintain, patch, up
 from primetime.machines.maintenance.updates import Pending, Update
 from primetime.topology import NodeSpec, Topology, load
 from primetime.topology.shows import Show
-from primetime.workflows.changing import require_quiet
+from primetime.workflows.changing import check_show_and_freeze
 from primetime.workflows.selected_hosts import selected
 
 HA = load("ha")
@@ -123,19 +123,21 @@ def with_show(in_minutes: int) -> Topology:
 @pytest.mark.parametrize("in_minutes", [85, 10, -30, -80])
 def test_a_patch_is_refused_near_a_show(in_minutes: int) -> None:
     with pytest.raises(PrimetimeError, match=r"the show quiz begins at .* add --during-show"):
-        require_quiet(with_show(in_minutes), "patch")
+        check_show_and_freeze(with_show(in_minutes), "patch")
 
 
 @pytest.mark.parametrize("in_minutes", [120, -95])
 def test_a_show_is_not_near_outside_of_its_margins(in_minutes: int) -> None:
-    assert require_quiet(with_show(in_minutes), "patch") is None
+    assert check_show_and_freeze(with_show(in_minutes), "patch") is None
 
 
 def test_a_show_that_comes_near_stops_the_patch_between_two_hosts(hosts: Hosts) -> None:
     topologies = iter([with_show(120), with_show(85)])
     work = {"store-1": WORK, "store-2": WORK}
     with pytest.raises(PrimetimeError, match="the show quiz"):
-        list(patch.patch(CLUSTER, work, False, lambda _: None, lambda: require_quiet(next(topologies), "patch")))
+        list(
+            patch.patch(CLUSTER, work, False, lambda _: None, lambda: check_show_and_freeze(next(topologies), "patch"))
+        )
     assert hosts.steps[-1] == "end store-2"
 
 

@@ -14,7 +14,7 @@ from primetime.core.verdict import Verdict
 from primetime.stage import act, actions, scale_actions
 from primetime.stage.director import Director
 from primetime.stage.poller import Billing, Watch
-from primetime.workflows.control.session_state import StateFile, alone
+from primetime.workflows.control.session_state import StateFile, session_lock
 from primetime.workflows.control.snapshot import ActionState, Proof, Queue, Snapshot
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.waiting import wait_for
@@ -401,12 +401,12 @@ def test_the_saved_state_is_private_and_removed_with_the_live_page(home: Path) -
 
 
 def test_a_topology_has_one_stage_at_a_time(home: Path) -> None:
-    with alone("a-test"), alone("another"):
-        with pytest.raises(PrimetimeError, match="`stage -t a-test`"), alone("a-test"):
+    with session_lock("a-test"), session_lock("another"):
+        with pytest.raises(PrimetimeError, match="`stage -t a-test`"), session_lock("a-test"):
             pass
         assert (home / "stage" / "a-test.lock").exists()
     assert not (home / "stage").exists()
-    with alone("a-test"):
+    with session_lock("a-test"):
         pass
 
 

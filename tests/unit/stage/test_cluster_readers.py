@@ -18,10 +18,10 @@ from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import Row
 from primetime.topology import load
 from primetime.workflows.control import cluster_readers
-from primetime.workflows.control.cluster_readers import Compared, Polls, map_areas, queues
+from primetime.workflows.control.cluster_readers import PollSelector, RunComparisons, map_areas, queues
 from primetime.workflows.control.collector_metrics import CollectorState, CounterSum, read
 from primetime.workflows.control.node_details import parse_metrics
-from primetime.workflows.control.own_commands import grouped
+from primetime.workflows.control.own_commands import group_digits
 from primetime.workflows.control.snapshot import Poll, Queue
 from tests.support.servers.stage import CERTIFICATE
 
@@ -50,12 +50,12 @@ def test_errors_of_a_sink_and_a_silent_shipper_are_shown() -> None:
 
 def test_the_poll_is_the_one_with_the_most_votes() -> None:
     tallies = [("tally:quiz:old", {"x": "3"}), ("tally:quiz:q1:a", {"b": "2", "a": "9"}), ("tally:quiz:q2", {})]
-    assert Polls().select(tallies) == Poll("q1:a", (("a", 9), ("b", 2)), "quiz")
-    assert Polls().select([]) is None
+    assert PollSelector().select(tallies) == Poll("q1:a", (("a", 9), ("b", 2)), "quiz")
+    assert PollSelector().select([]) is None
 
 
 def test_a_poll_is_shown_from_its_first_vote_until_it_has_stood_still_and_another_one_moves() -> None:
-    polls = Polls()
+    polls = PollSelector()
 
     def shown(q1: int, room: int) -> Poll | None:
         return polls.select(
@@ -66,7 +66,7 @@ def test_a_poll_is_shown_from_its_first_vote_until_it_has_stood_still_and_anothe
     assert shown(q1=900, room=1) == Poll("room", (("b", 1),), "quiz")
     assert shown(q1=900, room=1) == Poll("room", (("b", 1),), "quiz")
     assert shown(q1=950, room=2) == Poll("room", (("b", 2),), "quiz")
-    assert {shown(q1=950 + look, room=2) for look in range(Polls.HELD)} == {Poll("room", (("b", 2),), "quiz")}
+    assert {shown(q1=950 + look, room=2) for look in range(PollSelector.HELD)} == {Poll("room", (("b", 2),), "quiz")}
     assert shown(q1=999, room=2) == Poll("q1", (("a", 999),), "quiz")
     assert polls.select([("tally:quiz:room", {"b": "2"})]) == Poll("room", (("b", 2),), "quiz")
 
@@ -104,7 +104,7 @@ def test_a_certificate_is_told_in_a_line() -> None:
 
 
 def test_numbers_are_grouped_as_people_read_them() -> None:
-    assert grouped("48120 of 100000 answered in 999 s") == "48,120 of 100,000 answered in 999 s"
+    assert group_digits("48120 of 100000 answered in 999 s") == "48,120 of 100,000 answered in 999 s"
 
 
 def test_metrics_of_a_host_have_names_and_their_daemon() -> None:
@@ -130,7 +130,7 @@ def test_the_expiry_is_read_when_its_file_changes(monkeypatch: pytest.MonkeyPatc
 
 
 def test_a_later_count_replaces_the_certificate_s_numbers() -> None:
-    compared = Compared()
+    compared = RunComparisons()
     run = {"run": "01M8MWF18M61V7J50Q", "missing": 3, "changed": 1_700_000_000 * 10**9}
     assert compared.last(run)[0] == 3
     compared.note({"01M8MWF18M61V7J50Q": 0})
@@ -145,7 +145,7 @@ def test_a_replaced_table_and_a_failed_ledger_stay_on_the_page(monkeypatch: pyte
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     monkeypatch.setattr(cluster_readers, "hbase_of", lambda *_, **__: hbase)
     monkeypatch.setattr(cluster_readers, "everything", lambda _: {SegmentId(f"{'0' * 26}-w00", 1): Row(table="first")})
-    books = cluster_readers.Books(SimpleNamespace(topology=load("demo")))
+    books = cluster_readers.LedgerReader(SimpleNamespace(topology=load("demo")))
     assert books.read().doubts == ()
     hbase.identity = lambda: "second"
     assert "was replaced" in books.read().doubts[0]

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from primetime.stage.request_auth import Guard
+from primetime.stage.request_auth import AuthMiddleware
 
 HOST = "127.0.0.1:8300"
 
@@ -15,7 +15,7 @@ async def nothing(*_: Any) -> None:
     """An application that is not reached."""
 
 
-GUARD = Guard(nothing, hosts=[HOST, "localhost:8300"], token="tock", open_paths=["/", "/vote"])
+GUARD = AuthMiddleware(nothing, hosts=[HOST, "localhost:8300"], token="tock", open_paths=["/", "/vote"])
 
 
 def status(method: str = "GET", path: str = "/snapshot", query: str = "", **headers: str) -> int:

@@ -28,7 +28,7 @@ def test_what_a_killed_stage_left_is_gone_with_its_machines(home: Path) -> None:
 
 
 def test_what_a_stage_that_runs_has_is_left(home: Path) -> None:
-    with session_state.alone(NAME):
+    with session_state.session_lock(NAME):
         token = StateFile(NAME).token
         session_state.discard(NAME)
         assert StateFile.token_of(NAME) == token

@@ -45,7 +45,7 @@ def test_a_person_has_the_lines_of_one_or_more_pub_files() -> None:
         ({"first": f'command="sh" {FIRST}'}, "not a complete public key"),
         ({"first": PRIVATE}, "is a private key"),
         ({"first": FIRST, "second": FIRST}, "the key of second is also that of first"),
-        ({"two words": FIRST}, "no name of an operator"),
+        ({"two words": FIRST}, "invalid operator name"),
     ],
     ids=range(9),
 )

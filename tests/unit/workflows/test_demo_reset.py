@@ -22,7 +22,7 @@ def test_tables_are_cleared_only_after_a_converge_has_succeeded(failures, monkey
         return ConvergeReport(changed=0, operations=1, changes=(), failures=failures)
 
     monkeypatch.setattr(demo, "converge", converge)
-    monkeypatch.setattr(demo, "_plant", lambda *_: None)
+    monkeypatch.setattr(demo, "_send_seed", lambda *_: None)
     monkeypatch.setattr(demo_reset, "clear_data", lambda *_: clearing.set())
     *_, report = demo._reseed(SimpleNamespace(topology=load("demo")), seeded, SILENT)
     assert (report.failures, clearing.is_set()) == (failures, not failures)

@@ -208,9 +208,9 @@ def test_a_show_is_old_only_by_both_file_and_record(cluster, monkeypatch, record
     cluster.apply()
     cluster.declare(keep_shows=1)
     applied = guard_record.as_applied(cluster.topology)
-    assert [past.show for past in delete_shows._old_by_both(None, cluster.topology, applied)] == list(old)
+    assert [past.show for past in delete_shows._expired_shows(None, cluster.topology, applied)] == list(old)
     with pytest.raises(DataProtected, match="no keep_shows"):
-        delete_shows._old_by_both(None, cluster.topology, replace(applied, keep_shows=0))
+        delete_shows._expired_shows(None, cluster.topology, replace(applied, keep_shows=0))
 
 
 def test_a_protected_cluster_keeps_a_show_that_one_collector_accepts(cluster, monkeypatch):
@@ -254,7 +254,7 @@ def test_a_recorded_show_refuses_a_change_but_not_its_dry_run(cluster, remaining
 
 @pytest.mark.parametrize("dry", [False, True])
 def test_a_dry_run_leaves_no_commit_group_history_or_announcement(cluster, monkeypatch, dry):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_S", 600)
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
     monkeypatch.setattr("primetime.core.git_checkout.head", lambda _: "a" * 40)
     monkeypatch.setattr("primetime.machines.notifications.announce", announce := Answers(None))
     monkeypatch.setattr(cluster, "lock", lambda _: nullcontext(renew))
@@ -320,4 +320,6 @@ def test_a_confirmed_deletion_asks_nothing_more_and_a_rehearsal_may_be_accepted(
     delete_shows._confirm_if_accepted(cluster, applied, ["film", series.rehearsal_show(applied)])
     assert is_accepted.calls == [(cluster, "film", {})]
     for protect_data in (False, True):  # the second time, no show is old
-        assert delete_shows._old_by_both(None, replace(applied, keep_shows=1, protect_data=protect_data), applied) == []
+        assert (
+            delete_shows._expired_shows(None, replace(applied, keep_shows=1, protect_data=protect_data), applied) == []
+        )

@@ -209,7 +209,7 @@ def test_a_program_cannot_select_nothing_either(cluster, nodes):
 
 
 def test_every_change_is_in_the_history_and_no_dry_run_is(cluster, monkeypatch):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_S", 600)
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
     for action in CHANGING:
         monkeypatch.setattr(f"primetime.cli.{action.split()[0]}.run", lambda _, console: console.print("done") or 0)
         before = len(history.read(cluster.topology))
@@ -220,7 +220,7 @@ def test_every_change_is_in_the_history_and_no_dry_run_is(cluster, monkeypatch):
 
 
 def test_a_workflow_can_call_another_and_leaves_one_entry(cluster, monkeypatch):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_S", 600)
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
     with suppress(NotAsDeclared), changing(cluster.topology, "demo"), changing(cluster.topology, "converge"):
         raise NotAsDeclared("a check has failed")
     assert [(entry.command, entry.exit_code) for entry in history.read(cluster.topology)] == [("demo (Python)", 3)]

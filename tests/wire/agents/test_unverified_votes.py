@@ -16,7 +16,7 @@ import pytest
 
 from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.shows.vote_results import Result, results
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import Spool
@@ -103,9 +103,9 @@ def expected(votes: list[Vote]) -> list[Result]:
 def compared(shipper: Shipper, *, apply: bool = False) -> Reconciled:
     spool = Spool(shipper.spool)
 
-    def look(positions: Mapping[str, Any]) -> list[Surveyed]:
+    def look(positions: Mapping[str, Any]) -> list[SurveyedSpool]:
         found = survey(spool, positions)
-        return [Surveyed("collector-1", found["at_ms"], found["last"], found["segments"])]
+        return [SurveyedSpool("collector-1", found["at_ms"], found["last"], found["segments"])]
 
     assert shipper.redis
     collectors = Collectors(look, lambda positions: list(pending(spool, positions)))
@@ -144,7 +144,7 @@ def test_votes_without_a_valid_token_are_counted_apart_whatever_is_killed(shippe
         wanted = expected([vote for each in crowd for vote in each.votes])
         client = shipper.redis.client()
         assert results(client, SHOW, POLLS) == wanted
-        assert not compared(shipper).anything
+        assert not compared(shipper).has_differences
 
         client.delete(*(key for key in client.scan_iter() if key.startswith(("vote:", "tally:"))))
         assert results(client, SHOW, POLLS) == []

@@ -14,7 +14,7 @@ import pytest
 from primetime.agents.shipper.spool_survey import survey
 from primetime.ledger.check import report as ledger_report
 from primetime.ledger.report import Report
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.plan import Plan
 from primetime.storage.hbase import Hbase
@@ -68,9 +68,9 @@ class Scene:
         finally:
             hbase.close()
 
-    def _survey(self, positions: Mapping[str, Any]) -> list[Surveyed]:
+    def _survey(self, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
         found = survey(Spool(self.server.spool), positions)
-        return [Surveyed("collector-1", found["at_ms"], found["last"], found["segments"])]
+        return [SurveyedSpool("collector-1", found["at_ms"], found["last"], found["segments"])]
 
 
 @pytest.fixture

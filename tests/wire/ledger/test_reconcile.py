@@ -18,8 +18,8 @@ from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SALTS, qualifier, row_key, ulid
 from primetime.ledger import dead_letters
-from primetime.ledger.reconcile import FENCE, NAMED, Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.reconcile import FENCE_KEY, MAX_LISTED_DIFFERENCES, Collectors, Reconciled, reconcile
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage import classify
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.tables import dead_letters as deadletters
@@ -69,11 +69,11 @@ class Path_:
         collectors = Collectors(self._survey, lambda positions: list(pending(Spool(self.spool), positions)))
         return reconcile(self.hbase, self.client, collectors, [SHOW], whole=whole, apply=apply, progress=progress)
 
-    def _survey(self, positions: Mapping[str, Any]) -> list[Surveyed]:
+    def _survey(self, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
         last = max((segment.number for segment in Spool(self.spool).scan()), default=0)
         (self.spool / "w00.number").write_text(f"{last}\n")
         found = survey(Spool(self.spool), positions)
-        return [Surveyed("collector-1", found["at_ms"], found["last"], found["segments"])]
+        return [SurveyedSpool("collector-1", found["at_ms"], found["last"], found["segments"])]
 
     def counted(self) -> dict[str, Any]:
         found: dict[str, Any] = {
@@ -112,7 +112,7 @@ def test_right_counts_have_no_differences(way: Path_) -> None:
     scene(way).seal()
     way.ship()
     found = way.reconcile()
-    assert (found.differences, found.anything, way.client.exists(FENCE)) == ([], False, 0)
+    assert (found.differences, found.has_differences, way.client.exists(FENCE_KEY)) == ([], False, 0)
 
 
 SPOILED: dict[str, Callable[[redis.Redis], Any]] = {
@@ -146,7 +146,7 @@ def test_differences_are_reported_and_then_corrected(way: Path_, spoiled: str) -
     assert way.counted() == wrong, "without --apply nothing is changed"
     assert way.reconcile(apply=True).applied
     assert way.counted() == right
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
 
 
 def test_events_that_redis_will_still_count_are_no_difference(way: Path_) -> None:
@@ -154,9 +154,9 @@ def test_events_that_redis_will_still_count_are_no_difference(way: Path_) -> Non
     way.ship()
     writer.write(event(100), event(3), vote(53, "ann", "green", 300))
     way.ship(way.to_hbase)
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
     way.ship()
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
     writer.die()
 
 
@@ -178,7 +178,7 @@ def test_events_that_arrive_during_the_comparison_are_counted_once(way: Path_, a
     assert [difference.field for difference in found.differences] == ["0:answer"]
     way.ship()
     assert way.client.hget(f"count:{SHOW}", "0:answer") == ("3" if apply else "8")
-    assert way.reconcile().anything is not apply
+    assert way.reconcile().has_differences is not apply
     writer.die()
 
 
@@ -194,7 +194,7 @@ def test_counts_and_gaps_are_repaired_after_redis_was_down(way: Path_) -> None:
     found = way.reconcile(apply=True)
     assert (found.gaps, way.client.exists(f"gap:{SOURCE}")) == ([f"gap:{SOURCE}"], 0)
     assert (way.client.get(f"total:{SHOW}"), way.counted()["tally"]) == ("16", {"blue": "2"})
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
 
 
 @pytest.mark.parametrize("position", ["nonsense", "999:0", "0:0", "1:2:3", ""])
@@ -219,10 +219,10 @@ def test_nothing_changes_if_the_fence_expires(way: Path_) -> None:
     scene(way).seal()
     way.ship()
     way.client.incr(f"total:{SHOW}")
-    way.hbase.before_scan = lambda: way.client.set(FENCE, "another")
+    way.hbase.before_scan = lambda: way.client.set(FENCE_KEY, "another")
     with pytest.raises(PrimetimeError, match="the fence expired before all corrections were made"):
         way.reconcile(apply=True)
-    assert (way.client.get(f"total:{SHOW}"), way.client.get(FENCE)) == ("16", "another")
+    assert (way.client.get(f"total:{SHOW}"), way.client.get(FENCE_KEY)) == ("16", "another")
 
 
 class Voters(MemoryHbase):
@@ -249,9 +249,9 @@ def test_votes_of_many_users_are_corrected_with_little_memory(way: Path_) -> Non
     found = way.reconcile(apply=True)
     most = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
-    assert (found.different, len(found.differences)) == (12_000 + 3, NAMED)
+    assert (found.different, len(found.differences)) == (12_000 + 3, MAX_LISTED_DIFFERENCES)
     assert (way.client.hlen(f"vote:{SHOW}:final"), way.counted()["tally"]) == (10_000, {"red": "10000"})
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
     assert most < 4e6
 
 
@@ -267,7 +267,7 @@ def test_many_uncounted_events_need_little_memory(way: Path_) -> None:
     found = reconcile(way.hbase, way.client, collectors, [SHOW], whole=True, apply=False, progress=silent)
     most = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
-    assert not found.anything, "Redis will count them"
+    assert not found.has_differences, "Redis will count them"
     assert most < 7e6
 
 
@@ -275,17 +275,17 @@ def test_a_fence_that_expires_during_the_votes_is_reported(way: Path_, monkeypat
     scene(way).seal()
     way.ship()
     way.client.delete(f"vote:{SHOW}:final")
-    monkeypatch.setattr("primetime.ledger.reconcile._tallies_in", lambda client, _: client.delete(FENCE) and set())
+    monkeypatch.setattr("primetime.ledger.reconcile._tally_keys", lambda client, _: client.delete(FENCE_KEY) and set())
     with pytest.raises(PrimetimeError, match="run the command again"):
         way.reconcile(apply=True)
     assert way.client.exists(f"vote:{SHOW}:final") == 0
     monkeypatch.undo()
     assert way.reconcile(apply=True).different == 2
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
 
 
 def test_only_one_command_can_reconcile_at_a_time(way: Path_) -> None:
-    way.client.set(FENCE, "another")
+    way.client.set(FENCE_KEY, "another")
     with pytest.raises(PrimetimeError, match="another command is reconciling"):
         way.reconcile()
 
@@ -300,7 +300,7 @@ def test_hbase_is_waited_for_when_redis_is_ahead(way: Path_) -> None:
         if text.startswith("waiting for HBase"):
             way.ship(way.to_hbase)
 
-    assert not way.reconcile(progress=progress).anything
+    assert not way.reconcile(progress=progress).has_differences
     assert sum(text.startswith("waiting for HBase") for text in said) == 1
 
 
@@ -334,7 +334,7 @@ def test_a_replayed_vote_without_a_valid_token_is_still_counted_apart(way: Path_
     way.hbase.put("deadletters", {letter.row(): letter.cells()})
     assert dead_letters.replay(way.hbase, way.client, "", silent).stored == 1
     assert (way.counted()["tally"], way.counted()["tally apart"]) == ({}, {"red": "1"})
-    assert not way.reconcile().anything
+    assert not way.reconcile().has_differences
 
 
 def state(way: Path_) -> Any:

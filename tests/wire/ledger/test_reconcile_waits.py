@@ -11,8 +11,8 @@ import redis
 from primetime.core.errors import PrimetimeError
 from primetime.ledger import dead_letters
 from primetime.ledger import reconcile as reconciling
-from primetime.ledger.reconcile import FENCE, Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.reconcile import FENCE_KEY, Collectors, Reconciled, reconcile
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.dead_letters import DeadLetter
 from primetime.storage.tables.ledger import DONE, LOST, OPEN, Row
@@ -22,7 +22,7 @@ from tests.support.waiting import wait_for
 
 SOURCE, OTHER = f"{SPOOL}-w00", f"{SPOOL}-w01"
 TOTAL = f"total:{SHOW}"
-SPOOLS = Surveyed("collector-1", RECEIVED_MS, {SOURCE: 3})
+SPOOLS = SurveyedSpool("collector-1", RECEIVED_MS, {SOURCE: 3})
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +47,7 @@ def note(hbase: MemoryHbase, number: int, row: Row, source: str = SOURCE) -> Non
 
 
 def corrected(
-    hbase: MemoryHbase, client: redis.Redis, progress: Callable[[str], Any] = len, spools: Surveyed = SPOOLS
+    hbase: MemoryHbase, client: redis.Redis, progress: Callable[[str], Any] = len, spools: SurveyedSpool = SPOOLS
 ) -> Reconciled:
     collectors = Collectors(lambda positions: [spools], lambda positions: [])
     return reconcile(hbase, client, collectors, [SHOW], whole=True, apply=True, progress=progress)
@@ -74,7 +74,7 @@ LEDGERS_AT_START = {
 def test_counts_are_corrected_only_if_hbase_has_reached_redis(
     client: redis.Redis, case: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(reconciling, "BEHIND_S", -1)
+    monkeypatch.setattr(reconciling, "CATCH_UP_TIMEOUT_S", -1)
     rows, is_behind = (LEDGERS | LEDGERS_AT_START)[case]
     client.set(f"position:{SOURCE}", "3:100" if case in LEDGERS else "3:0")
     hbase = MemoryHbase()
@@ -86,7 +86,7 @@ def test_counts_are_corrected_only_if_hbase_has_reached_redis(
             corrected(hbase, client)
     else:
         assert corrected(hbase, client).applied
-    assert (client.get(TOTAL), client.exists(FENCE)) == ("7" if is_behind else None, 0)
+    assert (client.get(TOTAL), client.exists(FENCE_KEY)) == ("7" if is_behind else None, 0)
 
 
 def test_an_earlier_open_segment_is_waited_for(client: redis.Redis) -> None:
@@ -106,15 +106,15 @@ def test_an_earlier_open_segment_is_waited_for(client: redis.Redis) -> None:
 
 def test_nothing_is_corrected_while_a_spool_cannot_be_read(client: redis.Redis) -> None:
     with pytest.raises(PrimetimeError, match="collector-1: no answer"):
-        corrected(MemoryHbase(), client, spools=Surveyed("collector-1", trouble="collector-1: no answer"))
-    assert (client.get(TOTAL), client.exists(FENCE)) == ("7", 0)
+        corrected(MemoryHbase(), client, spools=SurveyedSpool("collector-1", trouble="collector-1: no answer"))
+    assert (client.get(TOTAL), client.exists(FENCE_KEY)) == ("7", 0)
 
 
 def test_the_fence_is_renewed_again_after_a_failed_renewal(
     client: redis.Redis, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first renewal is after a second, and fails."""
-    monkeypatch.setattr(reconciling, "FENCE_S", 6)
+    monkeypatch.setattr(reconciling, "FENCE_TTL_S", 6)
     renew, failures = client.expire, [redis.ConnectionError("for a moment")]
 
     def expire(key: str, seconds: int) -> Any:
@@ -124,11 +124,11 @@ def test_the_fence_is_renewed_again_after_a_failed_renewal(
 
     def progress(text: str) -> None:
         if text.startswith("counting"):
-            renew(FENCE, 500)
-            wait_for(lambda: client.ttl(FENCE) > 500, "a renewal of the fence")
+            renew(FENCE_KEY, 500)
+            wait_for(lambda: client.ttl(FENCE_KEY) > 500, "a renewal of the fence")
 
     monkeypatch.setattr(client, "expire", expire)
-    assert corrected(MemoryHbase(), client, progress, Surveyed("collector-1")).applied
+    assert corrected(MemoryHbase(), client, progress, SurveyedSpool("collector-1")).applied
     assert (failures, client.get(TOTAL)) == ([], None)
 
 
@@ -140,20 +140,20 @@ def test_a_renewal_of_the_fence_during_the_correction_only_repeats_it(
     def renewed_once(pipe: Any) -> None:
         tries.append(client.get(TOTAL))
         if len(tries) == 1:
-            client.expire(FENCE, 30)
+            client.expire(FENCE_KEY, 30)
         multi(pipe)
 
     monkeypatch.setattr(redis.client.Pipeline, "multi", renewed_once)
-    assert corrected(MemoryHbase(), client, spools=Surveyed("collector-1")).applied
+    assert corrected(MemoryHbase(), client, spools=SurveyedSpool("collector-1")).applied
     assert (tries, client.get(TOTAL)) == (["7", "7"], None)
 
 
 def test_a_replay_during_a_reconcile_is_refused_and_counted_by_the_next(client: redis.Redis) -> None:
     hbase, letter = MemoryHbase(), DeadLetter(SegmentId(SOURCE, 1), 0, 0, RECEIVED_MS, event(1), "as it was")
     hbase.put("deadletters", {letter.row(): letter.cells()})
-    client.set(FENCE, "another")
+    client.set(FENCE_KEY, "another")
     with pytest.raises(redis.RedisError, match="`ledger reconcile` is running"):
         dead_letters.replay(hbase, client, "", len)
     assert client.get(TOTAL) == "7"
-    client.delete(FENCE)
+    client.delete(FENCE_KEY)
     assert (dead_letters.replay(hbase, client, "", len).stored, client.get(TOTAL)) == (1, "8")

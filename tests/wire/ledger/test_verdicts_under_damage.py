@@ -41,7 +41,7 @@ STORIES = {
 
 @pytest.fixture(autouse=True)
 def no_wait_for_dead_hosts(monkeypatch):
-    monkeypatch.setattr(vanished_spools, "SILENT_S", 0)
+    monkeypatch.setattr(vanished_spools, "HEARTBEAT_TIMEOUT_S", 0)
 
 
 @pytest.fixture

@@ -34,7 +34,7 @@ def server() -> Iterator[PostgresServer]:
 
 @pytest.fixture
 def postgres(server: PostgresServer, monkeypatch: pytest.MonkeyPatch) -> Iterator[psycopg.Connection[Any]]:
-    monkeypatch.setattr(check, "CATCHES_UP_S", 0)
+    monkeypatch.setattr(check, "STALL_TIMEOUT_S", 0)
     server.empty()
     with server.connect("controller") as connection:
         yield connection

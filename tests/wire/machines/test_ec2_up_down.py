@@ -28,7 +28,7 @@ from primetime.machines.ec2.resources.desired_state import owned
 from primetime.topology import Topology, load, parse
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import collectors
-from primetime.workflows.changing import require_quiet
+from primetime.workflows.changing import check_show_and_freeze
 from primetime.workflows.policy import Overrides
 from primetime.workflows.scaling_groups import scale
 from tests.conftest import Cli
@@ -373,10 +373,10 @@ def test_a_frozen_topology_is_not_changed(services: Aws) -> None:
     with pytest.raises(PrimetimeError, match=r"evening is frozen \(group evening-collector\), .* --during-show"):
         up(services)
     with pytest.raises(PrimetimeError, match=r"is frozen .*, so converge changes nothing"):
-        require_quiet(EVENING, "converge")
+        check_show_and_freeze(EVENING, "converge")
     assert guarded.up(services, EVENING, during_show=True) == 0
     assert change_freeze.freeze(services, EVENING, False) == ["evening-collector"]
-    require_quiet(EVENING, "converge")
+    check_show_and_freeze(EVENING, "converge")
     assert up(services) == 0
 
 

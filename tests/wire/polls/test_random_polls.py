@@ -17,7 +17,7 @@ import redis
 from primetime.agents.shipper import spool_survey
 from primetime.core.brand import Brand
 from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.shows.polls import ballots, notary
 from primetime.shows.polls.clocks import Clocks
 from primetime.storage.polls import in_hbase
@@ -62,9 +62,9 @@ class Evening:
 
     def survey(self, positions):
         return [
-            Surveyed.parse(f"collector-{number}", json.dumps(spool_survey.survey(Spool(nginx.spool), positions)))
+            SurveyedSpool.parse(f"collector-{number}", json.dumps(spool_survey.survey(Spool(nginx.spool), positions)))
             if nginx.process
-            else Surveyed(f"collector-{number}", trouble=f"collector-{number} is down")
+            else SurveyedSpool(f"collector-{number}", trouble=f"collector-{number} is down")
             for number, nginx in enumerate(self.collectors, 1)
         ]
 
@@ -98,7 +98,7 @@ def between_two_votes():
 
 @pytest.mark.parametrize("seed", [0, 1, 2, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 30))])
 def test_the_final_result_equals_an_independent_count(seed, operator, server, tmp_path, monkeypatch):
-    monkeypatch.setattr(ballots, "BUFFERED", 40)
+    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 40)
     with collector(tokens="marked") as first, collector(tokens="marked") as second:
         evening = Evening(Random(seed), [first, second], operator, server)
         evening.traffic("early")

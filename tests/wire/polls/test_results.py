@@ -17,7 +17,7 @@ from primetime.core.brand import Brand
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import REPO
 from primetime.ledger import shipped
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.shows.polls import notary, read_tokens
 from primetime.shows.polls.stores import NoStore
 from primetime.shows.report.polls import settle
@@ -125,7 +125,7 @@ def test_an_export_refuses_other_files_and_damaged_ballots(closed, tmp_path):
 
 
 def test_a_result_is_provisional_without_proof_or_hbase(closed):
-    survey, closed.survey = closed.survey, lambda _: [Surveyed("collector-2", trouble="collector-2 is down")]
+    survey, closed.survey = closed.survey, lambda _: [SurveyedSpool("collector-2", trouble="collector-2 is down")]
     assert "collector-2 is down" in closed.result().verdict.reasons[0]
 
     def replace_table(positions):
@@ -223,7 +223,7 @@ def test_a_lost_spool_that_only_redis_knows_prevents_a_final_result(operator, sh
 @pytest.mark.parametrize(("settings", "waits_ms"), [({}, 2000), ({"collector_commit_deadline_ms": 9000}, 9000)])
 def test_a_result_waits_as_long_as_a_commit_may_take(operator, monkeypatch, settings, waits_ms):
     inventory = SimpleNamespace(topology=replace(load("demo"), settings=settings))
-    monkeypatch.setattr(shipped.spool_survey, "survey", lambda *_: [Surveyed("collector-1", CLOSED_MS + waits_ms)])
+    monkeypatch.setattr(shipped.spool_survey, "survey", lambda *_: [SurveyedSpool("collector-1", CLOSED_MS + waits_ms)])
     assert shipped.shipped_beyond(inventory, operator.hbase, SHOW, CLOSED_MS).verdict.is_proved
     assert shipped.shipped_beyond(inventory, operator.hbase, SHOW, CLOSED_MS + 1).waiting
 

@@ -23,7 +23,7 @@ from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import find
 from primetime.ledger.report import Report
 from primetime.ledger.segment_status import Account, reconcile_segments
-from primetime.ledger.spool_survey import Surveyed
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.machines.ec2 import health, up_down
 from primetime.rehearsal import probe
 from primetime.rehearsal.probe import Entrance, Outdated, Probe, Stopped
@@ -86,7 +86,9 @@ def test_a_probe_is_read_back_and_counts_for_no_show(server: Server, gateway: Ga
     totals = Report("t", [Account(segment, segment.number, "", row)]).totals()
     assert (totals["read"], totals["stored"]) == (0, 0)
     assert (
-        reconcile_segments({segment: replace(row, state="done")}, [Surveyed("c", last={segment.source: 1})]).problems
+        reconcile_segments(
+            {segment: replace(row, state="done")}, [SurveyedSpool("c", last={segment.source: 1})]
+        ).problems
         == []
     )
 

@@ -69,7 +69,7 @@ class Cluster:
 
     def survey(self, positions):
         content = on_host.survey(Spool(self.spool.directory), positions)
-        return [spool_survey.Surveyed("collector-1", content["at_ms"], content["last"], content["segments"])]
+        return [spool_survey.SurveyedSpool("collector-1", content["at_ms"], content["last"], content["segments"])]
 
     def accept(self, repeats=1, ago_ms=1000, **choices):
         """Write the viewers' votes to a new segment, which stays open and so is not removed."""
@@ -154,7 +154,7 @@ def test_a_lost_spool_prevents_the_go_and_fails_the_report(cluster):
 
 
 def test_a_spool_that_cannot_be_read_prevents_the_go(cluster):
-    cluster.survey = lambda _: [spool_survey.Surveyed("collector-1", trouble="no answer")]
+    cluster.survey = lambda _: [spool_survey.SurveyedSpool("collector-1", trouble="no answer")]
     checks = dict.fromkeys(TITLES, str) | {"ledger": lambda: services.check_ledger(cluster, quiet)}
     result = Readiness("demo", SHOW, None, BEGINS, tuple(run_checks(checks, "", quiet)))
     assert (result.headline, result.exit_code) == (f"Not proved ready for {SHOW}", 3)
@@ -309,7 +309,7 @@ def test_a_show_that_is_recent_or_busy_or_listed_keeps_its_ballots(cluster):
 
 
 def test_the_positions_of_a_season_are_read_whole_from_a_full_redis(cluster):
-    positions = {f"spool{number}-w00": f"{number}:0" for number in range(1, 2 * redis_progress.AT_ONCE)}
+    positions = {f"spool{number}-w00": f"{number}:0" for number in range(1, 2 * redis_progress.SCAN_COUNT)}
     cluster.redis.mset({f"position:{source}": position for source, position in positions.items()})
     cluster.redis.config_set("maxmemory", 1)
     assert redis_progress.read(cluster.controller).positions == positions

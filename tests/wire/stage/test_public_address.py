@@ -15,7 +15,7 @@ from bench.ports import free_port
 from primetime.certificates import public_address
 from primetime.core.errors import PrimetimeError
 from primetime.stage.phone_votes import Audience
-from primetime.stage.server import LOOPBACK, Public
+from primetime.stage.server import LOOPBACK, PublicAddress
 from primetime.stage.session import presenter_url
 from tests.support.servers.acme_server import Issuer, acme_server
 from tests.support.servers.stage import stage
@@ -41,7 +41,7 @@ def test_the_page_answers_under_its_public_address_and_no_other(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
-    with stage(audience=Audience("quiz", []), public=Public("http://192.168.1.5:9000")) as running:
+    with stage(audience=Audience("quiz", []), public=PublicAddress("http://192.168.1.5:9000")) as running:
         connection = http.client.HTTPConnection(LOOPBACK, running.port, timeout=TIMEOUT_S)
         assert [status(connection, "/vote", host) for host in ("192.168.1.5:9000", "192.168.1.6:9000")] == [200, 421]
         assert status(connection, "/snapshot", "192.168.1.5:9000") == 401
@@ -50,7 +50,7 @@ def test_the_page_answers_under_its_public_address_and_no_other(
 def test_a_certificate_for_the_address_is_issued_once_and_served(issuer: Issuer) -> None:
     files = [public_address.certificate(LOOPBACK, issuer.directory, "", print) for _ in range(2)]
     assert (issuer.issued, files[0].stat().st_mode & 0o777) == (1, 0o600)
-    with stage(audience=Audience("quiz", []), public=Public(f"https://{LOOPBACK}", files[1])) as running:
+    with stage(audience=Audience("quiz", []), public=PublicAddress(f"https://{LOOPBACK}", files[1])) as running:
         context = ssl.create_default_context(cadata=issuer.signer.pem)
         connection = http.client.HTTPSConnection(LOOPBACK, running.port, timeout=TIMEOUT_S, context=context)
         assert status(connection, "/vote", LOOPBACK) == 200
@@ -67,4 +67,4 @@ def test_an_issuer_that_cannot_reach_the_address_is_named_with_its_reason(issuer
 )
 def test_the_presenter_gets_the_published_port(public, printed):
     listens = [SimpleNamespace(getsockname=lambda: ("0.0.0.0", 8300))]
-    assert presenter_url(listens, Public(f"http://{public}")) == f"http://{printed}/"
+    assert presenter_url(listens, PublicAddress(f"http://{public}")) == f"http://{printed}/"
