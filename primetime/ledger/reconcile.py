@@ -78,10 +78,7 @@ class Difference:
 
 @dataclass
 class Reconciled:
-    """The result of `reconcile`.
-
-    `different` counts all differences, and `differences` lists the first ones. `positions`: source → corrected one.
-    """
+    """The result of `reconcile`. `different` counts all `differences`; `positions` has corrected ones by source."""
 
     shows: list[str]
     different: int = 0
@@ -136,12 +133,8 @@ def reconcile(
         spools = collectors.survey({})
         found.positions = _corrected_positions(positions, spools)
         positions |= found.positions
-        wait_for_hbase(
-            hbase,
-            {source: positions.get(source, "") for source in _last_segments(spools)},
-            progress,
-            CATCH_UP_TIMEOUT_S,
-        )
+        of_spools = {source: positions.get(source, "") for source in _last_segments(spools)}
+        wait_for_hbase(hbase, of_spools, progress, CATCH_UP_TIMEOUT_S)
         since_ms = min((spool.at_ms for spool in spools), default=NEVER_MS)
         pending = PendingEvents(collectors.pending(positions))
         counted = {}
@@ -227,7 +220,7 @@ def wait_for_hbase(
 ) -> None:
     """Wait until HBase has stored all events before these positions of Redis. Raises PrimetimeError."""
     for _ in attempts(within_s, 0.5):
-        behind = _lagging_sources(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
+        behind = _late_sources(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
         if not behind:
             return
         progress(f"waiting for HBase to catch up with Redis: {', '.join(behind)}")
@@ -237,9 +230,7 @@ def wait_for_hbase(
     )
 
 
-def _lagging_sources(
-    rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]
-) -> list[str]:
+def _late_sources(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]) -> list[str]:
     """Sources of which Redis has counted more than HBase has stored. Segments that left the spool never arrive."""
     open_ = {key for key, row in rows.items() if row.state == OPEN and key.number > removed.get(key.source, 0)}
     merged = merged_ranges(rows)
