@@ -10,12 +10,12 @@ from primetime.topology.secrets.value import Value
 
 __all__ = ["profile"]
 
-_PAIR = re.compile(r"\s*(\w{16,128}):([A-Za-z0-9/+=]{16,})\s*")
+_ID_AND_SECRET = re.compile(r"\s*(\w{16,128}):([A-Za-z0-9/+=]{16,})\s*")
 
 
 def profile(secret: Value) -> Value:
     """Convert a secret `ID:SECRET` to the format of ~/.aws/credentials."""
-    found = _PAIR.fullmatch(secret.text)
+    found = _ID_AND_SECRET.fullmatch(secret.text)
     if not found:
         raise PrimetimeError(
             f"secret {secret.name} is not an AWS key: set the access key's ID, a colon and the secret key",

@@ -13,7 +13,10 @@ R = TypeVar("R")
 
 
 def on_each(hosts: Iterable[Host], work: Callable[[Host], R]) -> dict[Host, R]:
-    """The results in the order of `hosts`. When all have ended, raises the error of the first one that failed."""
+    """Run `work` on all hosts in parallel, and return the results in their order.
+
+    When all have ended, raises the error of the first host that failed.
+    """
     config = ctx_config.get()
 
     def attempt(host: Host) -> R | Exception:

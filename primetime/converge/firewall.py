@@ -12,7 +12,7 @@ from pyinfra.facts.server import Command
 
 __all__ = ["allow_user"]
 
-_SET = "inet primetime_users allowed"  # of templates/base/firewall.nft.j2
+_NFT_SET = "inet primetime_users allowed"  # of templates/base/firewall.nft.j2
 
 
 @operation()
@@ -21,7 +21,7 @@ def allow_user(user: str) -> Generator[StringCommand]:
     ports = {flow["port"] for flow in (*host.data.flows_in, *host.data.flows_out) if user in flow["users"]}
     if ports and _is_missing(user, ports):
         elements = ", ".join(f'"{user}" . {port}' for port in sorted(ports))
-        yield StringCommand("nft", shlex.quote(f"add element {_SET} {{ {elements} }}"))
+        yield StringCommand("nft", shlex.quote(f"add element {_NFT_SET} {{ {elements} }}"))
     else:
         host.noop(f"the firewall needs no change for {user}")
 
@@ -29,5 +29,5 @@ def allow_user(user: str) -> Generator[StringCommand]:
 def _is_missing(user: str, ports: set[int]) -> bool:
     """Return whether the set lacks a port of the user. Without a set, loading the firewall adds all users."""
     uid = host.get_fact(Command, command=f"id -u {user} 2>/dev/null || true")
-    loaded = host.get_fact(Command, command=f"nft list set {_SET} 2>/dev/null || true")
+    loaded = host.get_fact(Command, command=f"nft list set {_NFT_SET} 2>/dev/null || true")
     return not uid or bool(loaded and not all(re.search(rf"\b{uid} \. {port}\b", loaded) for port in ports))

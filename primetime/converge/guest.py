@@ -1,4 +1,7 @@
-"""Guards a converge of others' servers: keeps the originals for `down`, and undoes changes that lock ssh out."""
+"""Makes a converge of servers reversible: saves the originals for `down`, and undoes changes that lock ssh out.
+
+A host has `is_guest` if it is a server of the provider ssh, which primetime has not created.
+"""
 
 from __future__ import annotations
 
@@ -25,48 +28,49 @@ from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.site import OURS, Found, in_parallel
 from primetime.rolespec.settings import data_dirs
 
-SSHD = "/etc/ssh"
-ATTEMPTS = 3  # sshd refuses connections for a moment while it reloads
+SSHD_FOLDER = "/etc/ssh"
+LOGIN_ATTEMPTS = 3  # sshd refuses connections for a moment while it reloads
 # Operations that place configuration or programs. Any other may create a folder for data, which must outlive `down`.
-_WITHOUT_DATA = ("put", "template", "file", "link", "line", "replace", "block", "download", "secret_file")
-_SAVED = f"{on_server.STATE}/sshd"
-_RESTORE = (
-    f"test ! -d {_SAVED} || {{ find {SSHD} -mindepth 1 -delete && cp -a {_SAVED}/. {SSHD} && "
-    f"systemctl reset-failed ssh && systemctl restart ssh && rm -r {_SAVED}; }}"
+_CONFIG_OPERATIONS = ("put", "template", "file", "link", "line", "replace", "block", "download", "secret_file")
+_SSHD_BACKUP = f"{on_server.STATE}/sshd"
+_RESTORE_SSHD = (
+    f"test ! -d {_SSHD_BACKUP} || {{ find {SSHD_FOLDER} -mindepth 1 -delete && cp -a {_SSHD_BACKUP}/. {SSHD_FOLDER} && "
+    f"systemctl reset-failed ssh && systemctl restart ssh && rm -r {_SSHD_BACKUP}; }}"
 )
 # The lock becomes free when the command ends in any way, or loses its connection.
-_SAVE = (
-    f"rm -rf {_SAVED} {_SAVED}.new && cp -a {SSHD} {_SAVED}.new && mv {_SAVED}.new {_SAVED} && "
-    f"systemd-run --quiet --collect flock {lock.PATH} sh -c {shlex.quote(_RESTORE)}"
+_BACK_UP_SSHD = (
+    f"rm -rf {_SSHD_BACKUP} {_SSHD_BACKUP}.new && cp -a {SSHD_FOLDER} {_SSHD_BACKUP}.new && "
+    f"mv {_SSHD_BACKUP}.new {_SSHD_BACKUP} && "
+    f"systemd-run --quiet --collect flock {lock.PATH} sh -c {shlex.quote(_RESTORE_SSHD)}"
 )
 
 
-class Guard:
-    """For the servers among the active hosts of a prepared state. It does nothing on other hosts."""
+class ServerSafetyNet:
+    """Saves the originals on servers, and rolls back a broken sshd. It does nothing on other hosts."""
 
-    def __init__(self, state: State, foreseen: Iterable[Prediction]) -> None:
-        changing = [each for each in foreseen if each.outcome != "same"]
+    def __init__(self, state: State, predictions: Iterable[Prediction]) -> None:
+        changing = [each for each in predictions if each.outcome != "same"]
         names = {each.host for each in changing}
-        of_sshd = {each.host for each in changing if any(map(_names_sshd, each.commands))}
+        of_sshd = {each.host for each in changing if any(map(_touches_sshd, each.commands))}
         self._state = state
         self._hosts = [host for host in state.active_hosts if host.data.get("is_guest") and host.name in names]
         self._changing_sshd = [host for host in self._hosts if host.name in of_sshd]
 
     def begin(self) -> None:
-        """Call this before the first change. PrimetimeError if an original cannot be kept."""
+        """Save the originals, before the first change. Raises PrimetimeError if one cannot be saved."""
         wanted = {host: _declared(self._state, host) for host in self._hosts}
         in_parallel(lambda host: _server(host).call(on_server, "keep", wanted=wanted[host]), self._hosts)
-        in_parallel(lambda host: _server(host).run(_SAVE), self._changing_sshd)
+        in_parallel(lambda host: _server(host).run(_BACK_UP_SSHD), self._changing_sshd)
 
     def before_command(self, host: Host, command: PyinfraCommand) -> None:
-        """The same for a command that was not predicted."""
+        """Save the originals before a command that was not predicted."""
         if not host.data.get("is_guest"):
             return
         if host not in self._hosts:
             _server(host).call(on_server, "keep", wanted=_declared(self._state, host))
             self._hosts.append(host)
-        if host not in self._changing_sshd and _names_sshd(command):
-            _server(host).run(_SAVE)
+        if host not in self._changing_sshd and _touches_sshd(command):
+            _server(host).run(_BACK_UP_SSHD)
             self._changing_sshd.append(host)
 
     def end(self) -> list[dict[str, str]]:
@@ -86,8 +90,8 @@ def new_login(host: Host, line: str, connect_s: int | None = None) -> str:
     return (reason(done.stderr.decode(errors="replace")) or f"exit code {done.returncode}") if done.returncode else ""
 
 
-def _names_sshd(command: PyinfraCommand) -> bool:
-    return f"{SSHD}/sshd" in text_of(command)
+def _touches_sshd(command: PyinfraCommand) -> bool:
+    return f"{SSHD_FOLDER}/sshd" in text_of(command)
 
 
 def _server(host: Host) -> Found:
@@ -98,12 +102,12 @@ def _confirm_sshd(host: Host) -> str:
     problem = "sshd does not accept its configuration"
     with suppress(OSError, PrimetimeError):  # without a connection, the server restores the files by itself
         if host.run_shell_command(StringCommand("systemctl try-reload-or-restart ssh"))[0]:
-            for _ in range(ATTEMPTS):
+            for _ in range(LOGIN_ATTEMPTS):
                 time.sleep(1)
-                if not (problem := new_login(host, f"rm -r {_SAVED}")):
+                if not (problem := new_login(host, f"rm -r {_SSHD_BACKUP}")):
                     return ""
-        host.run_shell_command(StringCommand(_RESTORE))
-    return f"no new login is possible ({problem}), so the change of {SSHD} is undone"
+        host.run_shell_command(StringCommand(_RESTORE_SSHD))
+    return f"no new login is possible ({problem}), so the change of {SSHD_FOLDER} is undone"
 
 
 def _declared(state: State, host: Host) -> dict[str, list[str]]:
@@ -115,7 +119,7 @@ def _declared(state: State, host: Host) -> dict[str, list[str]]:
         path = str(given.get("dest") or given.get("path") or given.get("into"))
         if path.startswith("/") and not is_within(path := posixpath.normpath(path), "/run"):
             is_of_system = is_within(path, "/etc") or is_within(path, "/usr/share/man")
-            (found["paths"] if function in _WITHOUT_DATA or is_of_system else data).append(path)
+            (found["paths"] if function in _CONFIG_OPERATIONS or is_of_system else data).append(path)
         elif function == "service" and "service" in given:
             found["units"].append(given["service"])
         elif function == "packages":

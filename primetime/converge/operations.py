@@ -113,8 +113,8 @@ def finish_packages() -> Generator[StringCommand]:
 
     apt refuses to work until this is done. `apt-get check` waits for an apt that is still running.
     """
-    looked = "ls /var/lib/dpkg/updates; dpkg --audit"
-    if host.get_fact(Command, command=looked):
+    audit = "ls /var/lib/dpkg/updates; dpkg --audit"
+    if host.get_fact(Command, command=audit):
         yield StringCommand("apt-get check >/dev/null 2>&1; dpkg --configure -a")
     else:
         host.noop("no interrupted installation")
@@ -161,13 +161,13 @@ def unpack_tar(tar: str, into: str) -> Generator[StringCommand | FileUploadComma
     if host.get_fact(Directory, path=into):
         host.noop(f"{into} exists")
         return
-    arriving, making = f"{into}.tar", f"{into}.new"
+    uploaded, staging = f"{into}.tar", f"{into}.new"
     yield StringCommand("mkdir", "-p", str(Path(into).parent))
-    yield FileUploadCommand(tar, arriving, remote_temp_filename=arriving)
-    yield StringCommand("rm", "-rf", making, "&&", "mkdir", making, "&&", "tar", "-xf", arriving, "-C", making)
+    yield FileUploadCommand(tar, uploaded, remote_temp_filename=uploaded)
+    yield StringCommand("rm", "-rf", staging, "&&", "mkdir", staging, "&&", "tar", "-xf", uploaded, "-C", staging)
     # Or a power cut could leave a folder of empty files. In a container, this would sync the disk of all its hosts.
-    yield StringCommand("systemd-detect-virt", "--container", "--quiet", "||", "sync", "-f", making)
-    yield StringCommand("mv", making, into, "&&", "rm", arriving)
+    yield StringCommand("systemd-detect-virt", "--container", "--quiet", "||", "sync", "-f", staging)
+    yield StringCommand("mv", staging, into, "&&", "rm", uploaded)
 
 
 @operation()
@@ -181,9 +181,9 @@ def install_debs(packages: Sequence[str], image_root: str) -> Generator[StringCo
     wanted = DebSet.of(packages, image_root)
     if state.current_stage == StateStage.Execute:  # a dry run fetches nothing
         debs.ensure(wanted, check=True)
-    arriving = "/var/cache/primetime-debs.tar"
-    yield FileUploadCommand(str(wanted.tar), arriving, remote_temp_filename=arriving)
-    yield StringCommand("bash", "-c", QuoteString(INSTALL_DISABLED), QuoteString(debs.INSTALL), arriving, *lacking)
+    uploaded = "/var/cache/primetime-debs.tar"
+    yield FileUploadCommand(str(wanted.tar), uploaded, remote_temp_filename=uploaded)
+    yield StringCommand("bash", "-c", QuoteString(INSTALL_DISABLED), QuoteString(debs.INSTALL), uploaded, *lacking)
 
 
 @operation()
@@ -223,8 +223,8 @@ def secret_file(
     text = content.text if content.text.endswith("\n") else f"{content.text}\n"
     place, new = shlex.quote(dest), shlex.quote(f"{dest}.new")
     wanted = f"{user} {group} {mode} {hashlib.sha256(text.encode()).hexdigest()}"
-    look = f"stat -c '%U %G %a' {place} 2>/dev/null && sha256sum <{place} | cut -c1-64"
-    found = str(host.get_fact(Command, command=f"{look} || true") or "").split()
+    inspect = f"stat -c '%U %G %a' {place} 2>/dev/null && sha256sum <{place} | cut -c1-64"
+    found = str(host.get_fact(Command, command=f"{inspect} || true") or "").split()
     if found == wanted.split():
         host.noop(f"{dest} is up to date")
         return

@@ -89,13 +89,13 @@ def suspended(hosts: Iterable[Host]) -> Iterator[None]:
         for host in hosts:
             stack.callback(setattr, host, "data", host.data)
             host.data = vars(host.data).get("original", host.data)
-        _forget_cached()
-        stack.callback(_forget_cached)
+        _clear_caches()
+        stack.callback(_clear_caches)
         yield
 
 
-def _forget_cached() -> None:
-    """A local file may change after a prediction has read it, and config.py may set another TEMP_DIR."""
+def _clear_caches() -> None:
+    """Clear pyinfra's caches: a local file may change after a prediction, and config.py may set another TEMP_DIR."""
     for cached in (util.FILE_SHAS, util.TEMPLATES, Host._get_temp_directory.cache):
         cached.clear()
 
@@ -133,7 +133,7 @@ def path_to_read(frame: FrameType) -> str:
 
 
 class _FrameInfo(NamedTuple):
-    """What pyinfra wants to know of a frame."""
+    """The attributes of a frame that pyinfra reads."""
 
     filename: str
     lineno: int
@@ -175,7 +175,7 @@ def _replace(module: Any, name: str, replacement: object) -> None:
 
 
 def _arguments_of_fact(state: State, host: Host, given: dict[str, Any]) -> tuple[Any, list[str]]:
-    """Within an operation, `given` has its global arguments, so that equal ones have an equal result."""
+    """A cached `pop_global_arguments`. Within an operation, its result depends only on the global ones in `given`."""
     key = host.current_op_hash, {name: value for name, value in given.items() if name.startswith("_")}
     if not host.current_op_global_arguments or _last_arguments.get(host, (None,))[0] != key:
         _last_arguments[host] = key, arguments.pop_global_arguments(state, host, given)[0]
@@ -204,7 +204,7 @@ def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:
     return reading
 
 
-class _Planned(list[str]):
+class _PredictedCommands(list[str]):
     """Commands of an operation that has not run yet. Its length comes from `changed`."""
 
     def __init__(self, changed: Callable[[], bool]) -> None:
@@ -235,7 +235,7 @@ def pretend_done(meta: OperationMeta, changed: Callable[[], bool], name: str = "
 
     Give the `name` of an operation that may run, so that its output raises NotRunYet. Otherwise it is empty.
     """
-    meta._success, meta._commands = True, _Planned(changed)
+    meta._success, meta._commands = True, _PredictedCommands(changed)
     meta._combined_output = _UnknownOutput(name) if name else CommandOutput([])
 
 

@@ -21,9 +21,9 @@ UNITS = "/etc/systemd/system"
 
 # One query per unit, since systemctl takes 5 ms of CPU and every service needs it twice.
 _PROPERTIES = "LoadState,UnitFileState,ActiveState,ExecMainStartTimestamp,NeedDaemonReload"
-STATE = f"systemctl show --timestamp=us+utc --property={_PROPERTIES} {{unit}}"
+STATE_COMMAND = f"systemctl show --timestamp=us+utc --property={_PROPERTIES} {{unit}}"
 # Newer than a time, but not in the future, which happens after a clock was set back.
-_NEWER = "find {paths} -type f -newermt '{since}' ! -newermt now -print -quit 2>/dev/null || true"
+_FIND_NEWER = "find {paths} -type f -newermt '{since}' ! -newermt now -print -quit 2>/dev/null || true"
 
 
 def restart_due(service: str, *changes: OperationMeta, reads: str | Sequence[str] = "") -> Callable[[], bool]:
@@ -35,7 +35,7 @@ def restart_due(service: str, *changes: OperationMeta, reads: str | Sequence[str
     paths = shlex.join([*filter(None, [reads] if isinstance(reads, str) else reads), f"{UNITS}/{unit}"])
     state = state_of(unit)
     since = state.get("ExecMainStartTimestamp") if state.get("ActiveState") == "active" else None
-    late = bool(since and host.get_fact(Command, command=_NEWER.format(since=since, paths=paths)))
+    late = bool(since and host.get_fact(Command, command=_FIND_NEWER.format(since=since, paths=paths)))
     return lambda: late or any(change.did_change() for change in changes)
 
 
@@ -88,7 +88,7 @@ def is_active(service: str) -> bool:
 
 def state_of(unit: str) -> dict[str, str]:
     """Some of systemd's properties of a unit."""
-    lines = str(host.get_fact(Command, command=STATE.format(unit=unit)) or "").splitlines()
+    lines = str(host.get_fact(Command, command=STATE_COMMAND.format(unit=unit)) or "").splitlines()
     return dict(line.split("=", 1) for line in lines if "=" in line)
 
 

@@ -1,4 +1,4 @@
-"""For deploys: the things of a server's owner, which roles leave alone or give back."""
+"""For deploys: the services, files and settings of a server's owner, which roles leave alone or restore."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["keeps"]
 
 
 def before() -> on_server.Before:
-    """The server before primetime came."""
+    """The recorded state of the server before primetime changed it."""
     state: on_server.Before = json.loads(host.get_fact(Command, command=on_server.READ_BEFORE))
     return state
 

@@ -17,15 +17,15 @@ from primetime.topology.secrets.value import Value
 
 __all__ = ["given", "own", "self_signed"]
 
-RENEWED_S = 30 * 86_400  # before expiry
+RENEW_BEFORE_S = 30 * 86_400  # before expiry
 
 # Prints `fine` if the owner, mode, name and expiry date are right.
-_INSPECT = """
+_CHECK_SCRIPT = """
 test "$(stat -c '%U %a' {dest} 2>/dev/null)" = '{user} 400' &&
 openssl x509 -in {dest} -noout -checkend {renewed_s} >/dev/null 2>&1 &&
 openssl x509 -in {dest} -noout -ext subjectAltName | grep -qxF '    {shown}' && echo fine || true
 """
-_MAKE = """
+_CREATE_SCRIPT = """
 set -e; umask 077; cd "$(mktemp -d)"; trap 'rm -rf "$PWD"' EXIT
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out certificate -days {days} \
     -subj '/CN={name}' -addext 'subjectAltName={names}' -addext basicConstraints=critical,CA:FALSE 2>/dev/null
@@ -37,13 +37,13 @@ cat certificate key > both; chown {user}:{user} both; chmod 400 both; mv both {d
 def self_signed(dest: str, user: str, node: str, address: str, days: int) -> Generator[StringCommand]:
     """Create a self-signed certificate for `node` and `address`, with its key, in a file that only `user` can read."""
     place = shlex.quote(dest)
-    shown = f"DNS:{node}, IP Address:{address}"
-    look = _INSPECT.format(dest=place, user=user, renewed_s=RENEWED_S, shown=shown)
-    if host.get_fact(Command, command=look):
+    alt_names = f"DNS:{node}, IP Address:{address}"
+    check = _CHECK_SCRIPT.format(dest=place, user=user, renewed_s=RENEW_BEFORE_S, shown=alt_names)
+    if host.get_fact(Command, command=check):
         host.noop("the certificate is valid")
         return
     names = f"DNS:{node},IP:{address}"
-    yield StringCommand(_MAKE.format(dest=place, user=user, name=node, names=names, days=days))
+    yield StringCommand(_CREATE_SCRIPT.format(dest=place, user=user, name=node, names=names, days=days))
 
 
 @operation()
@@ -53,9 +53,9 @@ def own(dest: str, user: str, names: Sequence[str], days: int) -> Generator[Stri
     The key is created here and passed by standard input, as in `secret_file`.
     """
     place, new, signer = shlex.quote(dest), shlex.quote(f"{dest}.new"), own_authority.authority()
-    look = f"stat -c '%U %a' {place} 2>/dev/null && sed '/^-----END CERT/q' {place} || true"
-    owner, _, shown = str(host.get_fact(Command, command=look) or "").partition("\n")
-    if owner == f"{user} 400" and signer.has_issued(shown, names):
+    inspect = f"stat -c '%U %a' {place} 2>/dev/null && sed '/^-----END CERT/q' {place} || true"
+    owner, _, certificate = str(host.get_fact(Command, command=inspect) or "").partition("\n")
+    if owner == f"{user} 400" and signer.has_issued(certificate, names):
         host.noop("the certificate is valid")
         return
     yield StringCommand("mkdir", "-p", shlex.quote(str(Path(dest).parent)))

@@ -30,8 +30,8 @@ from primetime.verify.live_node import LiveNode, live_node, observe_network
 from primetime.verify.port_matrix import Network
 
 SSH_FAILED = 255
-KILL_S = 3
-_PID = "primetime-pid:"
+KILL_TIMEOUT_S = 3
+_PID_MARKER = "primetime-pid:"
 _KILL_TREE = 'end() { set -- "$1" $(cat /proc/"$1"/task/*/children); kill "$1"; shift; for p; do end "$p"; done; }; end'
 
 
@@ -127,13 +127,15 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
         return _cluster(self.hostname.partition("@")[2])
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
-        """Local hosts have no sudo."""
+        """Switch the user with runuser, since local hosts have no sudo."""
         return shlex.join(["runuser", "-u", sudo_user, "--", "sh", "-c", command]) if sudo_user else command
 
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
-        """Each command has a session of its own and runs in bash, as with testinfra's ssh."""
+        """Run a command in bash, in a session of its own, as testinfra's ssh backend does."""
         line = self.get_command(command, *args)
-        words = self.cluster.command(self.node_name, f"echo {_PID}$$ >&2; exec bash --norc -c {shlex.quote(line)}")
+        words = self.cluster.command(
+            self.node_name, f"echo {_PID_MARKER}$$ >&2; exec bash --norc -c {shlex.quote(line)}"
+        )
         with tempfile.TemporaryFile() as file:  # unlike a pipe, it can be read after an interruption
             process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=file)
             try:
@@ -152,12 +154,12 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
         if pid:
             words = self.cluster.command(self.node_name, f"{_KILL_TREE} {pid}")
             with suppress(subprocess.TimeoutExpired):
-                subprocess.run(words, input=b"", capture_output=True, timeout=scale_by_load(KILL_S))
+                subprocess.run(words, input=b"", capture_output=True, timeout=scale_by_load(KILL_TIMEOUT_S))
 
 
 def _pid_and_errors(file: IO[bytes]) -> tuple[int, bytes]:
     """A command's process id and standard error. If it never began, 0 and the errors of the login."""
     file.seek(0)
-    of_login, has_begun, rest = file.read().partition(_PID.encode())
+    of_login, has_begun, rest = file.read().partition(_PID_MARKER.encode())
     pid, _, errors = rest.partition(b"\n")
     return (int(pid), errors) if has_begun else (0, of_login)

@@ -27,8 +27,8 @@ from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.verify.check_files import BUILT_IN, check_text, groups_of
 
-COMMON = "primetime.verify.common_checks"
-OURS = "primetime-"  # prefix of services whose units are ours
+COMMON_MODULE = "primetime.verify.common_checks"
+OWN_UNIT_PREFIX = "primetime-"  # prefix of services whose units are ours
 ARGUMENTS = {"host", "node", "network", "group"}
 COMMON_ARGUMENTS = {*ARGUMENTS, "service", "unit", "sysctl", "endpoint", "elected"}
 _MEANINGFUL_TO_PYTEST = re.compile(r"[tT]est|__test__|pytest(mark|_)|(?i:(setup|teardown)_?(module|function))")
@@ -73,7 +73,7 @@ class Check:
 def modules(groups: Iterable[str]) -> list[str]:
     """Names of the modules with checks of these groups, which can be imported afterwards."""
     roles = sorted({group.partition("_")[0] for group in groups})
-    return [COMMON, *(f"roles.{role}.verify" for role in roles if role in BUILT_IN)]
+    return [COMMON_MODULE, *(f"roles.{role}.verify" for role in roles if role in BUILT_IN)]
 
 
 def checks_of(group: str, settings: Any) -> list[Check]:
@@ -95,11 +95,11 @@ def all_checks() -> list[Check]:
 
 def _common(group: str, settings: Any) -> Iterator[Check]:
     endpoints = settings.exposes()
-    for text, function, _ in plain_checks(importlib.import_module(COMMON)):
+    for text, function, _ in plain_checks(importlib.import_module(COMMON_MODULE)):
         arguments = inspect.signature(function).parameters
         for name in ("service", "unit"):
             for service in settings.services if name in arguments else ():
-                if name == "service" or service.startswith(OURS):
+                if name == "service" or service.startswith(OWN_UNIT_PREFIX):
                     yield Check(group, f"{service} {text}", function, {name: service})
         for key, value in settings.sysctls.items() if "sysctl" in arguments else ():
             yield Check(group, f"{key} = {value} {text}", function, {"sysctl": (key, value)})
@@ -112,7 +112,7 @@ def _common(group: str, settings: Any) -> Iterator[Check]:
 @cache
 def plain_checks(module: ModuleType) -> list[tuple[str, Callable[..., None], list[str]]]:
     """(text, function, groups) of each check. Raises UsageError for anything else that pytest would act on."""
-    checks, is_common = [], module.__name__ == COMMON
+    checks, is_common = [], module.__name__ == COMMON_MODULE
     hint = "write plain functions here, and put other tests into the role's folder tests/"
     if (conftest := Path(str(module.__file__)).with_name("conftest.py")).exists():
         raise UsageError(f"{conftest}: built-in checks do not read this file", hint)

@@ -32,20 +32,20 @@ def slow(function: Function) -> Function:
     return function
 
 
-def _require_ours(node: Any, service: str) -> None:
+def _skip_unmanaged_sshd(node: Any, service: str) -> None:
     if service == "ssh" and node.data.get("is_guest"):
         raise Skipped("the server's owner decides how sshd starts")
 
 
 @at_depth(0)
 def test_is_running(host: Host, node: Any, service: str) -> None:
-    _require_ours(node, service)
+    _skip_unmanaged_sshd(node, service)
     state = survey(host, node).unit(service).active
     assert state == "active", f"it is {state}"
 
 
 def test_is_enabled(host: Host, node: Any, service: str) -> None:
-    _require_ours(node, service)
+    _skip_unmanaged_sshd(node, service)
     state = survey(host, node).unit(service).enabled
     assert state == "enabled", f"it is {state or 'not installed'}"
 
@@ -69,7 +69,7 @@ def test_has_a_low_exposure_level(host: Host, node: Any, unit: str) -> None:
 
 @slow
 def test_cannot_leave_its_sandbox(host: Host, node: Any, unit: str) -> None:
-    found = sandbox.tried(host, node, unit, value("base", "ssh_port", node.data))
+    found = sandbox.run_probe(host, node, unit, value("base", "ssh_port", node.data))
     assert found.did == []
     process = sandbox.process(host, node, unit)
     assert process is None or process == found.state
@@ -77,8 +77,8 @@ def test_cannot_leave_its_sandbox(host: Host, node: Any, unit: str) -> None:
 
 def test_cannot_reach_undeclared_networks(host: Host, node: Any, unit: str) -> None:
     """Tested with port 53, which the host's firewall lets out to any address."""
-    if sandbox.fenced(host, node, unit):
-        assert sandbox.tried(host, node, unit, value("base", "ssh_port", node.data)).beyond == []
+    if sandbox.restricts_network(host, node, unit):
+        assert sandbox.run_probe(host, node, unit, value("base", "ssh_port", node.data)).beyond == []
 
 
 def test_has_a_system_call_filter(host: Host, node: Any, unit: str) -> None:
@@ -93,9 +93,9 @@ def test_is_in_effect(host: Host, node: Any, sysctl: tuple[str, int]) -> None:
     if node.data.get("is_guest"):
         _check_on_server(host, key, value)
         return
-    asked = survey(host, node)
-    assert f"-{key} = {value}" in asked.declared
-    found, may_be_set = asked.sysctls[key]
+    state = survey(host, node)
+    assert f"-{key} = {value}" in state.declared
+    found, may_be_set = state.sysctls[key]
     if found != str(value) and not may_be_set:
         raise Skipped(f"it is {found}, and this host cannot change it")
     assert found == str(value)
@@ -114,13 +114,15 @@ def _check_on_server(host: Host, key: str, wanted: int) -> None:
 
 
 def test_has_its_declared_open_file_limit(host: Host, node: Any, unit: str) -> None:
-    asked = survey(host, node)
-    lines, limits = asked.unit(unit).lines, asked.unit(unit).limits
+    state = survey(host, node)
+    lines, limits = state.unit(unit).lines, state.unit(unit).limits
     wanted = [int(line.partition("=")[2]) for line in lines if re.fullmatch(r"LimitNOFILE=\d+", line)]
     if not wanted or not limits:
         return
-    found, most = (int(re.findall(r"^Max open files +(\d+)", text, re.MULTILINE)[0]) for text in (limits, asked.limits))
-    if found < wanted[-1] and found == most:  # the last line wins, which may be in a drop-in
+    found, host_limit = (
+        int(re.findall(r"^Max open files +(\d+)", text, re.MULTILINE)[0]) for text in (limits, state.limits)
+    )
+    if found < wanted[-1] and found == host_limit:  # the last line wins, which may be in a drop-in
         raise Skipped(f"{found} of {wanted[-1]}, the limit of the whole host")
     assert found >= wanted[-1]
 

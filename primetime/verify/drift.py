@@ -25,7 +25,7 @@ from primetime.topology import yaml_source
 
 
 @dataclass(frozen=True)
-class Accepted:
+class AcceptedDrift:
     """A difference that `owner` has accepted until the end of a day."""
 
     node: str
@@ -43,11 +43,14 @@ class Accepted:
 
 @dataclass(frozen=True)
 class Drift:
-    """`differing` has each difference with its expired exception, if any. `unused` exceptions match nothing."""
+    """The differences of a dry run, split by whether an exception accepts them.
 
-    differing: tuple[tuple[Planned, Accepted | None], ...]
-    accepted: tuple[tuple[Planned, Accepted], ...]
-    unused: tuple[Accepted, ...]
+    `differing` has each difference with its expired exception, if any. `unused` exceptions match nothing.
+    """
+
+    differing: tuple[tuple[Planned, AcceptedDrift | None], ...]
+    accepted: tuple[tuple[Planned, AcceptedDrift], ...]
+    unused: tuple[AcceptedDrift, ...]
 
 
 def exceptions_file(topology: str) -> Path:
@@ -55,21 +58,21 @@ def exceptions_file(topology: str) -> Path:
     return Path(topology).with_suffix(".exceptions.yml")
 
 
-def read(path: Path) -> list[Accepted]:
+def read(path: Path) -> list[AcceptedDrift]:
     """The exceptions in a file, or none if it does not exist. UsageError names an invalid entry."""
     if not path.exists():
         return []
     source = yaml_source.source(read_text(path, "a list of exceptions"), str(path))
     if not isinstance(source.data, list | None):
         raise UsageError(f"{source.at()}: not a list", hint="write a list of exceptions, and begin each with `- `")
-    return [_accepted(source, index) for index in range(len(source.data or ()))]
+    return [_parse_exception(source, index) for index in range(len(source.data or ()))]
 
 
-def _accepted(source: yaml_source.Source, index: int) -> Accepted:
+def _parse_exception(source: yaml_source.Source, index: int) -> AcceptedDrift:
     def refuse(problem: Problem | str, *key: str) -> UsageError:
         return UsageError(prefixed(f"{source.at(index, *key)}: exception {index + 1}: ", problem))
 
-    entry, names = source.data[index], [field.name for field in fields(Accepted)]
+    entry, names = source.data[index], [field.name for field in fields(AcceptedDrift)]
     given = list(entry) if isinstance(entry, dict) else []
     if unknown := [name for name in given if name not in names]:
         raise refuse(Problem(f"unknown key {unknown[0]}", f"write {', '.join(names)}, and no others"), unknown[0])
@@ -82,26 +85,26 @@ def _accepted(source: yaml_source.Source, index: int) -> Accepted:
             raise refuse(f"{name} is empty or not text", name)
     until = texts.pop("until")
     with suppress(ValueError):
-        return Accepted(**texts, until=date.fromisoformat(until.replace("/", "-")))
+        return AcceptedDrift(**texts, until=date.fromisoformat(until.replace("/", "-")))
     raise refuse(Problem("until is not a date", f"write {until} like 2027-01-15"), "until")
 
 
-def drift(plan: Sequence[Planned], exceptions: Sequence[Accepted], today: date) -> Drift:
+def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: date) -> Drift:
     """Split the changes of a dry converge into accepted and other differences, without mere consequences.
 
     An operation that depends on an earlier one is a difference if it has something to do already. Otherwise an accepted
     difference would hide others.
     """
-    differing: list[tuple[Planned, Accepted | None]] = []
-    accepted: list[tuple[Planned, Accepted]] = []
-    used = set[Accepted]()
+    differing: list[tuple[Planned, AcceptedDrift | None]] = []
+    accepted: list[tuple[Planned, AcceptedDrift]] = []
+    used = set[AcceptedDrift]()
     written = set[tuple[str, str]]()  # (node, role) with a file that differs
     for planned in plan:
-        of = (planned.node, planned.operation.partition(" | ")[0])
-        if planned.outcome == "same" or planned.follows or (_restarts(planned) and of in written):
+        node_role = (planned.node, planned.operation.partition(" | ")[0])
+        if planned.outcome == "same" or planned.follows or (_only_restarts(planned) and node_role in written):
             continue
         if planned.files:
-            written.add(of)
+            written.add(node_role)
         covering = sorted((each for each in exceptions if each.covers(planned)), key=lambda each: each.until)
         used.update(covering)
         if covering and covering[-1].until >= today:
@@ -111,6 +114,6 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[Accepted], today: date) 
     return Drift(tuple(differing), tuple(accepted), tuple(each for each in exceptions if each not in used))
 
 
-def _restarts(planned: Planned) -> bool:
+def _only_restarts(planned: Planned) -> bool:
     """Whether it only restarts or reloads services, which follows from an edited file."""
     return bool(planned.services) and all(each.startswith(("restart ", "reload ")) for each in planned.services)

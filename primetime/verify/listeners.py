@@ -9,10 +9,10 @@ from primetime.verify.host import Host
 
 
 def listeners(host: Host) -> list[Listener]:
-    """(transport, address, port, unit or program) of each."""
+    """(transport, address, port, unit or program) of each listening socket."""
     return [tuple(socket) for socket in json.loads(host.check_output(listeners_command()))]
 
 
 def listeners_of_others(host: Host) -> list[Listener]:
-    """Without those of primetime's services."""
+    """The listening sockets that belong to no service of primetime."""
     return [socket for socket in listeners(host) if not socket[3].startswith("primetime-")]

@@ -23,19 +23,19 @@ from primetime.core.waiting import MAX_LOAD_FACTOR, scale_by_load
 from primetime.inventory.firewall import Flow, Probe, probes
 from primetime.verify.collect import Skipped
 from primetime.verify.port_probe import LIST
-from primetime.verify.ssh_backend import NO_TIME, ssh
+from primetime.verify.ssh_backend import TIMEOUT_EXIT_CODE, ssh
 
 PROBER = Path(__file__).with_name("port_probe.py")
 DEADLINE_S = 60.0  # for all probes, on an idle machine
-REFUSED_S = 1.5  # wait for a packet that must be dropped
+BLOCKED_TIMEOUT_S = 1.5  # wait for a packet that must be dropped
 ALLOWED_TIMEOUT_S = 6.0  # wait for a packet that must pass; if it does not, it is sent again with a longer wait
 # The same as timeout(1), which macOS lacks. Arguments: seconds, a program.
-_WITHIN = f"""import os, signal, sys
-signal.signal(signal.SIGALRM, lambda *_: os._exit({NO_TIME}))
+_TIMEOUT_PROGRAM = f"""import os, signal, sys
+signal.signal(signal.SIGALRM, lambda *_: os._exit({TIMEOUT_EXIT_CODE}))
 signal.alarm(int(sys.argv.pop(1)))
 exec(sys.argv.pop(1))"""
 CONTROLLER = "the control machine"
-_THROUGH = ("open", "refused")  # outcomes of packets that arrived
+_ARRIVED_OUTCOMES = ("open", "refused")  # outcomes of packets that arrived
 
 Listening = tuple[str, str, int]  # transport, address as bound, port
 
@@ -75,7 +75,7 @@ class Network:
         return not wanted.isdisjoint(self.listening[node.name])
 
 
-class NoTime(PrimetimeError):
+class ProbeTimeout(PrimetimeError):
     """A host was too busy to test its network in time, so there is no result."""
 
 
@@ -89,7 +89,7 @@ class Prober:
         )
 
     def answer(self, request: Any = None) -> Any:
-        """Its next message. Raises PrimetimeError if it has ended."""
+        """Send `request`, if any, and return the prober's next message. Raises PrimetimeError if it has ended."""
         assert self._process.stdin is not None and self._process.stdout is not None
         try:
             if request is not None:
@@ -99,8 +99,8 @@ class Prober:
         except (OSError, ValueError):
             with suppress(OSError):  # after a wrong message it still waits for input
                 self._process.stdin.close()
-            if self._process.wait() == NO_TIME:
-                raise NoTime(f"{self.name} is too busy to test its network", hint="try again later") from None
+            if self._process.wait() == TIMEOUT_EXIT_CODE:
+                raise ProbeTimeout(f"{self.name} is too busy to test its network", hint="try again later") from None
             raise PrimetimeError(
                 f"{self.name} became unreachable while its network was tested",
                 hint=f"check {program.command('status')}",
@@ -128,26 +128,26 @@ def _probers(nodes: Mapping[str, tuple[str, str]], deadline_s: float) -> list[Pr
 
 
 def probe_network(
-    nodes: Mapping[str, tuple[str, str]], every: list[Flow], controller: str, targets: Iterable[str] | None = None
+    nodes: Mapping[str, tuple[str, str]], flows: list[Flow], controller: str, targets: Iterable[str] | None = None
 ) -> Network:
     """Find the ports of `nodes` (name → address, ssh configuration), and probe `targets` (addresses) from all of them.
 
-    Raises NoTime if a host is too busy twice in a row.
+    Raises ProbeTimeout if a host is too busy twice in a row.
     """
-    looked_at = list(targets) if targets is not None else [address for address, _ in nodes.values()]
+    addresses = list(targets) if targets is not None else [address for address, _ in nodes.values()]
     try:
-        return _probe_within(scale_by_load(DEADLINE_S), nodes, every, controller, looked_at)
-    except NoTime:
-        return _probe_within(DEADLINE_S * MAX_LOAD_FACTOR, nodes, every, controller, looked_at)
+        return _probe_within(scale_by_load(DEADLINE_S), nodes, flows, controller, addresses)
+    except ProbeTimeout:
+        return _probe_within(DEADLINE_S * MAX_LOAD_FACTOR, nodes, flows, controller, addresses)
 
 
 def _probe_within(
-    deadline_s: float, nodes: Mapping[str, tuple[str, str]], every: list[Flow], controller: str, targets: list[str]
+    deadline_s: float, nodes: Mapping[str, tuple[str, str]], flows: list[Flow], controller: str, targets: list[str]
 ) -> Network:
-    here = [sys.executable, "-c", _WITHIN, f"{deadline_s:.0f}", PROBER.read_text(), ""]
+    here = [sys.executable, "-c", _TIMEOUT_PROGRAM, f"{deadline_s:.0f}", PROBER.read_text(), ""]
     probers = [*_probers(nodes, deadline_s), Prober(CONTROLLER, controller, here)]
     try:
-        return _probe(probers, every, targets)
+        return _probe(probers, flows, targets)
     finally:
         for prober in probers:
             prober.close()
@@ -157,39 +157,40 @@ def _probe(probers: list[Prober], every: list[Flow], targets: list[str]) -> Netw
     names = {prober.address: prober.name for prober in probers}
     with ThreadPoolExecutor(max_workers=len(probers)) as pool:
 
-        def all_of(ask: Callable[[Prober], Any]) -> dict[str, Any]:
+        def on_all_probers(ask: Callable[[Prober], Any]) -> dict[str, Any]:
             return dict(zip([prober.name for prober in probers], pool.map(ask, probers), strict=True))
 
-        def surprises(asked: Mapping[str, list[Probe]], wanted_s: float) -> dict[str, list[Probe]]:
+        def mismatches(by_sender: Mapping[str, list[Probe]], wanted_s: float) -> dict[str, list[Probe]]:
             """Sender → probes with another outcome than declared."""
-            words = {
-                name: [(*probe[:3], wanted_s if probe.wanted else REFUSED_S) for probe in every]
-                for name, every in asked.items()
+            requests = {
+                name: [(*probe[:3], wanted_s if probe.wanted else BLOCKED_TIMEOUT_S) for probe in every]
+                for name, every in by_sender.items()
             }
-            tried = all_of(lambda prober: prober.answer(words[prober.name]))
-            heard = all_of(lambda prober: prober.answer([]))
+            outcomes = on_all_probers(lambda prober: prober.answer(requests[prober.name]))
+            received = on_all_probers(lambda prober: prober.answer([]))
             arrived = {
-                (source, p.address, port) for p in probers if p.name != CONTROLLER for source, port in heard[p.name]
+                (source, p.address, port) for p in probers if p.name != CONTROLLER for source, port in received[p.name]
             }
             return {
                 prober.name: [
                     probe
-                    for probe, outcome in zip(asked[prober.name], tried[prober.name], strict=True)
-                    if probe.wanted != (outcome in _THROUGH or (prober.address, probe.address, probe.port) in arrived)
+                    for probe, outcome in zip(by_sender[prober.name], outcomes[prober.name], strict=True)
+                    if probe.wanted
+                    != (outcome in _ARRIVED_OUTCOMES or (prober.address, probe.address, probe.port) in arrived)
                 ]
                 for prober in probers
             }
 
-        said = all_of(lambda prober: prober.answer())
-        bound = {name: tuple((t, a, p) for t, a, p in found) for name, found in said.items() if name != CONTROLLER}
+        sockets = on_all_probers(lambda prober: prober.answer())
+        bound = {name: tuple((t, a, p) for t, a, p in found) for name, found in sockets.items() if name != CONTROLLER}
         ports = {(transport, port) for found in bound.values() for transport, _, port in found}
-        found = surprises({p.name: probes(every, p.address, targets, ports) for p in probers}, ALLOWED_TIMEOUT_S)
+        found = mismatches({p.name: probes(every, p.address, targets, ports) for p in probers}, ALLOWED_TIMEOUT_S)
         lost = {name: [probe for probe in every if probe.wanted] for name, every in found.items()}
         if any(lost.values()):  # a busy host may answer late, so these are sent again
-            lost = surprises(lost, scale_by_load(ALLOWED_TIMEOUT_S))
+            lost = mismatches(lost, scale_by_load(ALLOWED_TIMEOUT_S))
     wrong: dict[tuple[str, str], tuple[str, ...]] = {}
-    for name, every_surprise in found.items():
-        for probe in every_surprise:
+    for name, mismatched in found.items():
+        for probe in mismatched:
             if not probe.wanted or probe in lost[name]:
                 key = (name, probe.address)
                 wrong[key] = (*wrong.get(key, ()), _message(name, names, probe))

@@ -14,7 +14,7 @@ from primetime.core.paths import search_path
 from primetime.core.waiting import scale_by_load, stretch
 from primetime.verify.check_files import VERIFY, check_text, groups_of
 from primetime.verify.cluster_backend import ClusterBackend
-from primetime.verify.pytest_job import CHECK_S
+from primetime.verify.pytest_job import CHECK_TIMEOUT_S
 
 
 def parameter(item: pytest.Item, name: str) -> Any:
@@ -43,7 +43,7 @@ def groups_of_test(item: pytest.Item) -> list[str]:
 
 
 def groups_of_case(item: pytest.Item) -> list[str]:
-    """The same for one case: a test that uses the fixture `group` has a case for each group."""
+    """The groups of one parametrized case: a test that uses the fixture `group` has a case for each group."""
     return [group] if (group := parameter(item, "_primetime_group")) else groups_of_test(item)
 
 
@@ -55,7 +55,7 @@ def is_for_its_host(item: pytest.Item) -> bool:
 
 
 def text_of(item: pytest.Item, folder: Path) -> str:
-    """As `tests/test_files.py: TestModes: it is private [key]`. The file verify.py and the host are left out."""
+    """A check's name, such as `tests/test_files.py: TestModes: it is private [key]`, without verify.py and host."""
     file = [] if item.path == folder / VERIFY else [str(item.path).removeprefix(f"{folder}/")]
     classes = [parent.name for parent in item.listchain() if isinstance(parent, pytest.Class)]
     case = item.callspec.id if hasattr(item, "callspec") else ""
@@ -70,6 +70,6 @@ def limit_of(item: pytest.Item) -> float:
     mark = item.get_closest_marker("timeout")
     given = mark and (mark.args[0] if mark.args else mark.kwargs.get("timeout"))
     try:
-        return scale_by_load(CHECK_S) if given is None else stretch(float(given)) or math.inf
+        return scale_by_load(CHECK_TIMEOUT_S) if given is None else stretch(float(given)) or math.inf
     except (TypeError, ValueError):
         raise pytest.UsageError(f"{item.nodeid}: the mark timeout has {given!r}: write a number of seconds") from None

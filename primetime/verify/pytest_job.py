@@ -11,8 +11,8 @@ from primetime.verify.live_node import LiveNode
 from primetime.verify.port_matrix import Network
 from primetime.verify.result import Result
 
-CHECK_S = 300.0  # for a check with its fixtures, and for collecting them all, on an idle machine
-TIME_IS_UP = signal.SIGUSR1  # a check may use SIGALRM itself
+CHECK_TIMEOUT_S = 300.0  # for a check with its fixtures, and for collecting them all, on an idle machine
+TIMEOUT_SIGNAL = signal.SIGUSR1  # a check may use SIGALRM itself
 JOB_FILE, EVENTS_FILE = "job", "events"  # in the process's private folder
 
 

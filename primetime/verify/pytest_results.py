@@ -18,7 +18,7 @@ from primetime.core.paths import PACKAGE, project
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
 from primetime.verify.pytest_items import backend_of, groups_of_case, limit_of, text_of
-from primetime.verify.pytest_job import CHECK_S, TIME_IS_UP, Event, Job
+from primetime.verify.pytest_job import CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
 from primetime.verify.result import Result, evidence
 
 Outcome = dict[str, Any]  # fields of a Result
@@ -34,8 +34,8 @@ class ResultWriter:
         self._has_tests = False
 
     def pytest_sessionstart(self) -> None:
-        signal.signal(TIME_IS_UP, self._time_out)
-        self._send(Event(limit_s=scale_by_load(CHECK_S)))
+        signal.signal(TIMEOUT_SIGNAL, self._time_out)
+        self._send(Event(limit_s=scale_by_load(CHECK_TIMEOUT_S)))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(self, collector: pytest.Collector) -> Generator[None, Any, Any]:
@@ -45,7 +45,7 @@ class ResultWriter:
         elif report.failed:
             why = _cause(report.call.excinfo.value) if hasattr(report, "call") else evidence(report.longreprtext)
             self._send_collection(collector, {"is_error": True, "why": why, "details": masked(report.longreprtext)})
-        elif isinstance(collector, pytest.Class) and not report.result and _is_refused(collector):
+        elif isinstance(collector, pytest.Class) and not report.result and _is_uncollectable(collector):
             why = f"{collector.nodeid}: pytest leaves out a class with a constructor: use setup_method"
             self._send_collection(collector, {"is_error": True, "why": why})
         return report
@@ -73,7 +73,7 @@ class ResultWriter:
         self._send(Event(item.nodeid, limit_s=limit_of(item)))
         is_handled = yield
         self._send(Event(item.nodeid, self._results(item, **(self._outcome or UNFINISHED), seconds=self._seconds)))
-        self._send(Event(limit_s=scale_by_load(CHECK_S)))
+        self._send(Event(limit_s=scale_by_load(CHECK_TIMEOUT_S)))
         return is_handled
 
     @pytest.hookimpl(wrapper=True)
@@ -90,9 +90,9 @@ class ResultWriter:
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, Any]:
         report = yield
         error = call.excinfo.value if call.excinfo else None
-        is_claim = isinstance(error, AssertionError | pytest.fail.Exception)
-        why = _cause(error) if error and not is_claim else evidence(str(error or report.longreprtext))
-        report.primetime_failure = {"why": why, "is_error": call.when != "call" or bool(error and not is_claim)}
+        is_assertion = isinstance(error, AssertionError | pytest.fail.Exception)
+        why = _cause(error) if error and not is_assertion else evidence(str(error or report.longreprtext))
+        report.primetime_failure = {"why": why, "is_error": call.when != "call" or bool(error and not is_assertion)}
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -109,7 +109,7 @@ class ResultWriter:
             self._outcome = {"passed": True}
 
     def pytest_warning_recorded(self, warning_message: warnings.WarningMessage) -> None:
-        """Such as a misspelt mark, or a test that returns its result."""
+        """Forward pytest's own warnings, such as for a misspelt mark or a test that returns its result."""
         if issubclass(warning_message.category, pytest.PytestWarning):
             self._send(Event(warning=f"roles/{self._job.folder.name}: {evidence(str(warning_message.message))}"))
 
@@ -144,7 +144,7 @@ class ResultWriter:
         print(json.dumps(asdict(event)), file=self._events, flush=True)
 
 
-def _is_refused(collector: pytest.Class) -> bool:
+def _is_uncollectable(collector: pytest.Class) -> bool:
     cls = collector.obj
     has_constructor = cls.__init__ is not object.__init__ or cls.__new__ is not object.__new__
     return has_constructor and getattr(cls, "__test__", True) and any(map(collector.funcnamefilter, dir(cls)))

@@ -1,6 +1,6 @@
 """Runs a project's checks in real pytest: one process for each role, so that their files and fixtures stay apart.
 
-This side keeps the time. A check counts as an error until pytest has reported its end, so no crash can pass.
+This process enforces the timeouts. A check counts as an error until pytest has reported its end, so no crash can pass.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from primetime.topology import handover, load
 from primetime.verify import check_files
 from primetime.verify.live_node import LiveNode
 from primetime.verify.port_matrix import Network
-from primetime.verify.pytest_job import CHECK_S, EVENTS_FILE, JOB_FILE, TIME_IS_UP, Event, Job
+from primetime.verify.pytest_job import CHECK_TIMEOUT_S, EVENTS_FILE, JOB_FILE, TIMEOUT_SIGNAL, Event, Job
 from primetime.verify.result import Result, evidence
 
 TEARDOWN_S = 30.0  # for the fixtures of a check that has timed out
@@ -55,10 +55,10 @@ def run_roles(
     results = []
     for folder, files in check_files.for_pytest().items():
         groups = tuple(group for group in check_files.role_groups(folder.name) if wanted(label(group)))
-        having = tuple(node for node in nodes if {*groups} & {*node.groups})
-        if having and (not only_verify_py or folder / check_files.VERIFY in files):
+        role_nodes = tuple(node for node in nodes if {*groups} & {*node.groups})
+        if role_nodes and (not only_verify_py or folder / check_files.VERIFY in files):
             topology = handover.encode(load(inventory.topology.file))  # as declared, without the members of groups
-            results += run(Job(folder, groups, having, topology, network, routes, only_verify_py))
+            results += run(Job(folder, groups, role_nodes, topology, network, routes, only_verify_py))
     return results
 
 
@@ -80,7 +80,7 @@ def run(job: Job) -> list[Result]:
     has_failure = any(not (result.passed or result.skipped) for result in results)
     if is_collected and (process.returncode in (OK, NO_TESTS) or (process.returncode == TESTS_FAILED and has_failure)):
         return results
-    why = "it timed out" if is_late else _complaint(output) or f"it ended with exit code {process.returncode}"
+    why = "it timed out" if is_late else _failure_cause(output) or f"it ended with exit code {process.returncode}"
     has_only_verify = job.only_verify_py or check_files.for_pytest()[job.folder] == [job.folder / check_files.VERIFY]
     if has_only_verify and not (has_begun or is_late or job.is_isolated):
         # The project's configuration may be for its other tests, and need packages that primetime does not have.
@@ -120,7 +120,7 @@ def _follow(process: subprocess.Popen[bytes], file: Path) -> tuple[list[Result],
     """Read events until the process ends. Returns the results, whether they are all, and whether it was killed."""
     results: dict[str, tuple[Result, ...]] = {}
     late: dict[str, float] = {}  # key → the limit that it exceeded
-    running, began = Event(limit_s=scale_by_load(CHECK_S)), time.monotonic()
+    running, began = Event(limit_s=scale_by_load(CHECK_TIMEOUT_S)), time.monotonic()
     pending, has_ended, is_collected, is_killed = b"", False, False, False
     with file.open("rb") as events:
         while not has_ended:
@@ -138,7 +138,7 @@ def _follow(process: subprocess.Popen[bytes], file: Path) -> tuple[list[Result],
             overdue_s = time.monotonic() - began - running.limit_s
             if overdue_s > 0 and running.key and running.key not in late:
                 late[running.key] = running.limit_s
-                process.send_signal(TIME_IS_UP)
+                process.send_signal(TIMEOUT_SIGNAL)
             elif overdue_s > scale_by_load(TEARDOWN_S):
                 is_killed = True
                 process.kill()
@@ -148,7 +148,7 @@ def _follow(process: subprocess.Popen[bytes], file: Path) -> tuple[list[Result],
     return [result for of_key in results.values() for result in of_key], is_collected, is_killed
 
 
-def _complaint(output: str) -> str:
+def _failure_cause(output: str) -> str:
     """The cause in the output of a pytest that has stopped, with the last place in its traceback."""
     causes = re.findall(r"(?m)^(?:E  +|ERROR: |\S+: error: |!+ |(?:INTERNALERROR> )?(?=\w+Error: ))(.+?)[ !]*$", output)
     places = re.findall(r"(?m)^(\S+\.py:\d+): in ", output)

@@ -64,7 +64,7 @@ class RoleFolder:
         return self._job.only_verify_py or (path.is_dir() and path.name not in TEST_FOLDERS) or None
 
     def pytest_collect_directory(self, path: Path, parent: pytest.Collector) -> pytest.Dir | None:
-        """pytest would import a role's __init__.py once more, as a package at the top level."""
+        """Collect plain folders, or pytest would import a role's __init__.py again as a top-level package."""
         return pytest.Dir.from_parent(parent, path=path) if self._job.folder.is_relative_to(path) else None
 
     def pytest_pycollect_makemodule(self, module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
@@ -89,7 +89,7 @@ def _arguments(job: Job, scratch: Path) -> list[str]:
 
 
 def _interrupt(*_: object) -> None:
-    """Ctrl-C arrives from the terminal and from primetime. A second one would cut the teardown of fixtures short."""
+    """Handle only the first Ctrl-C. The terminal and primetime both send it, and a second would abort teardown."""
     signal.signal(signal.SIGINT, lambda *_: None)
     raise KeyboardInterrupt
 

@@ -21,8 +21,8 @@ from primetime.verify.live_node import LiveNode, live_node
 from primetime.verify.run import Finding
 from primetime.verify.ssh_backend import Unreachable
 
-WITHIN_S = 30.0  # on an idle machine. A Sentinel looks for replicas every 10 s, and Hadoop updates metrics as often
-LONGEST_S = 120.0  # the converge holds the lock meanwhile
+TIMEOUT_S = 30.0  # on an idle machine. A Sentinel looks for replicas every 10 s, and Hadoop updates metrics as often
+MAX_TIMEOUT_S = 120.0  # the converge holds the lock meanwhile
 POLL_S = 0.5
 
 
@@ -61,11 +61,11 @@ def awaited_checks(group: str) -> Iterator[Check]:
 
 def _wait(nodes: list[LiveNode], progress: Progress) -> list[Finding]:
     """Return the checks that have not passed in time."""
-    with ThreadPoolExecutor(runner.AT_ONCE) as pool, runner.connected(nodes, pool, {}) as hosts:
+    with ThreadPoolExecutor(runner.MAX_PARALLEL_CHECKS) as pool, runner.connected(nodes, pool, {}) as hosts:
         answering = [node for node in nodes if not isinstance(hosts[node.name], Unreachable)]
         pending = [(node, check) for node in answering for group in node.groups for check in awaited_checks(group)]
         shown = None
-        for _ in attempts(min(WITHIN_S * load_factor(), LONGEST_S), POLL_S):
+        for _ in attempts(min(TIMEOUT_S * load_factor(), MAX_TIMEOUT_S), POLL_S):
             results = pool.map(lambda pair: runner.run_check(pair[0], pair[1], hosts[pair[0].name], Future()), pending)
             failed = {pair: run for pair, run in zip(pending, results, strict=True) if not (run.passed or run.skipped)}
             if not (pending := list(failed)):

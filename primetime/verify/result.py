@@ -11,7 +11,7 @@ EVIDENCE_LENGTH = 200
 
 @dataclass(frozen=True)
 class Result:
-    """`why` is one line of evidence for a failure, or the reason of a skip. `depth` as in Check."""
+    """The outcome of a check. `why` is one line with the reason of a failure or skip. `depth` is as in Check."""
 
     node: str
     role: str

@@ -85,7 +85,7 @@ def verify(
         has_own = any(role.partition("/")[0] not in BUILT_IN for role in roles)  # its deploy may have any title
         drifts = [
             result
-            for result in drifted(drift.result(), groups)
+            for result in drift_results(drift.result(), groups)
             if wanted(result.role) or is_unreachable(result) or (has_own and not role_groups(result.role.split("/")[0]))
         ]
         return summarise(results + drifts + ([] if here or nodes else group_sizes(inventory, wanted)))
@@ -108,7 +108,7 @@ def is_unreachable(result: Result) -> bool:
     return result.check == SSH_CHECK and not result.passed
 
 
-def drifted(drift: ConvergeReport, groups: Collection[str]) -> list[Result]:
+def drift_results(drift: ConvergeReport, groups: Collection[str]) -> list[Result]:
     """Results of a dry converge: one for each operation, which fails if it would change something."""
     results = [Result(failure.host, BASE, SSH_CHECK, False, failure.said) for failure in drift.failures]
     for host, operation in drift.changes:
@@ -136,7 +136,7 @@ def summarise(results: Sequence[Result]) -> VerifyReport:
         node, role, depth = failure.node, failure.role, failure.depth
         if node in unreachable:
             return failure.check != SSH_CHECK
-        if depth > roots.get((node, _watched(role)), depth):  # an exporter, whose service fails
+        if depth > roots.get((node, _watched_role(role)), depth):  # an exporter, whose service fails
             return True
         # most checks of base are independent of its services, except that ssh listens and answers
         return depth > roots[node, role] and (role != BASE or failure.check == SSH_CHECK or depth == 1)
@@ -152,7 +152,7 @@ def _has_failed(result: Result) -> bool:
     return not result.passed and not result.skipped
 
 
-def _watched(role: str) -> str:
+def _watched_role(role: str) -> str:
     """The role that an exporter's role reports on, or an empty string."""
     watched = settings_classes()[group].watches if (group := role.replace("/", "_")) in settings_classes() else ""
     return "" if watched == BASE else label(watched)

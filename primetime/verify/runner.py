@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 R = TypeVar("R")
 
-AT_ONCE = 32  # checks in parallel with a shell, and as many without, for any number of hosts
+MAX_PARALLEL_CHECKS = 32  # checks in parallel with a shell, and as many without, for any number of hosts
 SSH_CHECK = "answers ssh"
 
 
@@ -89,16 +89,16 @@ def _run_built_in(
     inventory: Inventory, nodes: list[LiveNode], names: Collection[str], wanted: Callable[[str], bool]
 ) -> tuple[list[Result], list[LiveNode], Network]:
     """The results, the nodes among `names` that answer, and the network."""
-    workers = min(AT_ONCE, ssh_backend.SHELLS * len(nodes))
-    with ThreadPoolExecutor(workers) as pool, connected(nodes, pool, inventory.down) as seen:
-        answering = [node for node in nodes if not isinstance(seen[node.name], ssh_backend.Unreachable)]
-        results = [_ssh_result(node, seen[node.name]) for node in nodes if node.name in names]
+    workers = min(MAX_PARALLEL_CHECKS, ssh_backend.MAX_SHELLS * len(nodes))
+    with ThreadPoolExecutor(workers) as pool, connected(nodes, pool, inventory.down) as hosts:
+        answering = [node for node in nodes if not isinstance(hosts[node.name], ssh_backend.Unreachable)]
+        results = [_ssh_result(node, hosts[node.name]) for node in nodes if node.name in names]
         results = [each for each in results if wanted("base") or not each.passed]
         with ThreadPoolExecutor(max_workers=1) as prober, ThreadPoolExecutor(workers) as clients:
             network = prober.submit(observe_network, inventory, answering, names)
-            here = [node for node in answering if node.name in names]
+            selected = [node for node in answering if node.name in names]
             by_node = [
-                [(node, check) for check in _checks_of(node, settings_classes().items(), wanted)] for node in here
+                [(node, check) for check in _checks_of(node, settings_classes().items(), wanted)] for node in selected
             ]
             checks = [pair for turn in zip_longest(*by_node) for pair in turn if pair]  # all hosts work at once
             checks.sort(key=lambda pair: _rank(pair[1]))
@@ -106,16 +106,16 @@ def _run_built_in(
             try:
                 for node, check in checks:  # those that need no shell do not wait for one
                     threads = pool if "host" in check.arguments else clients
-                    running.append(threads.submit(run_check, node, check, seen[node.name], network))
+                    running.append(threads.submit(run_check, node, check, hosts[node.name], network))
                 results += [each.result() for each in running]
             finally:  # after Ctrl-C
                 for each in running:
                     each.cancel()
-    return results, here, network.result()
+    return results, selected, network.result()
 
 
 def _rank(check: Check) -> int:
-    """Slow checks come first. The network is probed meanwhile, and judged last."""
+    """The sort key of a check: slow ones first, and last those that wait for the probes of the network."""
     return 0 if check.is_slow else 2 if "network" in check.arguments else 1
 
 
@@ -133,14 +133,15 @@ def _checks_of(
 
 @contextmanager
 def connected(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str, str]) -> Iterator[dict[str, Any]]:
-    """Node name → testinfra's host, or Unreachable."""
-    shells = min(ssh_backend.SHELLS, math.ceil(AT_ONCE / len(nodes)))  # more would only cost their logins
+    """Connect to the nodes, and yield node name → testinfra's host, or Unreachable."""
+    # more would only cost their logins
+    shells = min(ssh_backend.MAX_SHELLS, math.ceil(MAX_PARALLEL_CHECKS / len(nodes)))
 
-    def see(node: LiveNode) -> Any:
+    def connect(node: LiveNode) -> Any:
         if node.name in down:
             return ssh_backend.Unreachable(f"it {down[node.name]}")
         try:
-            host = ssh_backend.see(node.name, node.ssh_config, shells)
+            host = ssh_backend.connect(node.name, node.ssh_config, shells)
             closing.callback(host.backend.close)
             starting.wait_for_ports(host, node)
             return host
@@ -148,7 +149,7 @@ def connected(nodes: list[LiveNode], pool: ThreadPoolExecutor, down: Mapping[str
             return gone
 
     with ExitStack() as closing:
-        yield dict(zip([node.name for node in nodes], pool.map(see, nodes), strict=True))
+        yield dict(zip([node.name for node in nodes], pool.map(connect, nodes), strict=True))
 
 
 def _ssh_result(node: LiveNode, host: Any) -> Result:

@@ -35,9 +35,9 @@ SANDBOX = (
 )
 NOT_SANDBOX = ("Restart",)
 SYSTEM_FOLDERS = ("/", "/etc", "/opt", "/root", "/usr", "/var", "/var/lib", "/var/log")
-NOWHERE = "198.51.100.1"  # TEST-NET-2 (RFC 5737), outside of every cluster
-NAMES = 53
-REMEMBERED = "/run/primetime-verify"  # a file for each good result; only root can write there
+OUTSIDE_ADDRESS = "198.51.100.1"  # TEST-NET-2 (RFC 5737), outside of every cluster
+DNS_PORT = 53
+RESULT_CACHE = "/run/primetime-verify"  # a file for each good result; only root can write there
 
 PROBE = f"\n{program_beside(__file__, 'sandbox_program.py')}main(**asked)"
 
@@ -54,21 +54,21 @@ class ProbeResult:
     state: dict[str, str]
 
 
-def tried(host: Host, node: Any, unit: str, ssh_port: int) -> ProbeResult:
+def run_probe(host: Host, node: Any, unit: str, ssh_port: int) -> ProbeResult:
     """The result of the probe in a sandbox like the unit's. It runs once for units with the same sandbox."""
 
     wanted = {
         "system": SYSTEM_FOLDERS,
-        "others": others_data(host, node, unit),
-        "beyond": [[NOWHERE, NAMES]] if fenced(host, node, unit) else [],
-        **unreachable(node, ssh_port),
+        "others": other_units_folders(host, node, unit),
+        "beyond": [[OUTSIDE_ADDRESS, DNS_PORT]] if restricts_network(host, node, unit) else [],
+        **forbidden_targets(node, ssh_port),
     }
     start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_after_resets(_properties(host, node, unit))]
     command = shlex.join([*start, "/usr/bin/python3", "-IS", "-c", f"asked = {wanted}{PROBE}"])
 
     def probe() -> ProbeResult:
         valid_for = json.dumps([command, active_rules(host), survey(host, node).systemd])
-        place = f"{REMEMBERED}/{sha256(valid_for.encode()).hexdigest()}"
+        place = f"{RESULT_CACHE}/{sha256(valid_for.encode()).hexdigest()}"
         done = host.run("cat %s", place)
         is_new = done.rc != 0
         if is_new:
@@ -77,7 +77,7 @@ def tried(host: Host, node: Any, unit: str, ssh_port: int) -> ProbeResult:
         did, beyond, state = parse_literal(done.stdout)
         if is_new and not did and not beyond:
             write = "install -dm 700 %s && printf %%s %s > %s.new && mv %s.new %s"
-            host.run(write, REMEMBERED, done.stdout, place, place, place)
+            host.run(write, RESULT_CACHE, done.stdout, place, place, place)
         return ProbeResult(did, beyond, _state(*state))
 
     return once(host, command, probe)
@@ -94,14 +94,16 @@ def process(host: Host, node: Any, unit: str) -> dict[str, str] | None:
     return _state(*found) if found else None
 
 
-def fenced(host: Host, node: Any, unit: str) -> bool:
+def restricts_network(host: Host, node: Any, unit: str) -> bool:
     """Whether the unit's own settings restrict its network access, apart from the host's firewall."""
-    said = _properties(host, node, unit)
-    families = [family for line in said if "RestrictAddressFamilies=" in line for family in line.split("=")[1].split()]
-    return "-pIPAddressDeny=any" in said or "AF_INET" not in families
+    properties = _properties(host, node, unit)
+    families = [
+        family for line in properties if "RestrictAddressFamilies=" in line for family in line.split("=")[1].split()
+    ]
+    return "-pIPAddressDeny=any" in properties or "AF_INET" not in families
 
 
-def others_data(host: Host, node: Any, unit: str) -> list[str]:
+def other_units_folders(host: Host, node: Any, unit: str) -> list[str]:
     """Data folders of our other units on this host."""
     units = survey(host, node).units
     ours = [found for name, found in units.items() if name.startswith("primetime-")]
@@ -114,7 +116,7 @@ def _properties(host: Host, node: Any, unit: str) -> list[str]:
 
 
 def _after_resets(properties: list[str]) -> list[str]:
-    """Without address families that a drop-in has lifted. To systemd-run, an empty list would forbid all of them."""
+    """Drop the address families that a drop-in has reset. To systemd-run, an empty list would forbid all of them."""
     reset = "-pRestrictAddressFamilies="
     last = max((place for place, each in enumerate(properties) if each == reset), default=-1)
     return [each for place, each in enumerate(properties) if place > last or not each.startswith(reset)]
@@ -127,7 +129,7 @@ def _state(status: str, mounts: str) -> dict[str, str]:
     return {"/": root.split(",")[0], **{name: " ".join(value.split()) for name, value in fields.items()}}
 
 
-def unreachable(node: Any, ssh_port: int) -> dict[str, list[list[Any]]]:
+def forbidden_targets(node: Any, ssh_port: int) -> dict[str, list[list[Any]]]:
     """Targets that no unit may reach: an outside address, and ssh of the other hosts."""
     peers = [peer.address for peer in node.peers("base") if peer.name != node.name]
-    return {"send": [[NOWHERE, CLOSED]], "connect": [[address, ssh_port] for address in peers[:1]]}
+    return {"send": [[OUTSIDE_ADDRESS, CLOSED]], "connect": [[address, ssh_port] for address in peers[:1]]}

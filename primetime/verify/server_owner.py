@@ -1,4 +1,4 @@
-"""For checks: the things of a server's owner, which are not judged."""
+"""For checks: the services and settings of a server's owner, which are not checked."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from primetime.verify.host import Host
 
 
 def before(host: Host) -> on_server.Before:
-    """The server before primetime came."""
+    """The recorded state of the server before primetime changed it."""
     state: on_server.Before = once(host, "before", lambda: json.loads(host.check_output(on_server.READ_BEFORE)))
     return state
 

@@ -21,10 +21,10 @@ from primetime.core.ssh_forward import reason
 from primetime.core.waiting import scale_by_load
 from primetime.verify.host import Host
 
-SHELLS = 3  # parallel shells per host; sshd allows 10 sessions on one connection
-CONNECT_S = 10  # until sshd answers
-COMMAND_S = 20  # timeout of a command
-NO_TIME = 124  # the exit code of timeout(1)
+MAX_SHELLS = 3  # parallel shells per host; sshd allows 10 sessions on one connection
+CONNECT_TIMEOUT_S = 10  # until sshd answers
+COMMAND_TIMEOUT_S = 20
+TIMEOUT_EXIT_CODE = 124  # the exit code of timeout(1)
 
 
 def ssh(node: str, config: str, command: str, *words: str) -> list[str]:
@@ -32,7 +32,7 @@ def ssh(node: str, config: str, command: str, *words: str) -> list[str]:
     if not config:
         return ["sh", "-c", f"{command} {shlex.join(words)}".strip()]
     return ssh_command(
-        config, node, f"{command} {shlex.join(words)}".strip(), connect_s=round(scale_by_load(CONNECT_S))
+        config, node, f"{command} {shlex.join(words)}".strip(), connect_s=round(scale_by_load(CONNECT_TIMEOUT_S))
     )
 
 
@@ -40,7 +40,7 @@ class Unreachable(Exception):
     """A host does not answer ssh."""
 
 
-class NoAnswer(Unreachable):
+class CommandTimeout(Unreachable):
     """A command was cut off, so its output and exit code mean nothing."""
 
 
@@ -49,23 +49,23 @@ class Shell:
 
     def __init__(self, node: str, config: str) -> None:
         # a file, because the master of a shared ssh connection would keep a pipe open
-        self._complaint = tempfile.TemporaryFile()  # noqa: SIM115
+        self._stderr = tempfile.TemporaryFile()  # noqa: SIM115
         self._process = subprocess.Popen(
-            ssh(node, config, "exec sh"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._complaint
+            ssh(node, config, "exec sh"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr
         )
         assert self._process.stdin is not None and self._process.stdout is not None
-        told, heard = self._process.stdin.fileno(), self._process.stdout.fileno()
+        stdin, stdout = self._process.stdin.fileno(), self._process.stdout.fileno()
         with self._or_unreachable():
-            self._shell = RemoteShell(lambda line: _write(told, line), lambda: os.read(heard, 65536))
+            self._shell = RemoteShell(lambda line: _write(stdin, line), lambda: os.read(stdout, 65536))
 
     def run(self, command: str) -> tuple[int, bytes, bytes]:
         """Run a command: (exit code, standard output, standard error). May raise Unreachable."""
-        limit_s, began = round(scale_by_load(COMMAND_S)), time.monotonic()
+        limit_s, began = round(scale_by_load(COMMAND_TIMEOUT_S)), time.monotonic()
         with self._or_unreachable():
             code, out, err = self._shell.run(command, limit_s)
         # A command may use a shorter timeout(1) itself. The host's clock may run a little faster than this one.
-        if code == NO_TIME and time.monotonic() - began >= 0.9 * limit_s:
-            raise NoAnswer(f"{command.split()[0]} did not end within {limit_s} s")
+        if code == TIMEOUT_EXIT_CODE and time.monotonic() - began >= 0.9 * limit_s:
+            raise CommandTimeout(f"{command.split()[0]} did not end within {limit_s} s")
         return code, out, err
 
     def close(self) -> None:
@@ -75,7 +75,7 @@ class Shell:
         self._process.stdout.close()
         self._process.terminate()
         self._process.wait()
-        self._complaint.close()
+        self._stderr.close()
 
     @contextmanager
     def _or_unreachable(self) -> Iterator[None]:
@@ -83,11 +83,11 @@ class Shell:
             yield
         except OSError:
             self._process.wait()
-            self._complaint.seek(0)
-            said = self._complaint.read().decode(errors="replace").strip().splitlines()
-            if any("Host key verification failed" in line for line in said):
+            self._stderr.seek(0)
+            errors = self._stderr.read().decode(errors="replace").strip().splitlines()
+            if any("Host key verification failed" in line for line in errors):
                 raise Unreachable("its ssh host key has changed") from None
-            why = reason("\n".join(said)) or f"the connection was closed (ssh exit code {self._process.returncode})"
+            why = reason("\n".join(errors)) or f"the connection was closed (ssh exit code {self._process.returncode})"
             raise Unreachable(why) from None
 
 
@@ -157,7 +157,7 @@ class _Host(testinfra.host.Host):  # type: ignore[misc]
         return str(done.stdout.rstrip("\r\n"))
 
 
-def see(node: str, config: str, shells: int = SHELLS) -> Any:
+def connect(node: str, config: str, shells: int = MAX_SHELLS) -> Any:
     """Connect testinfra to a host. Raises Unreachable if it does not answer."""
     backend = Shells(node, config, shells)
     host = _Host(backend)
@@ -167,7 +167,7 @@ def see(node: str, config: str, shells: int = SHELLS) -> Any:
 
 
 # without urllib, whose import takes ten times as long as the request
-_READ = """
+_HTTP_GET_PROGRAM = """
 import socket, sys
 _, _, address, path = sys.argv[1].split("/", 3)
 host, _, port = address.rpartition(":")
@@ -182,4 +182,4 @@ sys.stdout.buffer.write(body)
 
 def read(host: Host, url: str) -> str:
     """Get a URL from the host itself, for ports that this machine cannot reach."""
-    return str(host.check_output("python3 -IS -c %s %s %s", _READ, url, str(scale_by_load(5))))
+    return str(host.check_output("python3 -IS -c %s %s %s", _HTTP_GET_PROGRAM, url, str(scale_by_load(5))))

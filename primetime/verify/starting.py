@@ -21,7 +21,9 @@ POLL_S = 0.25
 def wait_for_ports(host: Host, node: Any) -> None:
     """Wait while a declared port is closed and a service of its group is new. The checks judge what remains."""
     start_s = scale_by_load(START_S)
-    wait_while(lambda: _is_any_new(host, _with_closed_ports(host, node), start_s), START_S * load_factor(), POLL_S)
+    wait_while(
+        lambda: _has_any_just_started(host, _with_closed_ports(host, node), start_s), START_S * load_factor(), POLL_S
+    )
 
 
 def _with_closed_ports(host: Host, node: Any) -> list[str]:
@@ -36,12 +38,12 @@ def _with_closed_ports(host: Host, node: Any) -> list[str]:
     ]
 
 
-def _is_any_new(host: Host, services: list[str], within_s: float) -> bool:
+def _has_any_just_started(host: Host, services: list[str], within_s: float) -> bool:
     if not services:
         return False
     now_s = host.run("python3 -IS -c 'import time; print(time.monotonic())'").stdout
-    asked = "systemctl show --property=SubState,ExecMainStartTimestampMonotonic --" + " %s" * len(services)
-    for block in host.run(asked, *services).stdout.split("\n\n") if now_s else ():
+    command = "systemctl show --property=SubState,ExecMainStartTimestampMonotonic --" + " %s" * len(services)
+    for block in host.run(command, *services).stdout.split("\n\n") if now_s else ():
         unit = dict(line.split("=", 1) for line in block.splitlines())
         age_s = float(now_s) - int(unit.get("ExecMainStartTimestampMonotonic", 0)) / 1e6
         if unit.get("SubState") == "running" and age_s < within_s:

@@ -29,9 +29,9 @@ def variable(kind: str, name: str) -> str:
 
 def services(app: App) -> dict[str, str]:
     """Return `QUEUE_<NAME>`, `BUCKET_<NAME>`, `WEB_URL`, and the variables that AWS's libraries need."""
-    found = {"WEB_URL": where} if (where := _page()) else {}
+    found = {"WEB_URL": where} if (where := _web_url()) else {}
     if on := this_host.cloud():
-        return found | _of_aws(app, *on)
+        return found | _aws_variables(app, *on)
     if not this_host.peers("moto"):
         return found
     endpoint = f"http://{this_host.peers('moto')[0].address}:{from_data(Moto, host.data).port}"
@@ -47,7 +47,7 @@ def services(app: App) -> dict[str, str]:
     }
 
 
-def _of_aws(app: App, cloud: Cloud, account: Account) -> dict[str, str]:
+def _aws_variables(app: App, cloud: Cloud, account: Account) -> dict[str, str]:
     """Return the variables for EC2. No key is needed, because the machine's role has access."""
     name, endpoint = this_host.topology(), regions.endpoint("sqs", cloud.region).url
     urls = {each.name: f"{endpoint}/{account.number}/{ec2_names.group(name, each.name)}" for each in app.queues}
@@ -61,7 +61,7 @@ def _of_aws(app: App, cloud: Cloud, account: Account) -> dict[str, str]:
     }
 
 
-def _page() -> str:
+def _web_url() -> str:
     """Return the URL of the app's page, through the balancer if there is one. Empty if all its hosts scale."""
     balancer = from_data(Balancer, host.data)
     if this_host.peers("balancer") and "app" in balancer.passes_to:

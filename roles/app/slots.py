@@ -36,7 +36,7 @@ STATE = "/var/lib/primetime-app"  # remembers which slot serves
 RELEASED = f"{STATE}/released"  # exists after the first release; the proxy then answers requests
 SLOTS = ("blue", "green")
 TOOL = "/opt/primetime/bin/app-slots"
-USER, FRONT = "app", "app-front"
+USER, PROXY_USER = "app", "app-front"
 JVM_MB = 110  # memory of a JVM in addition to its heap
 _ESCAPED = str.maketrans({letter: f"\\{letter}" for letter in '\\"`$'})  # the escapes of systemd's EnvironmentFile
 # The operations that write each host's environment, by process. Of two processes, only the first finds it changed.
@@ -50,7 +50,7 @@ def keep_slots(process: str, front: AppWeb, address: str) -> list[OperationMeta]
     """
     app, service, config = this_host.app(), f"primetime-app-{process}", f"{CONFIG}/{process}.cfg"
     slots = list(zip(SLOTS, front.slot_ports, strict=True))
-    install_haproxy(FRONT, "the proxy", this_host.packages(AppWeb))
+    install_haproxy(PROXY_USER, "the proxy", this_host.packages(AppWeb))
     runtime = [group for group in host.groups if group.startswith("app_")]
     apt.packages(name="Install the app's runtime", packages=list(packages(runtime, this_host.release())))
     _install(app.packages)
@@ -74,7 +74,7 @@ def keep_slots(process: str, front: AppWeb, address: str) -> list[OperationMeta]
         dest=f"{CONFIG}/environment",
         mode="600",
     )
-    health_paths = _begin_health_paths(process, app)
+    health_paths = _create_health_map(process, app)
     files.template(
         name=f"Write the settings of app-slots for {process}",
         src="templates/app/told.json.j2",
@@ -127,16 +127,16 @@ def keep_slots(process: str, front: AppWeb, address: str) -> list[OperationMeta]
         "the proxy",
         written,
         reads=config,
-        user=FRONT,
+        user=PROXY_USER,
         does=f"Front of {app.name}: passes requests on to the slot of {process} that serves",
         open_files=front.open_files,
         environment=RELEASED,
     )
-    _serve_recorded(process, *environments.values(), *units.values())
+    _serve_recorded_release(process, *environments.values(), *units.values())
     return list(environments.values())
 
 
-def _begin_health_paths(process: str, app: App) -> str:
+def _create_health_map(process: str, app: App) -> str:
     """Create the proxy's map of each slot's health path, and return its file. After that, only app-slots changes it.
 
     On a host that had one path for both slots, the serving release stays with that path.
@@ -150,7 +150,7 @@ def _begin_health_paths(process: str, app: App) -> str:
     return file
 
 
-def _serve_recorded(process: str, *changes: OperationMeta) -> None:
+def _serve_recorded_release(process: str, *changes: OperationMeta) -> None:
     """Install the recorded release on a host that is new or missed a deploy, one slot after the other."""
     release = this_host.app_release()
     if not release:

@@ -30,7 +30,7 @@ def test_the_deployed_release_is_active(host: Host, node: LiveNode) -> None:
         f"{found['version'] or 'no release'} is active, {recorded or 'none'} was deployed"
     )
     assert found["answers"] == bool(recorded), "it does not answer"
-    assert _ready(node) == ("ready" if recorded else "nothing was deployed yet")
+    assert _health_response(node) == ("ready" if recorded else "nothing was deployed yet")
 
 
 @pytest.mark.daemon("app_web")
@@ -44,8 +44,8 @@ def test_the_haproxy_configuration_is_valid(host: Host) -> None:
     assert host.run("cd / && runuser -u app-front -- haproxy -c -q -f /etc/primetime/app/web.cfg").rc == 0
 
 
-def _ready(node: LiveNode) -> str:
-    """Its answer to the balancer's health check."""
+def _health_response(node: LiveNode) -> str:
+    """The app's response to the balancer's health check."""
     try:
         with http_client.urlopen(
             f"http://{node.address}:{node.settings(AppWeb).port}/ready", timeout=scale_by_load(10)

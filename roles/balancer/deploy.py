@@ -28,7 +28,7 @@ def balancer() -> None:
         balancer=settings,
         address=this_host.address(),
         run_path="/run/primetime-balancer",
-        ways=_ways(settings),
+        ways=_routes(settings),
     )
     keep_haproxy(
         "primetime-balancer",
@@ -41,20 +41,20 @@ def balancer() -> None:
     )
 
 
-def _ways(settings: Balancer) -> list[dict[str, Any]]:
+def _routes(settings: Balancer) -> list[dict[str, Any]]:
     """Return the balancer's forwarded ports, each with its target port and hosts."""
     collector, app = from_data(Collector, host.data), from_data(AppWeb, host.data)
     found = []
     if "collector" in settings.passes_to:
-        found.append(_way("collector", settings.port, collector.port, collector.port))
+        found.append(_route("collector", settings.port, collector.port, collector.port))
         if settings.certificate:
-            found.append(_way("collector", settings.https_port, collector.https_port, collector.port, "_https"))
+            found.append(_route("collector", settings.https_port, collector.https_port, collector.port, "_https"))
     if "app" in settings.passes_to:
-        found.append(_way("app", settings.app_port, app.port, app.port))
+        found.append(_route("app", settings.app_port, app.port, app.port))
     return found
 
 
-def _way(called: str, port: int, to_port: int, ready_port: int, suffix: str = "") -> dict[str, Any]:
+def _route(called: str, port: int, to_port: int, ready_port: int, suffix: str = "") -> dict[str, Any]:
     front, back, none_ready, group = {
         "collector": ("phones", "collectors", "none_is_ready", "collector"),
         "app": ("visitors", "apps", "no_app_is_ready", "app_web"),

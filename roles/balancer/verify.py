@@ -35,20 +35,20 @@ def test_forwards_to_the_app(node: LiveNode) -> None:
     if "app" not in node.settings(Balancer).passes_to:
         return
     try:
-        said = _get(node, node.settings(Balancer).app_port, "/ready")
+        body = _get(node, node.settings(Balancer).app_port, "/ready")
     except urllib.error.HTTPError as error:
-        said = error.read().decode()
-    assert said in ("ready\n", "no release answers\n", "nothing was deployed yet\n"), f"it answers {said!r}"
+        body = error.read().decode()
+    assert body in ("ready\n", "no release answers\n", "nothing was deployed yet\n"), f"it answers {body!r}"
 
 
 @awaited
 def test_every_collector_is_a_healthy_backend(node: LiveNode) -> None:
     found = _STATE.findall(_get(node, node.settings(Balancer).metrics_port, "/metrics"))
     settings = node.settings(Balancer)
-    ways = ["collectors", "collectors_https"] if settings.certificate else ["collectors"]
-    ways = ways if "collector" in settings.passes_to else []
-    wanted = {(way, peer.name): "1" for way in ways for peer in node.serving_peers("collector")}
-    assert {(way, name): state for way, name, state in found if name not in node.in_maintenance} == wanted
+    backends = ["collectors", "collectors_https"] if settings.certificate else ["collectors"]
+    backends = backends if "collector" in settings.passes_to else []
+    wanted = {(backend, peer.name): "1" for backend in backends for peer in node.serving_peers("collector")}
+    assert {(backend, name): state for backend, name, state in found if name not in node.in_maintenance} == wanted
 
 
 @awaited

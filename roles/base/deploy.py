@@ -20,7 +20,7 @@ from primetime.core.errors import NotAsDeclared
 from primetime.inventory.firewall import ANY
 from primetime.rolespec.settings import packages, settings_classes
 from roles.base import cloud_init, guest, loaded_rules, operators, outgoing, sshd, system
-from roles.base.disk import DISK_PACKAGES, keep_on_disk
+from roles.base.disk import DISK_PACKAGES, mount_data_disk
 from roles.base.loaded_rules import RULES
 from roles.base.settings import Base, BaseExporter, Clock
 
@@ -61,7 +61,7 @@ def base() -> None:
     system.configure_resolver()
     system.limit_journal(settings)
     if this_host.disk_volume():
-        keep_on_disk(this_host.disk_volume(), this_host.disk_gb())
+        mount_data_disk(this_host.disk_volume(), this_host.disk_gb())
     system.configure_kernel()
     _firewall(settings)
     if is_firewall_first:
@@ -95,10 +95,10 @@ def _named_nodes() -> list[tuple[str, str]]:
     On EC2 the host name is different from the node's name, and Java looks it up.
     """
     own = this_host.name()
-    also = host.get_fact(Hostname) or own
+    hostname = host.get_fact(Hostname) or own
     if guest.is_guest():
-        return [*((peer.address, peer.name) for peer in this_host.named()), *guest.own_names(also)]
-    names = {own: own if also == own else f"{own} {also}"}
+        return [*((peer.address, peer.name) for peer in this_host.named()), *guest.own_names(hostname)]
+    names = {own: own if hostname == own else f"{own} {hostname}"}
     return [(peer.address, names.get(peer.name, peer.name)) for peer in this_host.named()]
 
 
@@ -109,7 +109,7 @@ def _users_of_other_roles() -> set[str]:
 
 
 def _flows_in(settings: Base) -> list[dict[str, Any]]:
-    """On EC2 the security group alone guards ssh, because `up` can change that without a login."""
+    """The inbound flows. On EC2 only the security group restricts ssh, since `up` can change it without a login."""
     ssh = ("tcp", settings.ssh_port) if host.data.get("is_on_ec2") else None
     return [
         flow | {"sources": (ANY,)} if (flow["transport"], flow["port"]) == ssh else flow for flow in host.data.flows_in
@@ -117,7 +117,7 @@ def _flows_in(settings: Base) -> list[dict[str, Any]]:
 
 
 def _require_declared_release() -> None:
-    """An instance keeps its release when `image` changes, and programs for another Python would not start."""
+    """Refuse an instance with another release than `image`: programs for another Python would not start."""
     running = host.get_fact(Command, command=". /etc/os-release; echo $ID $VERSION_CODENAME") or ""
     distribution, _, release = running.partition(" ")
     if distribution == "debian" and release != this_host.release():

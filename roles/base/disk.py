@@ -12,11 +12,11 @@ from roles.base.new_volume import format_if_new, install_device_module
 
 SERVICE = "primetime-disk"
 PROGRAM = "/opt/primetime/bin/data-disk"
-PLACE = "/srv/primetime-disk"  # where PROGRAM mounts the disk
+MOUNT_POINT = "/srv/primetime-disk"  # where PROGRAM mounts the disk
 DISK_PACKAGES = ("e2fsprogs",)
 
 
-def keep_on_disk(volume: str, gb: int) -> None:
+def mount_data_disk(volume: str, gb: int) -> None:
     """Mount the disk before any role writes to its folder, and before any daemon starts, also at each boot."""
     apt.packages(name="Install the tools that create and grow file systems", packages=list(DISK_PACKAGES))
     install_device_module()
@@ -50,9 +50,9 @@ def keep_on_disk(volume: str, gb: int) -> None:
 
 
 def _has_lost_a_mount() -> bool:
-    """A folder that is not on the disk yet does not count: it moves there at the next boot."""
+    """Whether the disk or one of its folders is unmounted. One that moves there at the next boot does not count."""
     command = (
-        f"mountpoint -q {PLACE} || echo {PLACE}; for folder in {shlex.join(data_dirs(host.groups))}; do "
-        f'test ! -d "{PLACE}/$(echo "${{folder#/}}" | tr / -)" || mountpoint -q "$folder" || echo "$folder"; done'
+        f"mountpoint -q {MOUNT_POINT} || echo {MOUNT_POINT}; for folder in {shlex.join(data_dirs(host.groups))}; do "
+        f'test ! -d "{MOUNT_POINT}/$(echo "${{folder#/}}" | tr / -)" || mountpoint -q "$folder" || echo "$folder"; done'
     )
     return bool(host.get_fact(Command, command=command))

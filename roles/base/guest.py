@@ -27,25 +27,29 @@ TRIAL_S, MAX_TRIAL_S = 20, 120  # longer if the control machine is busy
 
 
 def is_guest() -> bool:
+    """Whether this host is a server of the provider ssh, which primetime has not created."""
     return bool(host.data.get("is_guest"))
 
 
 def write_hosts(nodes: Iterable[tuple[str, str]]) -> None:
     """Keep a block with (address, names) of the nodes in /etc/hosts."""
-    content = with_block(_hosts(), (f"{address} {names}" for address, names in nodes))
+    content = with_block(_read_hosts_file(), (f"{address} {names}" for address, names in nodes))
     files.put(name="Add the nodes that this host uses to /etc/hosts", src=StringIO(content), dest=str(HOSTS))
 
 
 def own_names(hostname: str) -> list[tuple[str, str]]:
-    """Java takes its address from the host name, which Debian maps to the loopback. `hostname -f` stays the same."""
+    """The entry of /etc/hosts that maps the host name to its address, on hosts with Java.
+
+    Java takes its address from the host name, which Debian maps to the loopback. `hostname -f` stays the same.
+    """
     if not has_java(host.groups, host.data.release):
         return []
-    lines = (line.partition("#")[0].split()[1:] for line in with_block(_hosts(), ()).splitlines())
+    lines = (line.partition("#")[0].split()[1:] for line in with_block(_read_hosts_file(), ()).splitlines())
     names = next((names for names in lines if hostname in names), [hostname])
     return [(host.data.address, " ".join(name for name in names if not name.startswith(("localhost", "ip6-"))))]
 
 
-def _hosts() -> str:
+def _read_hosts_file() -> str:
     text = host.get_fact(Command, command=f"cat {HOSTS} && echo .")  # the dot keeps the last line ends
     if not text or "\ufffd" in text:
         raise PrimetimeError(f"{host.name}: {HOSTS} cannot be read as UTF-8", hint="repair it")
@@ -78,10 +82,10 @@ def try_rules(template: str, values: dict[str, Any], loaded_from: str, is_loaded
     if is_loaded and stored.startswith(hashlib.sha256(rules.encode()).hexdigest()):
         host.noop("these rules are active")
         return
-    yield FunctionCommand(_try, (rules,), {})
+    yield FunctionCommand(_try_login_with_rules, (rules,), {})
 
 
-def _try(rules: str) -> None:
+def _try_login_with_rules(rules: str) -> None:
     table = re.sub(r"table inet primetime\b", f"table inet {TRIAL}", rules.partition("table inet primetime_users")[0])
     client, _, _, port = host.get_fact(Command, command="echo $SSH_CONNECTION").split()
     within_s = round(min(scale_by_load(TRIAL_S), MAX_TRIAL_S))

@@ -17,7 +17,7 @@ from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, BEGIN, with_block
 from roles.base import guest, revoked_keys
 from roles.base.revoked_keys import REVOKED, keys_in
 
-OFF = "# off while the topology has operators: "
+DISABLED_PREFIX = "# off while the topology has operators: "
 TRIAL = "primetime_keys_trial"  # the timer that restores the earlier keys
 TRIAL_S, MAX_TRIAL_S = 30, 120  # longer if the control machine is busy
 # Sets $file for the account in $user, and $new and $old beside it.
@@ -27,7 +27,7 @@ _WRITE = """umask 077; test -d "${{file%/*}}" || install -d -m 700 -o "$user" -g
 if test -e "$file"; then cp -p "$file" "$new"; else install -m 600 -o "$user" -g "$(id -g "$user")" /dev/null "$new"; fi
 echo {content} | base64 -d >"$new"; sync "$new"; mv "$new" "$file"
 """
-_ARM = f"""systemctl stop {TRIAL}.timer 2>/dev/null || true; test -e "$old" || cp -p "$file" "$old"
+_SCHEDULE_ROLLBACK = f"""systemctl stop {TRIAL}.timer 2>/dev/null || true; test -e "$old" || cp -p "$file" "$old"
 systemd-run -q --collect --unit {TRIAL} --on-active={{within_s}} --timer-property=AccuracySec=1s mv "$old" "$file"
 """
 
@@ -37,20 +37,22 @@ def keep_keys() -> None:
     login = str(host.get_fact(Command, command="echo $SUDO_USER") or "root") if guest.is_guest() else "root"
     users = list(dict.fromkeys((login, *(revoked_keys.accounts(_run) if guest.is_guest() else ()))))
     declared = host.data.get("operators", {})
-    revoked = revoked_keys.revoked(map(_text, users), declared)
+    revoked = revoked_keys.revoked(map(_read_keys_file, users), declared)
     for user in users:
         operators = declared if user == login else {}
-        if operators or BEGIN in _text(user):
+        if operators or BEGIN in _read_keys_file(user):
             authorize(name=f"Authorize the operators' keys for {user}", user=user, operators=operators, revoked=revoked)
     if revoked:
         require_revoked(name="Check that no revoked key is authorized", users=users, revoked=revoked)
 
 
-def wanted(text: str, operators: Mapping[str, Sequence[str]], shared_key: str, revoked: Mapping[str, str] = {}) -> str:
+def updated_keys_file(
+    text: str, operators: Mapping[str, Sequence[str]], shared_key: str, revoked: Mapping[str, str] = {}
+) -> str:
     """authorized_keys with these operators. `shared_key` is the comment of a key that they replace, or empty."""
-    text = re.sub(f"(?m)^{OFF}", "", text)
+    text = re.sub(f"(?m)^{DISABLED_PREFIX}", "", text)
     if operators and shared_key:
-        text = re.sub(rf"(?m)^(?=[^#\n].* {re.escape(shared_key)}$)", OFF, with_block(text, ()))
+        text = re.sub(rf"(?m)^(?=[^#\n].* {re.escape(shared_key)}$)", DISABLED_PREFIX, with_block(text, ()))
     lines = [f"{key} {name}" for name, keys in operators.items() for key in keys]
     return with_block(text, lines and [*lines, *(f"{REVOKED}{key} {name}" for key, name in revoked.items())])
 
@@ -72,9 +74,9 @@ def authorize(
     user: str, operators: Mapping[str, Sequence[str]], revoked: Mapping[str, str]
 ) -> Generator[StringCommand | FunctionCommand]:
     """Write the keys. One is only removed if a new login passes without it, so that one operator keeps access."""
-    before = _text(user)
+    before = _read_keys_file(user)
     operators = with_options(operators, before) if guest.is_guest() else operators
-    after = wanted(before, operators, host.data.get("shared_key", ""), revoked)
+    after = updated_keys_file(before, operators, host.data.get("shared_key", ""), revoked)
     if after == before:
         host.noop("these keys are authorized")
         return
@@ -88,7 +90,7 @@ def authorize(
         )
     write = _WRITE.format(content=shlex.quote(base64.b64encode(after.encode()).decode()))
     if keys_in(before) - keys_in(after) and host.data.ssh_config:  # a new instance has no login; `up` has checked
-        yield FunctionCommand(_try, (user, write), {})
+        yield FunctionCommand(_write_with_rollback, (user, write), {})
     else:
         yield StringCommand(_script(user, write))
 
@@ -97,12 +99,12 @@ def authorize(
 def require_revoked(users: Sequence[str], revoked: Mapping[str, str]) -> Generator[FunctionCommand]:
     """Fail while a line that is not primetime's authorizes a revoked key."""
     if remaining := revoked_keys.still_authorized(_run, users, revoked):
-        yield FunctionCommand(_report, (remaining,), {})
+        yield FunctionCommand(_raise_still_authorized, (remaining,), {})
     else:
         host.noop("no file of sshd has a revoked key")
 
 
-def _report(remaining: list[str]) -> None:
+def _raise_still_authorized(remaining: list[str]) -> None:
     raise PrimetimeError("; ".join(remaining), hint="delete that line, which is not primetime's, and converge again")
 
 
@@ -110,9 +112,11 @@ def _run(command: str) -> str:
     return str(host.get_fact(Command, command=command) or "")
 
 
-def _try(user: str, write: str) -> None:
+def _write_with_rollback(user: str, write: str) -> None:
     within_s = round(min(scale_by_load(TRIAL_S), MAX_TRIAL_S))
-    is_written, output = host.run_shell_command(StringCommand(_script(user, _ARM.format(within_s=within_s) + write)))
+    is_written, output = host.run_shell_command(
+        StringCommand(_script(user, _SCHEDULE_ROLLBACK.format(within_s=within_s) + write))
+    )
     if not is_written:
         raise PrimetimeError(f"the keys cannot be written: {' '.join(output.stderr_lines[:2])}")
     problem = new_login(host, _script(user, 'rm "$old"'), within_s)  # this also fails if the timer had to open the way
@@ -126,7 +130,7 @@ def _try(user: str, write: str) -> None:
         )
 
 
-def _text(user: str) -> str:
+def _read_keys_file(user: str) -> str:
     files = _FILES if guest.is_guest() else f"file=/root/{AUTHORIZED_KEYS}"
     read = f'user={shlex.quote(user)}; {files}; test ! -e "$file" || cat "$file" && echo .'  # the dot keeps line ends
     return str(host.get_fact(Command, command=read)).removesuffix(".")

@@ -18,7 +18,7 @@ from roles.base import loaded_rules, revoked_keys
 from roles.base.settings import Base, BaseExporter, is_managed
 
 GROUP = "base"
-CLOCK_S = 1.0  # HBase refuses a RegionServer that is 30 s off
+MAX_CLOCK_OFFSET_S = 1.0  # HBase refuses a RegionServer that is 30 s off
 SYSTEM_FOLDERS = ("/usr", "/tmp", "/var/lib", "/var/cache", "/var/log")
 DHCP_CLIENTS = {("udp", 68), ("udp", 546)}  # for IPv4 and IPv6
 
@@ -106,14 +106,14 @@ def test_the_clock_is_synchronised(host: Host, node: LiveNode) -> None:
             return
         before_s = time.time()
         found_s = int(host.check_output("date -u +%s"))
-        assert before_s - CLOCK_S <= found_s <= time.time() + CLOCK_S, (
+        assert before_s - MAX_CLOCK_OFFSET_S <= found_s <= time.time() + MAX_CLOCK_OFFSET_S, (
             f"its time is {found_s}, this machine's {before_s:.0f}"
         )
         return
-    told = host.check_output("chronyc -c tracking").split(",")  # comma-separated, as `man chronyc` lists them
-    offset_s, leap = float(told[4]), told[-1].strip()
+    tracking = host.check_output("chronyc -c tracking").split(",")  # comma-separated, as `man chronyc` lists them
+    offset_s, leap = float(tracking[4]), tracking[-1].strip()
     assert leap != "Not synchronised", "chrony has no time server: see journalctl -u chrony"
-    assert abs(offset_s) <= CLOCK_S, f"it is {offset_s:.3f} s off"
+    assert abs(offset_s) <= MAX_CLOCK_OFFSET_S, f"it is {offset_s:.3f} s off"
 
 
 def test_ports_open_to_other_hosts_match_the_declaration(node: LiveNode, network: Any) -> None:

@@ -11,7 +11,7 @@ from roles.collectd.settings import CollectdAgent, CollectdReceiver
 
 RECEIVER = "/opt/primetime/collectd-receiver"
 CONFIG = "/etc/primetime/collectd-agent/agent.conf"
-MASKED = "/etc/systemd/system/collectd.service"  # masked before the installation, so that it never runs
+PACKAGED_UNIT = "/etc/systemd/system/collectd.service"  # masked before the installation, so that it never runs
 
 
 @deploy("Collectd receiver")
@@ -22,7 +22,7 @@ def collectd_receiver() -> None:
     program = files.put(
         name="Install the receiver", src="templates/collectd/receiver.py", dest=f"{RECEIVER}/receiver", mode="755"
     )
-    telling = files.put(
+    metrics_server = files.put(
         name="Install its module for Prometheus",
         src="primetime/agents/metrics_server.py",
         dest=f"{RECEIVER}/telling.py",
@@ -32,7 +32,7 @@ def collectd_receiver() -> None:
         service,
         "collectd's receiver",
         program,
-        telling,
+        metrics_server,
         src=f"templates/collectd/{service}.service.j2",
         new="program or unit",
         reads=RECEIVER,
@@ -48,7 +48,7 @@ def collectd_agent() -> None:
     service = "primetime-collectd-agent"
     [receiver] = this_host.peers("collectd_receiver")
     if not server_owner.keeps("collectd"):
-        files.link(name="Mask the distribution's collectd", path=MASKED, target="/dev/null")
+        files.link(name="Mask the distribution's collectd", path=PACKAGED_UNIT, target="/dev/null")
     apt.packages(name="Install collectd's agent", packages=this_host.packages(CollectdAgent))
     if not server_owner.keeps("collectd"):
         systemd.service(name="Stop the distribution's collectd", service="collectd", running=False)

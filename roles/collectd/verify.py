@@ -20,13 +20,13 @@ from roles.monitoring.settings import Monitoring
 
 GROUP = "collectd_receiver"
 ROUNDS = 4  # intervals in which metrics must arrive
-ALWAYS = ("cpu", "load", "memory")  # available on any host, including containers
-SENT = "primetime_collectd_receiver_"
+REQUIRED_PLUGINS = ("cpu", "load", "memory")  # available on any host, including containers
+METRIC_PREFIX = "primetime_collectd_receiver_"
 
 
-def _last_findings(node: LiveNode, look: Callable[[], list[str]], more_s: int = 0) -> list[str]:
-    """Call `look` until it finds nothing wrong, at most for these rounds. Returns its last findings."""
-    return wait_while(look, ROUNDS * from_data(CollectdAgent, node.data).interval_s + more_s)
+def _remaining_problems(node: LiveNode, check: Callable[[], list[str]], more_s: int = 0) -> list[str]:
+    """Repeat `check` until it finds no problem, for at most ROUNDS intervals and `more_s`. Return its last result."""
+    return wait_while(check, ROUNDS * from_data(CollectdAgent, node.data).interval_s + more_s)
 
 
 def _read_metrics(host: Host, node: LiveNode) -> dict[str, float]:
@@ -34,13 +34,13 @@ def _read_metrics(host: Host, node: LiveNode) -> dict[str, float]:
     return samples(read(host, f"http://{node.address}:{node.settings(CollectdReceiver).http_port}/metrics"))
 
 
-def _writing(node: LiveNode, network: Any) -> list[str]:
+def _reachable_agents(node: LiveNode, network: Any) -> list[str]:
     """Reachable hosts with an agent; unreachable ones fail their own check."""
     return [peer.name for peer in node.peers("collectd_agent") if peer.name in network.listening]
 
 
 def test_receives_metrics_from_every_host(host: Host, node: LiveNode, network: Any) -> None:
-    names = _writing(node, network)
+    names = _reachable_agents(node, network)
 
     def silent() -> list[str]:
         found = {
@@ -48,23 +48,23 @@ def test_receives_metrics_from_every_host(host: Host, node: LiveNode, network: A
             for sample in _read_metrics(host, node)
             if (matched := re.match(r'collectd_([a-z]+)_.*\{host="([^"]+)"', sample))
         }
-        return [f"{name}: {plugin}" for name in names for plugin in ALWAYS if (name, plugin) not in found]
+        return [f"{name}: {plugin}" for name in names for plugin in REQUIRED_PLUGINS if (name, plugin) not in found]
 
-    assert not (wrong := _last_findings(node, silent)), f"no metrics from {', '.join(wrong)}"
+    assert not (wrong := _remaining_problems(node, silent)), f"no metrics from {', '.join(wrong)}"
 
 
 def test_drops_no_metrics(host: Host, node: LiveNode) -> None:
-    assert _read_metrics(host, node)[f"{SENT}dropped_total"] == 0, (
+    assert _read_metrics(host, node)[f"{METRIC_PREFIX}dropped_total"] == 0, (
         "too many metrics: raise collectd_receiver_most_figures"
     )
 
 
 def test_receives_no_malformed_data(host: Host, node: LiveNode) -> None:
-    assert _read_metrics(host, node)[f"{SENT}malformed_total"] == 0
+    assert _read_metrics(host, node)[f"{METRIC_PREFIX}malformed_total"] == 0
 
 
 def test_prometheus_has_metrics_from_every_host(node: LiveNode, network: Any) -> None:
-    names = _writing(node, network)
+    names = _reachable_agents(node, network)
     settings = from_data(Monitoring, node.data)
     query = urllib.parse.urlencode({"query": "collectd_load_load_shortterm"})
     [watcher] = node.peers("monitoring")
@@ -75,7 +75,7 @@ def test_prometheus_has_metrics_from_every_host(node: LiveNode, network: Any) ->
             found = {each["metric"]["host"] for each in json.load(answer)["data"]["result"]}
         return [name for name in names if name not in found]
 
-    assert not (wrong := _last_findings(node, unknown, 3 * settings.scrape_interval_s)), (
+    assert not (wrong := _remaining_problems(node, unknown, 3 * settings.scrape_interval_s)), (
         f"no metrics from {', '.join(wrong)}"
     )
 

@@ -9,12 +9,12 @@ from primetime.converge.restart import UNITS, any_reload_due
 
 SERVICE = "primetime-adopt"
 PROGRAM = "/opt/primetime/bin/adopt-spool"
-WANTED = "/run/primetime-guard/wanted"  # has a file for each volume that the guard requests
+REQUESTS_FOLDER = "/run/primetime-guard/wanted"  # has a file for each volume that the guard requests
 RESULTS = SERVICE  # under /run
 
 
 def take_over_spools(spool_path: str) -> None:
-    """Install it beside this host's own spool. The guard may not mount, so root does; the shipper's user ships."""
+    """Install the units that adopt spools. Root mounts them, since the guard may not; the shipper's user ships."""
     files.put(
         name="Install the program that adopts spools",
         src="templates/guard/adopt-spool.py",
@@ -46,7 +46,7 @@ def take_over_spools(spool_path: str) -> None:
         src=f"templates/guard/{SERVICE}.path.j2",
         dest=f"{UNITS}/{SERVICE}.path",
         mode="644",
-        wanted=WANTED,
+        wanted=REQUESTS_FOLDER,
     )
     systemd.daemon_reload(
         name="Read the changed units for adopted spools",

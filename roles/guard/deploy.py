@@ -12,7 +12,7 @@ from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from roles.base.deploy import TOLD
 from roles.collector.settings import Collector
-from roles.guard.adopting import RESULTS, WANTED, take_over_spools
+from roles.guard.adopting import REQUESTS_FOLDER, RESULTS, take_over_spools
 from roles.guard.settings import Guard
 
 METRICS = "/run/primetime-guard/guard.prom"
@@ -34,7 +34,7 @@ def guard() -> None:
         bundle=bundle,
         spool_path=spool_path,
         metrics=METRICS,
-        wanted=WANTED,
+        wanted=REQUESTS_FOLDER,
         results=RESULTS,
         endpoints=regions.endpoint_variables(),  # the AWS endpoints that this machine uses
     )

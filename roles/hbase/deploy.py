@@ -15,7 +15,9 @@ from roles.hdfs.file_system import replication, takes_writes, values
 from roles.java import deploy as java
 from roles.zookeeper.deploy import serves
 
-BELOW = tuple(map(java.unit, ("zookeeper", "hdfs_journalnode", "hdfs_namenode", "hdfs_zkfc", "hdfs_datanode")))
+DEPENDENCY_UNITS = tuple(
+    map(java.unit, ("zookeeper", "hdfs_journalnode", "hdfs_namenode", "hdfs_zkfc", "hdfs_datanode"))
+)
 # The master's REST API would describe itself in WADL. Preparing that takes a third of the master's start.
 JERSEY = "-Dorg.apache.hbase.thirdparty.jersey.config"
 NO_WADL = (f"{JERSEY}.allowSystemPropertiesProvider=true", f"{JERSEY}.server.wadl.disableWadl=true")
@@ -30,14 +32,14 @@ def hbase_master() -> None:
         needs=(serves(), takes_writes()),
         ready=f"tcp:{this_host.address()}:{this_host.settings(HbaseMaster).port}",
         serves=f"tcp:{{}}:{this_host.settings(HbaseMaster).port}",
-        after=BELOW,
+        after=DEPENDENCY_UNITS,
         options=NO_WADL,
     )
     java.install(daemon)
     config = _configure(daemon, "master")
     log = java.log_to_journal(daemon, "org.apache.hadoop.hbase.master.HMaster")
     java.begin(daemon, *config, log, java.define(daemon))
-    snapshots.daily(daemon)
+    snapshots.schedule_daily(daemon)
 
 
 @deploy("HBase master")
@@ -55,7 +57,7 @@ def hbase_regionserver() -> None:
         ready=f"tcp:{this_host.address()}:{this_host.settings(HbaseRegionserver).port}",
         serves=f"tcp:{{}}:{this_host.settings(HbaseRegionserver).port}",
         # When it stops, it writes its memory to HDFS, so it must stop before HDFS does.
-        after=(*BELOW, *_alone("hbase_master")),
+        after=(*DEPENDENCY_UNITS, *_unit_if_single("hbase_master")),
         stop_s=120,
         young_share=0.25,  # the rest holds memstores and block cache
         # The cells of a burst survive until their flush, so they are copied only once, by all cores.
@@ -81,7 +83,7 @@ def hbase_thrift() -> None:
         needs=(serves(),),
         ready=f"tcp:{this_host.address()}:{this_host.settings(HbaseThrift).port}",
         serves=f"tcp:{{}}:{this_host.settings(HbaseThrift).port}",
-        after=(*BELOW, *_alone("hbase_regionserver")),
+        after=(*DEPENDENCY_UNITS, *_unit_if_single("hbase_regionserver")),
         young_share=0.5,  # it stores nothing
     )
     java.install(daemon)
@@ -116,13 +118,13 @@ def hbase_tables() -> None:
 def _is_new() -> bool:
     """Whether no host has HBase yet. In an existing cluster, a RegionServer must start after the masters: it takes the
     file system's address from the first master it finds, and one that has not restarted yet may have an old address."""
-    asked = "systemctl is-enabled primetime-hbase-master"
+    command = "systemctl is-enabled primetime-hbase-master"
     with suppress(KeyError):
-        return "enabled" not in [this_host.asked(peer, asked) for peer in this_host.peers("hbase_master")]
+        return "enabled" not in [this_host.asked(peer, command) for peer in this_host.peers("hbase_master")]
     return True
 
 
-def _alone(group: str) -> list[str]:
+def _unit_if_single(group: str) -> list[str]:
     """Return the unit of a daemon that runs on only one host. With several, another one serves during a start."""
     return [java.unit(group)] if len(this_host.peers(group)) == 1 else []
 

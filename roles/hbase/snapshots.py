@@ -13,7 +13,7 @@ UNIT = "primetime-hbase-snapshot"
 PROGRAM = "/opt/primetime/hbase/Snapshots.java"
 
 
-def daily(master: java.Daemon) -> None:
+def schedule_daily(master: java.Daemon) -> None:
     """Install the program and its timer. With several masters, the first one that runs takes the snapshot."""
     settings = this_host.settings(Hbase)
     files.put(name="Install the program for snapshots", src="templates/hbase/Snapshots.java", dest=PROGRAM, mode="644")

@@ -24,10 +24,10 @@ from primetime.storage.hbase.thrift_gateway import Gateway
 from primetime.storage.tables.events import with_retries
 
 RESPONSE_TIMEOUT_S = 3  # per attempt; a gateway without a master waits longer and longer between its own attempts
-STATE_S = 10  # a table's state is in hbase:meta, which may be moving
+STATE_TIMEOUT_S = 10  # a table's state is in hbase:meta, which may be moving
 READY_S = 120
-INITIALISED = "server_master_finished_initialization_time"
-REGIONSERVERS = "server_num_region_servers"
+INITIALISED_METRIC = "server_master_finished_initialization_time"
+REGIONSERVERS_METRIC = "server_num_region_servers"
 
 
 @operation()
@@ -42,12 +42,12 @@ def create_tables(
     executing = state.current_stage == StateStage.Execute
     if executing:  # before, the gateway would try, which takes as much CPU time as the master's own start
         wait_for(lambda: any(map(is_initialised, masters)), READY_S / 2, every_s=0.5)
-    there = existing(gateway, port, READY_S if executing else 0)
-    missing = {table: splits for table, splits in wanted.items() if table not in there}
-    offline = disabled(gateway, port, [table for table in wanted if table in there], RESPONSE_TIMEOUT_S)
-    if offline and (executing or not any(map(lacks_regionservers, masters))):  # without any, patience is in vain
-        offline = disabled(gateway, port, offline, scale_by_load(STATE_S))
-    is_outdated = admin.VERSIONED in there and not with_retries(
+    present = existing(gateway, port, READY_S if executing else 0)
+    missing = {table: splits for table, splits in wanted.items() if table not in present}
+    offline = disabled(gateway, port, [table for table in wanted if table in present], RESPONSE_TIMEOUT_S)
+    if offline and (executing or not any(map(lacks_regionservers, masters))):  # without any, waiting is useless
+        offline = disabled(gateway, port, offline, scale_by_load(STATE_TIMEOUT_S))
+    is_outdated = admin.VERSIONED in present and not with_retries(
         lambda: admin.keeps_receipts(gateway, port), time.monotonic() + stretch(READY_S)
     )
     if missing:  # first, because it waits until the master has started
@@ -99,9 +99,9 @@ def create_after_start(gateway: str, port: int, table: str, splits: Sequence[byt
         raise HbaseUnavailable(why.removesuffix(", exceptions:"), hint="see `logs --unit hbase-master`")
 
 
-def existing(gateway: str, port: int, patience_s: float) -> list[str]:
-    """Return the existing tables; none if HBase does not answer within `patience_s` or is not installed yet."""
-    for _ in attempts(patience_s, 0.2):
+def existing(gateway: str, port: int, timeout_s: float) -> list[str]:
+    """Return the existing tables; none if HBase does not answer within `timeout_s` or is not installed yet."""
+    for _ in attempts(timeout_s, 0.2):
         with closing(Gateway(gateway, port, RESPONSE_TIMEOUT_S)) as connection, suppress(HbaseUnavailable):
             names = connection.call("getTableNamesByPattern", regex=".*", system=False)
             return [name.qualifier.decode() for name in names]
@@ -110,16 +110,16 @@ def existing(gateway: str, port: int, patience_s: float) -> list[str]:
 
 def is_initialised(master: str) -> bool:
     """Whether the master with this web page is active and has finished its start."""
-    return any(value != "0" for value in _metric(master, INITIALISED))
+    return any(value != "0" for value in _metric(master, INITIALISED_METRIC))
 
 
 def lacks_regionservers(master: str) -> bool:
     """Whether the master with this web page is active, and says that no RegionServer is live."""
-    return _metric(master, REGIONSERVERS) == ["0"] and is_initialised(master)
+    return _metric(master, REGIONSERVERS_METRIC) == ["0"] and is_initialised(master)
 
 
 def _metric(master: str, name: str) -> list[str]:
-    """Its values; none if the master does not answer yet. Those in /jmx may be ten seconds old."""
+    """The values of a master's metric; none if it does not answer yet. Those in /jmx may be ten seconds old."""
     try:
         with http_client.urlopen(f"http://{master}/prometheus?qry={name}", timeout=RESPONSE_TIMEOUT_S) as page:
             return [line.rpartition(" ")[2] for line in page.read().decode().splitlines() if line[:1] not in "#"]

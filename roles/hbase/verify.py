@@ -20,7 +20,7 @@ master = pytest.mark.daemon("hbase_master")
 regionserver = pytest.mark.daemon("hbase_regionserver")
 thrift = pytest.mark.daemon("hbase_thrift")
 
-NAMED_S = 15  # HBase removes its metrics while regions move, and Hadoop updates them every 10 s
+METRICS_TIMEOUT_S = 15  # HBase removes its metrics while regions move, and Hadoop updates them every 10 s
 
 
 def cluster_metrics(node: LiveNode, part: str = "") -> Any:
@@ -106,7 +106,7 @@ def _server_name(node: LiveNode) -> str:
 
 @regionserver
 def test_is_registered_under_its_host_name(node: LiveNode) -> None:
-    name = wait_for(lambda: _server_name(node), NAMED_S, 0.5)
+    name = wait_for(lambda: _server_name(node), METRICS_TIMEOUT_S, 0.5)
     assert name.split(",")[0] == node.name
 
 

@@ -17,7 +17,7 @@ RECORD = "hdfs-copies"
 
 
 @operation()
-def copy_files(
+def set_replication(
     file_system: str, takes_writes: str, copies: int, *, empty: bool
 ) -> Generator[StringCommand | FunctionCommand]:
     """Set the number of copies of all files, which HDFS adds in the background. An `empty` file system has none."""
@@ -27,8 +27,8 @@ def copy_files(
     if not empty:
         shell = f"{java.TOOL} hdfs-namenode org.apache.hadoop.fs.FsShell -fs {file_system}"
         yield StringCommand(f"{java.WAIT_FOR} 300 {takes_writes} && {shell} -setrep -R {copies} / >/dev/null")
-    yield FunctionCommand(_note, (copies,), {})
+    yield FunctionCommand(_record_replication, (copies,), {})
 
 
-def _note(copies: int) -> None:
+def _record_replication(copies: int) -> None:
     cluster_record.write(load(host.data.topology), RECORD, str(copies))

@@ -11,14 +11,21 @@ from pyinfra.operations import files, server
 from primetime.converge import this_host
 from primetime.converge.restart import state_of
 from roles.hdfs import journal, merge
-from roles.hdfs.copies import copy_files
-from roles.hdfs.file_system import namenodes, paired, replication, takes_writes, values
-from roles.hdfs.name_space import BLOCKS, NAMES, has_names, note_format, permit_format, stored
+from roles.hdfs.copies import set_replication
+from roles.hdfs.file_system import has_standby, namenodes, replication, takes_writes, values
+from roles.hdfs.name_space import (
+    BLOCK_FOLDER,
+    NAME_FOLDER,
+    evidence_of_data,
+    has_name_space,
+    permit_format,
+    record_format,
+)
 from roles.hdfs.settings import HdfsDatanode, HdfsJournalnode, HdfsNamenode, HdfsZkfc
 from roles.java import deploy as java
 from roles.zookeeper.deploy import serves as zookeeper_serves
 
-CONTROLLER = "/var/lib/hdfs/zkfc"  # stays empty
+ZKFC_FOLDER = "/var/lib/hdfs/zkfc"  # stays empty
 PREPARE = "/opt/primetime/bin/name-space"
 # Exit code 2: the znode exists
 MAKE_ZNODE = """/bin/sh -c '"$$@" -formatZK -nonInteractive; ended=$$?; test $$ended = 0 -o $$ended = 2' -"""
@@ -33,7 +40,7 @@ def hdfs_journalnode() -> None:
         main="org.apache.hadoop.hdfs.qjournal.server.JournalNode",
         ready=f"tcp:{this_host.address()}:{settings.rpc_port}",
         serves=f"tcp:{{}}:{settings.rpc_port}",
-        rejoin=journal.rejoin(),
+        rejoin=journal.rejoin_command(),
         data=journal.FOLDER,
     )
     java.install(daemon)
@@ -57,18 +64,18 @@ def hdfs_namenode() -> None:
         main="org.apache.hadoop.hdfs.server.namenode.NameNode",
         ready=f"tcp:{this_host.address()}:{settings.rpc_port}",
         serves=f"namenode:{{}}:{settings.http_port}",
-        prepare=f"{PREPARE} {'paired' if paired() else 'lone'}",
+        prepare=f"{PREPARE} {'paired' if has_standby() else 'lone'}",
         start_s=settings.start_s,
-        data=NAMES,
+        data=NAME_FOLDER,
     )
     java.install(daemon)
-    config = _configure(daemon, NAMES, "hdfs")
+    config = _configure(daemon, NAME_FOLDER, "hdfs")
     files.put(name="Install the check of its name space", src="templates/hdfs/name-space", dest=PREPARE, mode="755")
     permit_format(
         name="Allow it to create a name space if the cluster never had one",
         first=namenodes()[0].name == this_host.name(),
-        lone=not paired(),
-        stored=stored(),
+        lone=not has_standby(),
+        stored=evidence_of_data(),
     )
     core = files.put(
         name="Write an empty core-site.xml for its tools",
@@ -78,24 +85,24 @@ def hdfs_namenode() -> None:
     )
     log = java.log_to_journal(daemon)
     java.begin(daemon, *config, core, log, java.define(daemon))
-    merge.hourly(daemon, due=not paired())
+    merge.schedule_hourly(daemon, due=not has_standby())
 
 
 @deploy("HDFS NameNode")
 def hdfs_namenode_runs() -> None:
     unit, port = java.unit("hdfs_namenode"), this_host.settings(HdfsNamenode).rpc_port
-    lone = f"cd {NAMES} && test -e current/VERSION -a ! -e shared && echo lone || true"
-    due = paired() and host.get_fact(Command, command=lone) == "lone"
+    lone = f"cd {NAME_FOLDER} && test -e current/VERSION -a ! -e shared && echo lone || true"
+    due = has_standby() and host.get_fact(Command, command=lone) == "lone"
     # The second NameNode copies the name space from this one. Until then it cannot serve during this restart.
-    given = server.shell(
+    restarted = server.shell(
         name="Restart it as one of two NameNodes, with its journal on the JournalNodes",
         commands=[f"systemctl restart {unit} && {java.WAIT_FOR} 60 tcp:{this_host.address()}:{port}"],
         _if=lambda: due,
     )
-    java.keep("hdfs_namenode", given, *([_leave_safe_mode(unit)] if paired() else []))
-    note_format(name="Record that the cluster has a name space")
-    if paired():
-        journal.note(name="Record the id of its journal", names=NAMES)
+    java.keep("hdfs_namenode", restarted, *([_leave_safe_mode(unit)] if has_standby() else []))
+    record_format(name="Record that the cluster has a name space")
+    if has_standby():
+        journal.record_id(name="Record the id of its journal", names=NAME_FOLDER)
 
 
 def _leave_safe_mode(unit: str) -> OperationMeta:
@@ -116,12 +123,12 @@ def _leave_safe_mode(unit: str) -> OperationMeta:
 def hdfs_copies() -> None:
     """Set the number of copies, only on the first NameNode."""
     if namenodes()[0].name == this_host.name():
-        copy_files(
+        set_replication(
             name="Set the declared number of copies of each file",
             file_system=values()["file_system"],
             takes_writes=takes_writes(),
             copies=replication()[0],
-            empty=not has_names(),
+            empty=not has_name_space(),
         )
 
 
@@ -137,10 +144,10 @@ def hdfs_zkfc() -> None:
         serves=f"tcp:{{}}:{settings.port}",
         prepare=MAKE_ZNODE,
         after=(java.unit("zookeeper"), java.unit("hdfs_namenode")),
-        data=CONTROLLER,
+        data=ZKFC_FOLDER,
     )
     java.install(daemon)
-    config = _configure(daemon, CONTROLLER, "")
+    config = _configure(daemon, ZKFC_FOLDER, "")
     log = java.log_to_journal(daemon)
     java.begin(daemon, *config, log, java.define(daemon))
 
@@ -160,13 +167,13 @@ def hdfs_datanode() -> None:
         ready=f"tcp:{this_host.address()}:{settings.data_port}",
         serves=f"datanode:{{}}:{settings.http_port}",
         after=(java.unit("hdfs_namenode"),),
-        data=BLOCKS,
+        data=BLOCK_FOLDER,
         # HBase replaces a log that lost this DataNode within 10 s, also an idle one. If the next one restarted earlier,
         # the log could be left with one copy, and HDFS makes no others while all other hosts have outdated ones.
         rejoin="sleep 12" if len(this_host.peers("hdfs_datanode")) > 1 else "",
     )
     java.install(daemon)
-    config = _configure(daemon, BLOCKS, "datanode")
+    config = _configure(daemon, BLOCK_FOLDER, "datanode")
     log = java.log_to_journal(daemon)
     java.begin(daemon, *config, log, java.define(daemon))
     state = state_of(daemon.unit)

@@ -21,7 +21,7 @@ def namenodes() -> list[this_host.Peer]:
     return found
 
 
-def paired() -> bool:
+def has_standby() -> bool:
     """Whether a second NameNode can take over from the first one."""
     return len(namenodes()) == 2
 
@@ -44,7 +44,7 @@ def values() -> dict[str, Any]:
     nn = this_host.settings(HdfsNamenode)
     alone = f"{namenodes()[0].name}:{nn.rpc_port}"
     return {
-        "file_system": f"hdfs://{SERVICE if paired() else alone}",
+        "file_system": f"hdfs://{SERVICE if has_standby() else alone}",
         "service": SERVICE,
         "namenodes": namenodes(),
         "nn": nn,

@@ -24,25 +24,25 @@ ADMIN = "org.apache.hadoop.hdfs.tools.DFSAdmin"
 
 
 @operation()
-def note(names: str) -> Generator[FunctionCommand]:
+def record_id(names: str) -> Generator[FunctionCommand]:
     """Record the journal's id on disk, which is that of the name space in the folder `names`."""
-    if _version():
+    if _recorded_version():
         host.noop("it is recorded")
     else:
-        yield FunctionCommand(_note, (names,), {})
+        yield FunctionCommand(_write_record, (names,), {})
 
 
-def _note(names: str) -> None:
+def _write_record(names: str) -> None:
     as_journal = "sed -e /^#/d -e /^blockpoolID=/d -e s/=NAME_NODE/=JOURNAL_NODE/"
     version = host.get_fact(Command, command=f"{as_journal} {names}/current/VERSION")
     cluster_record.write(load(host.data.topology), RECORD, str(version))
 
 
-def _version() -> str:
+def _recorded_version() -> str:
     return cluster_record.read(load(host.data.topology), RECORD)
 
 
-def rejoin() -> str:
+def rejoin_command() -> str:
     """Return the command after which a restarted JournalNode has all edits.
 
     A JournalNode that missed an edit gets no more until the next file of edits begins; if two of them miss edits, the
@@ -59,7 +59,7 @@ def join() -> Generator[StringCommand]:
     """Install the id of the cluster's recorded journal: an empty JournalNode without it never receives edits."""
     if host.get_fact(Command, command=f"ls {VERSION} 2>/dev/null || true"):
         host.noop("it has a journal")
-    elif not (version := _version()):
+    elif not (version := _recorded_version()):
         host.noop("there is none yet; the first NameNode creates it")
     else:
         current = VERSION.rpartition("/")[0]

@@ -16,7 +16,7 @@ FOLDER = "/var/lib/hdfs/merge"
 UNIT = "primetime-hdfs-merge"
 
 
-def hourly(namenode: java.Daemon, *, due: bool) -> None:
+def schedule_hourly(namenode: java.Daemon, *, due: bool) -> None:
     """Install the timer; it runs only if `due` is set."""
     files.directory(name="Create the folder for merges", path=FOLDER, user="hdfs", group="hdfs", mode="700")
     service = files.template(

@@ -17,29 +17,29 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory import cluster_record
 from primetime.topology import load
 
-NAMES = "/var/lib/hdfs/name"
-BLOCKS = "/var/lib/hdfs/data"
-MAY_FORMAT = f"{NAMES}/may-format"  # templates/hdfs/name-space removes it after formatting
+NAME_FOLDER = "/var/lib/hdfs/name"
+BLOCK_FOLDER = "/var/lib/hdfs/data"
+MAY_FORMAT = f"{NAME_FOLDER}/may-format"  # templates/hdfs/name-space removes it after formatting
 RECORD = "hdfs"
 
-_INSPECT = f"ls {NAMES}/current/VERSION {MAY_FORMAT} 2>/dev/null || true"
+_INSPECT = f"ls {NAME_FOLDER}/current/VERSION {MAY_FORMAT} 2>/dev/null || true"
 
 
-def has_names() -> bool:
+def has_name_space() -> bool:
     """Whether this host has the name space, or may create one."""
     return bool(host.get_fact(Command, command=_INSPECT))
 
 
-def stored() -> str:
+def evidence_of_data() -> str:
     """Return the evidence that the cluster had a name space; empty if there is none, or if this host has it."""
-    if has_names():
+    if has_name_space():
         return ""
     record = cluster_record.read(load(host.data.topology), RECORD)
     if record:
         return "" if record == cluster_record.NEW else f"the cluster's record contains name space {record}"
     for peer in this_host.peers("hdfs_datanode"):
         try:
-            blocks = this_host.asked(peer, f"ls -d {BLOCKS}/current/BP-*")
+            blocks = this_host.asked(peer, f"ls -d {BLOCK_FOLDER}/current/BP-*")
         except KeyError:
             blocks = None
         if blocks is None:
@@ -52,7 +52,7 @@ def stored() -> str:
 @operation()
 def permit_format(first: bool, lone: bool, stored: str) -> Generator[StringCommand | FunctionCommand]:
     """Allow the NameNode to format if nothing was ever stored. The only NameNode of a cluster with data fails here."""
-    if has_names():
+    if has_name_space():
         host.noop("it has a name space, or may create one")
     elif first and not stored:
         yield StringCommand("install", "-o", "hdfs", "-g", "hdfs", "-m", "644", "/dev/null", MAY_FORMAT)
@@ -63,22 +63,22 @@ def permit_format(first: bool, lone: bool, stored: str) -> Generator[StringComma
 
 
 @operation()
-def note_format() -> Generator[FunctionCommand]:
+def record_format() -> Generator[FunctionCommand]:
     """Record that the cluster has a name space."""
     if cluster_record.read(load(host.data.topology), RECORD) in ("", cluster_record.NEW):
-        yield FunctionCommand(_note, (), {})
+        yield FunctionCommand(_write_record, (), {})
     else:
         host.noop("it is recorded")
 
 
 def _refuse(why: str) -> None:
     raise PrimetimeError(
-        f"{host.name} has no name space in {NAMES}, but {why}. With a new name space, all stored events would be "
-        f"lost. Restore {NAMES} from a backup; or, to give up all stored events, run ssh {host.name} -- touch "
+        f"{host.name} has no name space in {NAME_FOLDER}, but {why}. With a new name space, all stored events would be "
+        f"lost. Restore {NAME_FOLDER} from a backup; or, to give up all stored events, run ssh {host.name} -- touch "
         f"{MAY_FORMAT} and converge again"
     )
 
 
-def _note() -> None:
-    version = str(host.get_fact(Command, command=f"sed -n s/^clusterID=//p {NAMES}/current/VERSION"))
+def _write_record() -> None:
+    version = str(host.get_fact(Command, command=f"sed -n s/^clusterID=//p {NAME_FOLDER}/current/VERSION"))
     cluster_record.write(load(host.data.topology), RECORD, version)

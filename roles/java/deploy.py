@@ -37,9 +37,9 @@ RARELY_OPTIMIZED = (
 LARGE_HEAP_MB = 2048  # above this, a full garbage collection would take longer than a session's timeout
 
 # Packages that Hadoop and HBase access by reflection on Java 17.
-OPENED = ("lang", "lang.reflect", "io", "nio", "util", "util.concurrent")
+REFLECTED_PACKAGES = ("lang", "lang.reflect", "io", "nio", "util", "util.concurrent")
 OPENS = (
-    *(f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in OPENED),
+    *(f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in REFLECTED_PACKAGES),
     "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
     "--add-opens=java.base/jdk.internal.ref=ALL-UNNAMED",
     "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED",
@@ -134,14 +134,14 @@ def configure(daemon: Daemon, file: str, **values: Any) -> OperationMeta:
     )
 
 
-def log_to_journal(daemon: Daemon, *told: str) -> OperationMeta:
-    """Log warnings of all classes, and messages of the classes `told` from level INFO on, to standard output."""
+def log_to_journal(daemon: Daemon, *info_classes: str) -> OperationMeta:
+    """Log warnings of all classes, and messages of `info_classes` from level INFO on, to standard output."""
     return files.template(
         name="Write log4j.properties",
         src="templates/java/log4j.properties.j2",
         dest=f"{daemon.configuration}/log4j.properties",
         mode="644",
-        told=told,
+        told=info_classes,
     )
 
 

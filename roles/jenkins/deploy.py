@@ -10,9 +10,9 @@ from primetime.converge.passwords import hashed
 from primetime.converge.restart import UNITS, load_due
 from roles.java.deploy import WAIT_FOR
 from roles.jenkins import accounts, repository, requirements
-from roles.jenkins.jobs import JOBS, reviewed
+from roles.jenkins.jobs import JOBS, reviewed_jobs_pattern
 from roles.jenkins.local_file import verified_path
-from roles.jenkins.plugins import locked, plugins_in, version
+from roles.jenkins.plugins import install_plugins, locked, version
 from roles.jenkins.settings import HOME, Jenkins
 
 FOLDER = "/etc/primetime/jenkins"
@@ -21,7 +21,7 @@ PROXY = "/etc/primetime/jenkins-proxy"
 PEM = f"{PROXY}/certificate.pem"
 BACKUP = "/opt/primetime/bin/jenkins-home"
 RUN = "/run/primetime-jenkins-proxy"
-LOADED = f"{RUN}/loaded"  # has the time of the configuration and certificate that the proxy has loaded
+RELOAD_STAMP = f"{RUN}/loaded"  # has the time of the configuration and certificate that the proxy has loaded
 
 
 @deploy("Jenkins")
@@ -45,7 +45,7 @@ def jenkins() -> None:
 
 def _controller(settings: Jenkins) -> None:
     files.put(name="Install wait-for", src="templates/java/wait-for.py", dest=WAIT_FOR, mode="755")
-    plugins = plugins_in(  # first, so that a set that is refused leaves a Jenkins that still starts
+    plugins = install_plugins(  # first, so that a set that is refused leaves a Jenkins that still starts
         name="Install the locked plugins",
         home=HOME,
         lock=settings.plugins,
@@ -60,7 +60,7 @@ def _controller(settings: Jenkins) -> None:
             matrix=accounts.MATRIX,
             jobs=JOBS,
             token=this_host.secret("jenkins_jobs_token").text if settings.jobs_user else "",
-            reviewed=reviewed(settings.jobs_branch),
+            reviewed=reviewed_jobs_pattern(settings.jobs_branch),
             jenkins=settings,
             url=f"https://{this_host.address()}:{settings.port}/",
         ),
@@ -86,12 +86,12 @@ def _controller(settings: Jenkins) -> None:
         flags=flags(settings),
         arguments=[systemd_unit.unit_word(argument) for argument in settings.arguments],
         war=war,
-        runs=_runs(settings),
+        runs=_version_text(settings),
         wait_for=WAIT_FOR,
     )
 
 
-def _runs(settings: Jenkins) -> str:
+def _version_text(settings: Jenkins) -> str:
     """Return text that identifies its war and its plugins."""
     war = settings.war_sha256 if settings.war else f"the package's version {settings.version}"
     return f"{war}, plugins {version(locked(settings.plugins))}"
@@ -128,7 +128,7 @@ def _java(settings: Jenkins) -> str:
 def _war(settings: Jenkins) -> tuple[str, OperationMeta]:
     """Return the path of the war and the operation that installs it: a package, or a war from this machine."""
     if not settings.war:
-        return repository.WAR, repository.packaged(settings)
+        return repository.WAR, repository.install_from_repository(settings)
     path = verified_path("jenkins_war", settings.war, settings.war_sha256)
     place = f"/opt/primetime/jenkins-{settings.war_sha256[:12]}.war"
     return place, files.put(name="Install the war", src=path, dest=place, mode="644")
@@ -155,9 +155,9 @@ def _proxy(settings: Jenkins) -> None:
         src="templates/jenkins/primetime-jenkins-proxy.service.j2",
         reads=f"{UNITS}/{service}.service",
         config=f"{PROXY}/nginx.conf",
-        loaded=LOADED,
+        loaded=RELOAD_STAMP,
     )
-    due = [load_due(written, reads=PROXY, loaded=LOADED) for written in (pem, config)]
+    due = [load_due(written, reads=PROXY, loaded=RELOAD_STAMP) for written in (pem, config)]
     systemd.service(
         name="Load the changed certificate and configuration of Jenkins' proxy",
         service=service,

@@ -30,7 +30,7 @@ JOBS = (
 )
 
 
-def reviewed(branch: str) -> str:
+def reviewed_jobs_pattern(branch: str) -> str:
     """A regular expression for the jobs that run only reviewed code, as the plugin job-restrictions names them.
 
     A `node` step has the name of its job, a slash and more. A slash in a branch's name is `%2F`.

@@ -94,9 +94,9 @@ def ensure(plugins: Iterable[Plugin], place: str, core: str = "") -> Path:
             with tarfile.open(new := Path(scratch) / "tar", "w", format=tarfile.USTAR_FORMAT) as archive:
                 for plugin in wanted:
                     member = tarfile.TarInfo(plugin.file)
-                    kept = _cached(plugin, place, folder)
-                    member.size, member.mode = kept.stat().st_size, 0o644
-                    with kept.open("rb") as content:
+                    cached = _cached(plugin, place, folder)
+                    member.size, member.mode = cached.stat().st_size, 0o644
+                    with cached.open("rb") as content:
                         archive.addfile(member, content)
             new.rename(tar)
     return tar
@@ -108,8 +108,8 @@ def version(plugins: list[Plugin]) -> str:
 
 
 def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
-    kept = folder / f"{plugin.name}-{plugin.sha256}"
-    if not kept.exists():
+    cached = folder / f"{plugin.name}-{plugin.sha256}"
+    if not cached.exists():
         url = f"{place.rstrip('/')}/{plugin.name}/{plugin.version}/{plugin.name}.hpi"
         try:
             with urllib.request.urlopen(url, timeout=stretch(RESPONSE_TIMEOUT_S)) as answer:
@@ -126,36 +126,36 @@ def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
                 f"jenkins_plugins: {url} has sha256 {found}, but the lock file has {plugin.sha256}",
                 hint="find out why before you use it",
             )
-        write_bytes(kept, content)
-    return kept
+        write_bytes(cached, content)
+    return cached
 
 
 @operation()
-def plugins_in(home: str, lock: str, place: str, core: str) -> Generator[StringCommand | FileUploadCommand]:
+def install_plugins(home: str, lock: str, place: str, core: str) -> Generator[StringCommand | FileUploadCommand]:
     """Install the plugins of a lock file in Jenkins' home. Others stay: Jenkins unpacks some of its own."""
     wanted = locked(lock)
-    found = sums(str(host.get_fact(Command, command=f"{look(home)} || true") or ""))
+    found = parse_checksums(str(host.get_fact(Command, command=f"{checksum_command(home)} || true") or ""))
     if all(found.get(plugin.file) == plugin.sha256 for plugin in wanted):
         host.noop("all plugins are installed")
         return
     tar = cache() / "jenkins-plugins" / f"{version(wanted)}.tar"
     if state.current_stage == StateStage.Execute:  # a dry run fetches nothing
         tar = ensure(wanted, place, core)
-    arriving, folder = f"{home}/plugins.tar", f"{home}/plugins"
+    uploaded, folder = f"{home}/plugins.tar", f"{home}/plugins"
     yield StringCommand("install", "-d", "-o", "jenkins", "-g", "jenkins", "-m", "750", folder)
-    yield FileUploadCommand(str(tar), arriving, remote_temp_filename=arriving)
+    yield FileUploadCommand(str(tar), uploaded, remote_temp_filename=uploaded)
     # with the current time: Jenkins unpacks an archive again if its time has changed
-    yield StringCommand("tar", "-xmf", arriving, "-C", folder, "--no-same-owner")
-    yield StringCommand("chown", "jenkins:jenkins", f"{folder}/*.jpi", "&&", "rm", arriving)
+    yield StringCommand("tar", "-xmf", uploaded, "-C", folder, "--no-same-owner")
+    yield StringCommand("chown", "jenkins:jenkins", f"{folder}/*.jpi", "&&", "rm", uploaded)
 
 
-def look(home: str) -> str:
-    """Return the command that prints the digests of installed plugins, for `sums`."""
+def checksum_command(home: str) -> str:
+    """Return the command that prints the digests of installed plugins, for `parse_checksums`."""
     return f"cd {home}/plugins 2>/dev/null && sha256sum *.jpi 2>/dev/null"
 
 
-def sums(printed: str) -> dict[str, str]:
-    """Parse the output of `look`: {file: digest}."""
+def parse_checksums(printed: str) -> dict[str, str]:
+    """Parse the output of `checksum_command`: {file: digest}."""
     return {file: sha256 for sha256, file in map(str.split, printed.splitlines())}
 
 
@@ -165,7 +165,7 @@ def inactive(wanted: Iterable[Plugin], listed: Mapping[str, Any]) -> list[str]:
     return [plugin.name for plugin in wanted if plugin.name not in active]
 
 
-def resolved(index: Mapping[str, Any], roots: Iterable[str]) -> list[Plugin]:
+def with_dependencies(index: Mapping[str, Any], roots: Iterable[str]) -> list[Plugin]:
     """Return the root plugins and all their dependencies from an update center's index."""
     offered, found, waiting = index["plugins"], dict[str, Plugin](), list(roots)
     while waiting:
@@ -190,7 +190,7 @@ def write_lock(index: str, lock: Path) -> None:
         if Path(index).is_file()
         else urllib.request.urlopen(index, timeout=stretch(RESPONSE_TIMEOUT_S)).read()
     )
-    plugins = resolved(json.loads(text), ROOTS)
+    plugins = with_dependencies(json.loads(text), ROOTS)
     lock.parent.mkdir(parents=True, exist_ok=True)
     lock.write_text("".join(f"{plugin.name} {plugin.version} {plugin.sha256}\n" for plugin in plugins))
 

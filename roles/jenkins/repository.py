@@ -41,7 +41,7 @@ _INSTALL = (
 )
 
 
-def packaged(settings: Jenkins) -> OperationMeta:
+def install_from_repository(settings: Jenkins) -> OperationMeta:
     """Install Jenkins' package in the declared version, and allow no other package from its repository."""
     signing_key(
         name="Write the key of Jenkins' repository",
@@ -88,12 +88,12 @@ def package(version: str) -> Generator[StringCommand]:
 @operation()
 def signing_key(location: str, fingerprint: str, dest: str) -> Generator[StringCommand | FileUploadCommand]:
     """Install a repository's signing key in `dest`. apt also checks the fingerprint of the keys in this file."""
-    kept = key(location, fingerprint, fetch=state.current_stage == StateStage.Execute)  # a dry run fetches nothing
-    if kept.is_file() and host.get_fact(Sha256File, path=dest) == hashlib.sha256(kept.read_bytes()).hexdigest():
+    key_file = key(location, fingerprint, fetch=state.current_stage == StateStage.Execute)  # a dry run fetches nothing
+    if key_file.is_file() and host.get_fact(Sha256File, path=dest) == hashlib.sha256(key_file.read_bytes()).hexdigest():
         host.noop("the key is installed")
         return
     yield StringCommand("mkdir", "-p", str(Path(dest).parent))
-    yield FileUploadCommand(str(kept), dest)
+    yield FileUploadCommand(str(key_file), dest)
     yield StringCommand("chmod", "644", dest)
 
 
@@ -107,19 +107,19 @@ def key(location: str, fingerprint: str, fetch: bool) -> Path:
             raise PrimetimeError(f"jenkins_key: {location} does not exist on this machine")
         _check(Path(location), location, fingerprint)
         return Path(location)
-    kept = cache() / "keys" / f"{fingerprint}.asc"
-    if kept.is_file() or not fetch:
-        return kept
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=kept.parent) as folder:
-        arrived = Path(folder) / "key"
-        arrived.write_bytes(_fetched(location))
-        _check(arrived, location, fingerprint)
-        arrived.rename(kept)
-    return kept
+    cached = cache() / "keys" / f"{fingerprint}.asc"
+    if cached.is_file() or not fetch:
+        return cached
+    cached.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=cached.parent) as folder:
+        downloaded = Path(folder) / "key"
+        downloaded.write_bytes(_download(location))
+        _check(downloaded, location, fingerprint)
+        downloaded.rename(cached)
+    return cached
 
 
-def _fetched(location: str) -> bytes:
+def _download(location: str) -> bytes:
     try:
         with urllib.request.urlopen(location, timeout=stretch(RESPONSE_TIMEOUT_S)) as answer:
             return bytes(answer.read())

@@ -8,7 +8,7 @@ from primetime.rolespec import BCRYPT_BYTES, Endpoint, RoleSettings, Secret, tex
 
 HOME, BACKUPS = "/var/lib/primetime-jenkins", "/var/backups/primetime-jenkins"
 LOCK = "group_data/jenkins_plugins.lock"
-HASHED = "Jenkins restarts with the new hash; the old password stops working"
+ROTATION_EFFECT = "Jenkins restarts with the new hash; the old password stops working"
 # dependencies of Jenkins' package in the known distributions
 PACKAGE_NEEDS = ("adduser", "net-tools", "psmisc", "procps")
 
@@ -41,10 +41,12 @@ class Jenkins(RoleSettings):
     data_dirs: ClassVar[tuple[str, ...]] = (HOME, BACKUPS)
     heap_weight: ClassVar[int] = 1
     secrets: ClassVar[tuple[Secret, ...]] = (
-        Secret("jenkins_admin", "the password of Jenkins' administrators", HASHED, most_bytes=BCRYPT_BYTES),
-        Secret("jenkins_ops", "the password to start jobs and approve deploys", HASHED, most_bytes=BCRYPT_BYTES),
-        Secret("jenkins_viewer", "the password to view Jenkins", HASHED, most_bytes=BCRYPT_BYTES),
-        Secret("jenkins_salt", "the salt of the password hashes", HASHED),
+        Secret("jenkins_admin", "the password of Jenkins' administrators", ROTATION_EFFECT, most_bytes=BCRYPT_BYTES),
+        Secret(
+            "jenkins_ops", "the password to start jobs and approve deploys", ROTATION_EFFECT, most_bytes=BCRYPT_BYTES
+        ),
+        Secret("jenkins_viewer", "the password to view Jenkins", ROTATION_EFFECT, most_bytes=BCRYPT_BYTES),
+        Secret("jenkins_salt", "the salt of the password hashes", ROTATION_EFFECT),
         Secret(
             "jenkins_certificate",
             "the proxy's certificate chain and key in one PEM",

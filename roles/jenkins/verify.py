@@ -13,13 +13,13 @@ from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
 from roles.jenkins.accounts import MATRIX
-from roles.jenkins.plugins import inactive, locked, look, sums
+from roles.jenkins.plugins import checksum_command, inactive, locked, parse_checksums
 from roles.jenkins.settings import HOME, Jenkins
 
 GROUP = "jenkins"
 PEM = "/etc/primetime/jenkins-proxy/certificate.pem"
 CONFIGURATION = "/etc/primetime/jenkins/jenkins.yaml"
-CLOSED = ("/", "/api/json", "/manage", "/computer/")  # need an account
+PROTECTED_PATHS = ("/", "/api/json", "/manage", "/computer/")  # need an account
 
 
 def _open(host: Host, node: LiveNode, path: str, user: str = "", password: str = "") -> Any:
@@ -54,7 +54,7 @@ def test_the_certificate_is_valid_for_another_week(host: Host) -> None:
 
 
 def test_refuses_access_without_an_account(host: Host, node: LiveNode) -> None:
-    assert {path: _status(host, node, path) for path in CLOSED} == dict.fromkeys(CLOSED, 403)
+    assert {path: _status(host, node, path) for path in PROTECTED_PATHS} == dict.fromkeys(PROTECTED_PATHS, 403)
 
 
 def test_each_account_logs_in_with_its_own_password_only(host: Host, node: LiveNode) -> None:
@@ -108,7 +108,7 @@ def test_heap_has_the_declared_size(host: Host, node: LiveNode) -> None:
 
 
 def test_plugins_match_the_lock_file(host: Host, node: LiveNode) -> None:
-    found = sums(host.check_output(f"{look(HOME)} || true"))
+    found = parse_checksums(host.check_output(f"{checksum_command(HOME)} || true"))
     wanted = {plugin.file: plugin.sha256 for plugin in locked(node.settings(Jenkins).plugins)}
     assert {file for file, sha256 in wanted.items() if found.get(file) != sha256} == set()
     with _open(host, node, "/login") as response:

@@ -11,7 +11,7 @@ from primetime.rolespec.settings import from_data, settings_classes
 from roles.logs.settings import LogsSender, LogsStore
 
 SENDER = "/opt/primetime/logs-sender"
-SENT = "/var/lib/primetime-logs-sender"  # the sender's position
+CURSOR_FOLDER = "/var/lib/primetime-logs-sender"  # the sender's position
 
 
 @deploy("Logs store")
@@ -59,7 +59,7 @@ def logs_sender() -> None:
     system_user(name="Create the user of the log sender", user="logs-sender", groups=["systemd-journal"])
     files.directory(
         name="Create the sender's data folder",
-        path=SENT,
+        path=CURSOR_FOLDER,
         user="logs-sender",
         group="logs-sender",
         mode="700",
@@ -77,7 +77,7 @@ def logs_sender() -> None:
         program=f"{SENDER}/sender",
         sender=settings,
         store=f"http://{store.address}:{from_data(LogsStore, host.data).port}/upload",
-        sent=SENT,
+        sent=CURSOR_FOLDER,
         others=_daemons(),
         within=this_host.network(),
     )

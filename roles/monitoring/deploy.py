@@ -84,10 +84,9 @@ def monitoring() -> None:
             dir_mode="755",
             delete=True,
         )
-    asking: dict[str, Any] = (
-        {"within": []} if this_host.members()["scrapes"] else {}
-    )  # EC2's API is outside the network
-    _daemon("prometheus", "Prometheus", rules, prometheus, pages=PAGES, **values, **asking)
+    # EC2's API is outside the network
+    api_access: dict[str, Any] = {"within": []} if this_host.members()["scrapes"] else {}
+    _daemon("prometheus", "Prometheus", rules, prometheus, pages=PAGES, **values, **api_access)
 
 
 @deploy("Monitoring calendar")
@@ -104,7 +103,7 @@ def monitoring_calendar() -> None:
         dest=f"{CALENDAR}/series.py",
         mode="644",
     )
-    telling = files.put(
+    metrics_server = files.put(
         name="Install its module for Prometheus",
         src="primetime/agents/metrics_server.py",
         dest=f"{CALENDAR}/telling.py",
@@ -121,7 +120,7 @@ def monitoring_calendar() -> None:
         "the calendar",
         program,
         series,
-        telling,
+        metrics_server,
         shows,
         src=f"templates/monitoring/{service}.service.j2",
         new="program or shows",

@@ -41,7 +41,7 @@ def _config(topology: Topology) -> dict[str, Any]:
     """The fields of the job's Config."""
     settings, monitoring = this_host.settings(MonitoringReady), this_host.settings(Monitoring)
     declared = declared_by(topology)
-    entrances = _entrances(topology, declared)
+    entrances = _public_endpoints(topology, declared)
     return dict(
         declared=declared,
         before_s=settings.before_s,
@@ -54,8 +54,8 @@ def _config(topology: Topology) -> dict[str, Any]:
     )
 
 
-def _entrances(topology: Topology, declared: Declared) -> list[tuple[str, int]]:
-    """The load balancer of AWS has an address that only the operator may look up, so its names stand for it."""
+def _public_endpoints(topology: Topology, declared: Declared) -> list[tuple[str, int]]:
+    """The addresses and ports that phones use. For AWS's load balancer its names: only an operator can look it up."""
     if declared.scaling:
         from primetime.machines.ec2.resources.desired_state import STANDARD_PORTS
 
@@ -65,6 +65,6 @@ def _entrances(topology: Topology, declared: Declared) -> list[tuple[str, int]]:
 
 
 def _endpoints(topology: Topology, group: str, setting: str) -> list[tuple[str, int]]:
-    """Of fixed hosts only, so that new members of scaling groups change nothing."""
+    """A group's addresses and ports, of fixed hosts only, so that new members of scaling groups change nothing."""
     port, fixed = value(group, setting, overrides([group], topology.settings)), topology.in_group(group)
     return [(peer.address, port) for peer in this_host.peers(group) if peer.name in {node.name for node in fixed}]

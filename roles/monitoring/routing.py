@@ -106,7 +106,7 @@ def _key(secret: Value) -> str:
 
 
 def _checked(secret: Value, pattern: str, like: str) -> str:
-    """Alertmanager does not start with an invalid address, and would then send no alert at all."""
+    """A secret's text, if it matches `pattern`. With an invalid address, Alertmanager would not start at all."""
     if not re.fullmatch(pattern, secret.text.strip()):
         again = program.command("secret", "set", secret.name)
         raise PrimetimeError(f"secret {secret.name} is not {like}", hint=f"set it again with {again}")

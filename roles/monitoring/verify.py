@@ -34,22 +34,22 @@ def _query(node: LiveNode, path: str, **query: str) -> Any:
         return json.load(answer)["data"]
 
 
-def _last_findings(node: LiveNode, look: Callable[[], list[str]]) -> list[str]:
-    """Call `look` until it finds nothing wrong, for at most ROUNDS scrapes and one update of alerts and of targets.
+def _remaining_problems(node: LiveNode, check: Callable[[], list[str]]) -> list[str]:
+    """Repeat `check` until it finds no problem, for at most ROUNDS scrapes and one update of alerts and of targets.
 
     Returns its last findings.
     """
     settings = node.settings(Monitoring)
     scrape_s = max(settings.scrape_interval_s, settings.costly_scrape_interval_s)
     rounds = ROUNDS * scrape_s + settings.resend_s + settings.discovery_interval_s
-    return wait_while(look, rounds)
+    return wait_while(check, rounds)
 
 
 def _targets(jobs: list[dict[str, Any]]) -> set[tuple[str, str]]:
     return {(target, job["labels"]["node"]) for job in jobs for target in job["targets"]}
 
 
-def _active(node: LiveNode) -> list[dict[str, Any]]:
+def _active_targets(node: LiveNode) -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = _query(node, "targets", state="active")["activeTargets"]
     return found
 
@@ -58,18 +58,18 @@ def test_scrape_targets_match_the_declaration(node: LiveNode) -> None:
     """Groups that scale may have new members meanwhile."""
     listed = _targets(node.data["scrapes"]) | _targets(node.data["probes"])
     members = node.data["discovery"]
-    coming = {job["name"] for job in (*members["scrapes"], *members["probes"])}
-    there = _targets(members["now"])
+    discovery_jobs = {job["name"] for job in (*members["scrapes"], *members["probes"])}
+    discovered = _targets(members["now"])
 
     def differing() -> list[str]:
         found: dict[bool, set[tuple[str, str]]] = {True: set(), False: set()}
-        for each in _active(node):
+        for each in _active_targets(node):
             labels = each["labels"]
             if labels["job"] != "prober":
-                found[each["scrapePool"] in coming].add((labels["instance"], labels["node"]))
-        return sorted(f"{name} ({target})" for target, name in (listed ^ found[False]) | (there - found[True]))
+                found[each["scrapePool"] in discovery_jobs].add((labels["instance"], labels["node"]))
+        return sorted(f"{name} ({target})" for target, name in (listed ^ found[False]) | (discovered - found[True]))
 
-    assert not (wrong := _last_findings(node, differing)), f"missing or undeclared targets: {wrong}"
+    assert not (wrong := _remaining_problems(node, differing)), f"missing or undeclared targets: {wrong}"
 
 
 def test_scrapes_every_reachable_target(node: LiveNode, network: Any) -> None:
@@ -79,13 +79,13 @@ def test_scrapes_every_reachable_target(node: LiveNode, network: Any) -> None:
     def unread() -> list[str]:
         return [
             f"{each['labels']['node']} {each['scrapePool']} ({each['lastError'] or each['health']})"
-            for each in _active(node)
+            for each in _active_targets(node)
             if each["health"] != "up"
             and "deadline exceeded" not in each["lastError"]
             and _listens(network, hosts, each["labels"])
         ]
 
-    assert not (wrong := _last_findings(node, unread)), "; ".join(wrong)
+    assert not (wrong := _remaining_problems(node, unread)), "; ".join(wrong)
 
 
 def _listens(network: Any, hosts: dict[str, Any], labels: dict[str, str]) -> bool:
@@ -100,11 +100,11 @@ def test_probes_every_endpoint_open_to_it(node: LiveNode) -> None:
     members = [job for job in node.data["discovery"]["now"] if "group" in job["labels"]]
     wanted = _targets(node.data["probes"]) | _targets(members)
 
-    def unasked() -> list[str]:
-        asked = {each["metric"]["instance"] for each in _query(node, "query", query="probe_success")["result"]}
-        return sorted(f"{name} ({target})" for target, name in wanted if target not in asked)
+    def unprobed() -> list[str]:
+        probed = {each["metric"]["instance"] for each in _query(node, "query", query="probe_success")["result"]}
+        return sorted(f"{name} ({target})" for target, name in wanted if target not in probed)
 
-    assert not (wrong := _last_findings(node, unasked)), f"no probes of {', '.join(wrong)}"
+    assert not (wrong := _remaining_problems(node, unprobed)), f"no probes of {', '.join(wrong)}"
 
 
 @awaited
@@ -123,11 +123,13 @@ def test_alerts_reach_alertmanager(node: LiveNode) -> None:
 
     def missing() -> list[str]:
         with http_client.urlopen(url, timeout=scale_by_load(10)) as answer:
-            heard = [datetime.fromisoformat(alert["updatedAt"]) for alert in json.load(answer)]
+            received = [datetime.fromisoformat(alert["updatedAt"]) for alert in json.load(answer)]
         since = datetime.now(UTC) - timedelta(seconds=3 * settings.resend_s)
-        return [] if any(at > since for at in heard) else [f"Watchdog did not arrive within {3 * settings.resend_s} s"]
+        return (
+            [] if any(at > since for at in received) else [f"Watchdog did not arrive within {3 * settings.resend_s} s"]
+        )
 
-    assert not (wrong := _last_findings(node, missing)), wrong[0]
+    assert not (wrong := _remaining_problems(node, missing)), wrong[0]
 
 
 def test_all_console_pages_load(node: LiveNode) -> None:
@@ -141,11 +143,11 @@ def test_all_console_pages_load(node: LiveNode) -> None:
 
 def test_has_the_declared_retention(node: LiveNode) -> None:
     flags, settings = _query(node, "status/flags"), node.settings(Monitoring)
-    assert _sum(flags["storage.tsdb.retention.size"], {"MiB": 1, "GiB": 1 << 10}) == settings.retention_mb
-    assert _sum(flags["storage.tsdb.retention.time"], {"d": 1, "w": 7, "y": 365}) == settings.retention_days
+    assert _parse_quantity(flags["storage.tsdb.retention.size"], {"MiB": 1, "GiB": 1 << 10}) == settings.retention_mb
+    assert _parse_quantity(flags["storage.tsdb.retention.time"], {"d": 1, "w": 7, "y": 365}) == settings.retention_days
 
 
-def _sum(written: str, units: dict[str, int]) -> int:
+def _parse_quantity(written: str, units: dict[str, int]) -> int:
     """Convert a flag as Prometheus prints it: 15d, 2w1d, 1GiB512MiB."""
     return sum(int(number) * units[unit] for number, unit in re.findall(r"(\d+)(\D+)", written))
 
@@ -153,10 +155,10 @@ def _sum(written: str, units: dict[str, int]) -> int:
 @pytest.mark.daemon("monitoring_calendar")
 def test_exports_every_upcoming_show(host: Host, node: LiveNode) -> None:
     shown = read(host, f"http://{node.address}:{node.settings(MonitoringCalendar).port}/metrics")
-    told = set(re.findall(r'^primetime_show_begins_timestamp_seconds\{show="([^"]+)"\}', shown, re.MULTILINE))
+    exported = set(re.findall(r'^primetime_show_begins_timestamp_seconds\{show="([^"]+)"\}', shown, re.MULTILINE))
     now, shows = datetime.now(UTC), load(node.data["topology"]).timed
     coming = [list(broadcasts([show], now, now + timedelta(days=8)))[:1] for show in shows]
-    assert {each.name for first in coming for each in first} <= told
+    assert {each.name for first in coming for each in first} <= exported
 
 
 def test_the_distribution_s_services_are_disabled(host: Host, node: LiveNode) -> None:

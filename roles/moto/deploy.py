@@ -16,7 +16,7 @@ from roles.moto.settings import Moto
 DECLARED = "/etc/primetime/moto/declared.json"
 PROGRAM = "/opt/primetime/bin/aws-standin"
 SERVICE = "primetime-moto"
-LOADED = f"/run/{SERVICE}/loaded"  # has the time of the declaration that moto has loaded
+RELOAD_STAMP = f"/run/{SERVICE}/loaded"  # has the time of the declaration that moto has loaded
 
 
 @deploy("Moto")
@@ -49,14 +49,14 @@ def moto() -> None:
         address=this_host.address(),
         port=settings.port,
         declared=DECLARED,
-        loaded=LOADED,
+        loaded=RELOAD_STAMP,
         within=this_host.network(),
     )
     systemd.service(  # existing messages and objects stay
         name="Create the changed queues and buckets",
         service=SERVICE,
         reloaded=True,
-        _if=load_due(declared, reads=DECLARED, loaded=LOADED),
+        _if=load_due(declared, reads=DECLARED, loaded=RELOAD_STAMP),
     )
     remove_other_versions(name="Remove moto's earlier bundles", current=bundle)
 

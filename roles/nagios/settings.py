@@ -5,7 +5,7 @@ from typing import ClassVar
 
 from primetime.rolespec import BCRYPT_BYTES, Endpoint, RoleSettings, Secret
 
-HASHED = "the page restarts with the new hash; the old password stops working"
+ROTATION_EFFECT = "the page restarts with the new hash; the old password stops working"
 
 
 @dataclass(frozen=True)
@@ -27,8 +27,8 @@ class Nagios(RoleSettings):
     single: ClassVar[bool] = True
     reaches_as: ClassVar[str] = "monitoring"
     secrets: ClassVar[tuple[Secret, ...]] = (
-        Secret("nagios_viewer", "the password of Nagios' page", HASHED, most_bytes=BCRYPT_BYTES),
-        Secret("nagios_salt", "the salt of the password hash", HASHED),
+        Secret("nagios_viewer", "the password of Nagios' page", ROTATION_EFFECT, most_bytes=BCRYPT_BYTES),
+        Secret("nagios_salt", "the salt of the password hash", ROTATION_EFFECT),
     )
 
     port: int = 8443  # port of its web page, with HTTPS

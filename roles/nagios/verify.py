@@ -19,9 +19,15 @@ from roles.nagios.settings import Nagios
 GROUP = "nagios"
 WEB = "/etc/primetime/nagios-web"
 PEM = f"{WEB}/certificate.pem"
-PROGRAMS = "/cgi-bin/nagios4"
-CLOSED = ("/", f"{PROGRAMS}/status.cgi?host=all", f"{PROGRAMS}/statusjson.cgi", "/nagios4/stylesheets/common.css")
-CHANGES = (f"{PROGRAMS}/cmd.cgi?cmd_typ=7", "/main.php")  # the first schedules a check, the second is a PHP script
+CGI_PATH = "/cgi-bin/nagios4"
+PROTECTED_PATHS = (
+    "/",
+    f"{CGI_PATH}/status.cgi?host=all",
+    f"{CGI_PATH}/statusjson.cgi",
+    "/nagios4/stylesheets/common.css",
+)
+# the first schedules a check, the second is a PHP script
+FORBIDDEN_PATHS = (f"{CGI_PATH}/cmd.cgi?cmd_typ=7", "/main.php")
 USER = "viewer"
 
 
@@ -45,7 +51,7 @@ def _password(node: LiveNode) -> str:
 
 def _query(host: Host, node: LiveNode, query: str) -> Any:
     """The `data` of a response about the present state."""
-    path = f"{PROGRAMS}/statusjson.cgi?query={query}&details=true&formatoptions=enumerate"
+    path = f"{CGI_PATH}/statusjson.cgi?query={query}&details=true&formatoptions=enumerate"
     return json.loads(_response(host, node, path, _password(node))[1])["data"]
 
 
@@ -94,9 +100,9 @@ def test_listening_services_are_reported_as_ok(host: Host, node: LiveNode, netwo
 
 
 def test_refuses_access_without_the_password(host: Host, node: LiveNode) -> None:
-    assert {path: _response(host, node, path)[0] for path in CLOSED} == dict.fromkeys(CLOSED, 401)
+    assert {path: _response(host, node, path)[0] for path in PROTECTED_PATHS} == dict.fromkeys(PROTECTED_PATHS, 401)
     for wrong in ("", "nagiosadmin", _password(node)[:-1]):
-        assert _response(host, node, CLOSED[1], wrong)[0] == 401  # each attempt is delayed by a second
+        assert _response(host, node, PROTECTED_PATHS[1], wrong)[0] == 401  # each attempt is delayed by a second
 
 
 def test_shows_all_hosts_after_login(host: Host, node: LiveNode) -> None:
@@ -107,7 +113,9 @@ def test_shows_all_hosts_after_login(host: Host, node: LiveNode) -> None:
 
 
 def test_the_web_page_is_read_only(host: Host, node: LiveNode) -> None:
-    assert {path: _response(host, node, path, _password(node))[0] for path in CHANGES} == dict.fromkeys(CHANGES, 403)
+    assert {path: _response(host, node, path, _password(node))[0] for path in FORBIDDEN_PATHS} == dict.fromkeys(
+        FORBIDDEN_PATHS, 403
+    )
 
 
 def test_the_certificate_is_valid_for_another_week(host: Host) -> None:

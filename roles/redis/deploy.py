@@ -18,7 +18,7 @@ CONFIG = "/etc/primetime/redis/redis.conf"
 USERS = "/etc/primetime/redis/users.acl"
 SCRIPT = "/etc/primetime/redis/users"
 REPAIR = "/etc/primetime/redis/repair"
-LOADED = "/run/primetime-redis/users.acl"  # SCRIPT creates this from USERS
+LOADED_USERS = "/run/primetime-redis/users.acl"  # SCRIPT creates this from USERS
 
 
 @deploy("Redis")
@@ -38,7 +38,7 @@ def _install() -> None:
 
 
 def _configure(settings: Redis) -> tuple[list[OperationMeta], OperationMeta]:
-    """Return the operations whose changes need a restart, and the one for which a reload is enough."""
+    """Write the configuration. Return the operations that need a restart, and the one that needs only a reload."""
     if settings.extra_lines:
         extra_lines.check(name="Check redis_extra_lines", lines=settings.extra_lines)
     config = files.template(
@@ -94,10 +94,10 @@ def _activate(settings: Redis, changes: list[OperationMeta], users: OperationMet
         within=this_host.network(),
         script=SCRIPT,
         repair=REPAIR,
-        follow=sentinel.FOLLOW if sentinel.is_replicated() else "",
+        follow=sentinel.FOLLOW_SCRIPT if sentinel.is_replicated() else "",
         config=f"{DATA}/redis.conf" if sentinel.is_replicated() else CONFIG,
     )
-    due = load_due(users, reads=USERS, loaded=LOADED)
+    due = load_due(users, reads=USERS, loaded=LOADED_USERS)
     systemd.service(
         name="Load Redis' changed users",
         service="primetime-redis",

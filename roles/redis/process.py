@@ -29,7 +29,7 @@ def configure(node: NodeSetup) -> None:
 
 
 def _has_loaded(node: NodeSetup, port: int) -> bool:
-    """Redis opens its port before it reads its data, which may fail."""
+    """Whether Redis has loaded its data. It opens its port before that, and loading may fail."""
     login = Login("controller", lambda: node.secret("redis_controller").text)
     with suppress(RedisError), connect(login, host=node.address, port=port) as client:
         return bool(client.ping())

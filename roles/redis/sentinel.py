@@ -13,11 +13,11 @@ from roles.redis.settings import Redis, RedisSentinel
 
 FOLDER = "/etc/primetime/redis"
 DATA = "/var/lib/primetime-redis-sentinel"
-FOLLOW = f"{FOLDER}/follow"
-REPLICA = f"{FOLDER}/replica.password"
+FOLLOW_SCRIPT = f"{FOLDER}/follow"
+REPLICA_PASSWORD = f"{FOLDER}/replica.password"
 CONFIG = f"{FOLDER}/sentinel.conf"
 USERS = f"{FOLDER}/sentinel.acl"
-WATCH = f"{FOLDER}/sentinel.password"
+SENTINEL_PASSWORD = f"{FOLDER}/sentinel.password"
 SCRIPT = f"{FOLDER}/sentinel"
 
 
@@ -46,7 +46,7 @@ def follow(config: str, data: str) -> list[OperationMeta]:
     password = secret_file(
         name="Write the password of Redis' replicas",
         content=this_host.secret("redis_sentinel_replica"),
-        dest=REPLICA,
+        dest=REPLICA_PASSWORD,
         user="redis",
         group="redis",
         mode="400",
@@ -54,11 +54,11 @@ def follow(config: str, data: str) -> list[OperationMeta]:
     script = files.template(
         name="Write the program that lets Redis follow the primary",
         src="templates/redis/follow.sh.j2",
-        dest=FOLLOW,
+        dest=FOLLOW_SCRIPT,
         mode="755",
         data=data,
         config=config,
-        password=REPLICA,
+        password=REPLICA_PASSWORD,
         sentinels=[peer.address for peer in this_host.peers("redis_sentinel")],
         sentinel_port=sentinel.port,
         watched=REDIS_PRIMARY,
@@ -89,7 +89,7 @@ def redis_sentinel() -> None:
     password = secret_file(
         name="Write Sentinel's password",
         content=this_host.secret("redis_sentinel_watch"),
-        dest=WATCH,
+        dest=SENTINEL_PASSWORD,
         user="redis",
         group="redis",
         mode="400",
@@ -114,7 +114,7 @@ def redis_sentinel() -> None:
         data=DATA,
         config=CONFIG,
         users=USERS,
-        password=WATCH,
+        password=SENTINEL_PASSWORD,
         watched=REDIS_PRIMARY,
         port=from_data(Redis, host.data).port,
         servers=[peer.address for peer in this_host.peers("redis")],

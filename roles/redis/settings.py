@@ -6,7 +6,7 @@ from typing import ClassVar, Literal
 
 from primetime.rolespec import Endpoint, RoleSettings, Secret
 
-RELOADED = "Redis loads its users without a restart"
+ROTATION_EFFECT = "Redis loads its users without a restart"
 # Firewall, checks and failover rely on these directives.
 _MANAGED = (
     *("bind", "port", "dir", "daemonize", "supervised", "aclfile", "user", "requirepass", "replicaof", "slaveof"),
@@ -35,14 +35,14 @@ class Redis(RoleSettings):
         Secret(
             "redis_shipper",
             "the shipper's password",
-            f"{RELOADED}; the shipper logs in again and repeats its request",
+            f"{ROTATION_EFFECT}; the shipper logs in again and repeats its request",
             readers=("shipper", "redis_sentinel"),
         ),
-        Secret("redis_monitoring", "monitoring's password", RELOADED),
+        Secret("redis_monitoring", "monitoring's password", ROTATION_EFFECT),
         Secret(
             "redis_controller",
             "this machine's password, to read and correct counts",
-            RELOADED,
+            ROTATION_EFFECT,
             readers=("redis_sentinel",),
         ),
     )

@@ -33,22 +33,22 @@ FORBIDDEN: dict[str, list[tuple[str, ...]]] = {
     "reload": [("GET", "total:x"), ("INFO",), ("ACL", "LIST")],
 }
 
-UNKNOWN = [("PING",), ("INFO",), ("GET", "total:x"), ("FLUSHALL",)]  # without a login
+ANONYMOUS_COMMANDS = [("PING",), ("INFO",), ("GET", "total:x"), ("FLUSHALL",)]  # without a login
 RESPONSE_TIMEOUT_S = 5
 SECRETS = [secret.name for secret in Redis.secrets]
 
 
-def _as(node: LiveNode, user: str) -> closing[Any]:
+def _connect_as(node: LiveNode, user: str) -> closing[Any]:
     login = Login(user, lambda: str(node.secret(f"redis_{user}").text))
     return closing(connect(login, host=node.address, port=node.settings(Redis).port))
 
 
 def _config(node: LiveNode, key: str) -> str:
-    with _as(node, "controller") as controller:
+    with _connect_as(node, "controller") as controller:
         return str(controller.config_get(key)[key])
 
 
-def _refused(client: Any, *words: str) -> bool:
+def _is_refused(client: Any, *words: str) -> bool:
     try:
         client.execute_command(*words)
     except redis.AuthenticationError:
@@ -57,14 +57,14 @@ def _refused(client: Any, *words: str) -> bool:
 
 
 def test_answers_ping(node: LiveNode) -> None:
-    with _as(node, "controller") as controller:
+    with _connect_as(node, "controller") as controller:
         assert controller.ping()
 
 
 @awaited
 def test_accepts_writes(node: LiveNode) -> None:
     """Redis refuses them if its memory or disk is full, or replicas are missing. With XX, no key is created."""
-    with _as(node, "controller") as controller:
+    with _connect_as(node, "controller") as controller:
         if controller.info("replication")["role"] == "master":
             try:
                 controller.set("verify", "", xx=True)
@@ -74,8 +74,8 @@ def test_accepts_writes(node: LiveNode) -> None:
 
 @awaited
 def has_copied_the_primary(node: LiveNode) -> None:
-    """Only then can it take over. This is no check, because Redis repairs a lost link by itself."""
-    with _as(node, "controller") as controller:
+    """A replica can take over only after its sync. `verify` omits this, since Redis repairs a lost link itself."""
+    with _connect_as(node, "controller") as controller:
         assert controller.info("replication").get("master_link_status", "up") == "up", "its link is down"
 
 
@@ -95,32 +95,32 @@ def test_refuses_commands_without_a_login(node: LiveNode) -> None:
     once = Retry(NoBackoff(), 0)  # the library would treat a refusal as a broken connection, and retry
     at: dict[str, Any] = {"host": node.address, "port": node.settings(Redis).port}
     with closing(routed(redis.Redis(**at, retry=once, socket_timeout=scale_by_load(RESPONSE_TIMEOUT_S)))) as stranger:
-        answered = [words for words in UNKNOWN if not _refused(stranger, *words)]
+        answered = [words for words in ANONYMOUS_COMMANDS if not _is_refused(stranger, *words)]
     assert answered == []
 
 
 def test_the_default_user_is_disabled(node: LiveNode) -> None:
-    with _as(node, "controller") as controller:
+    with _connect_as(node, "controller") as controller:
         assert [user.split()[2] for user in controller.acl_list() if user.startswith("user default ")] == ["off"]
 
 
 def test_each_user_can_run_its_commands(node: LiveNode) -> None:
     for user, commands in ALLOWED.items():
-        with _as(node, user) as client:
+        with _connect_as(node, user) as client:
             for words in commands:
                 with suppress(redis.exceptions.NoScriptError):  # the command is allowed, but the script does not exist
                     client.execute_command(*words)
 
 
 def test_no_user_can_run_forbidden_commands(node: LiveNode) -> None:
-    with _as(node, "controller") as controller:
-        able = [
+    with _connect_as(node, "controller") as controller:
+        permitted = [
             f"{user}: {' '.join(words)}"
             for user, commands in FORBIDDEN.items()
             for words in commands
             if "no permissions" not in str(controller.acl_dryrun(user, *words))
         ]
-    assert able == []
+    assert permitted == []
 
 
 def test_stores_passwords_as_hashes_only(host: Host, node: LiveNode) -> None:
@@ -153,9 +153,9 @@ def test_sees_every_redis_and_sentinel(node: LiveNode) -> None:
     login = Login("controller", lambda: str(node.secret("redis_controller").text))
     with closing(connect(login, host=node.address, port=node.settings(RedisSentinel).port)) as sentinel:
         masters: Any = sentinel.sentinel_masters()
-    told = masters[REDIS_PRIMARY]
-    assert told["flags"] == "master", f"it reports the primary {told['ip']} as {told['flags']}"
-    seen = told["num-slaves"] + 1, told["num-other-sentinels"] + 1
+    primary = masters[REDIS_PRIMARY]
+    assert primary["flags"] == "master", f"it reports the primary {primary['ip']} as {primary['flags']}"
+    seen = primary["num-slaves"] + 1, primary["num-other-sentinels"] + 1
     declared = len(node.peers("redis")), len(node.peers("redis_sentinel"))
     assert seen == declared, f"it sees {seen[0]} of {declared[0]} Redis hosts and {seen[1]} of {declared[1]} Sentinels"
 

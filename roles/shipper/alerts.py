@@ -2,7 +2,7 @@
 
 from primetime.rolespec.alerts import Alert
 
-WORSE = 3  # times the share of all other versions together, since an outage affects all versions
+WORSE_FACTOR = 3  # times the share of all other versions together, since an outage affects all versions
 MIN_REPORTS = 100  # on each side of the comparison; one page sends about 30 in five minutes
 MIN_DUPLICATES = 1000
 
@@ -19,7 +19,7 @@ def _worse_than_others(bad: str, every: str) -> str:
     """Return an expression for versions whose share `bad / every` is high, and much higher than that of the others."""
     reports = _per_version("reports_total")
     return (
-        f"{bad} / {every} > $threshold > {WORSE} * {_of_others(bad)} / {_of_others(every)}"
+        f"{bad} / {every} > $threshold > {WORSE_FACTOR} * {_of_others(bad)} / {_of_others(every)}"
         f" and {reports} >= {MIN_REPORTS} and {_of_others(reports)} >= {MIN_REPORTS}"
     )
 

@@ -60,7 +60,7 @@ def _install(tar: str, bundle: str, spool_path: str) -> None:
 
 
 def _configure(settings: Shipper, spool_path: str) -> list[OperationMeta]:
-    """Return the operations whose changes need a restart. Passwords need none: they are read at each login."""
+    """Write the configuration, and return the operations that need a restart. Passwords are read at each login."""
     if this_host.peers("redis"):
         _write_secret("password for Redis", this_host.secret("redis_shipper"), REDIS_PASSWORD)
     if this_host.peers("warehouse"):
@@ -115,7 +115,7 @@ def _write_secret(called: str, content: Value, dest: str) -> OperationMeta:
 
 def _sinks(settings: Shipper) -> dict[str, dict[str, Any]]:
     """Return a table of shipper.toml for each sink of this topology (primetime/agents/shipper/sink_kinds.py)."""
-    sinks = {"hbase": values.hbase_sink(settings, **_hbase())}
+    sinks = {"hbase": values.hbase_sink(settings, **_hbase_gateways())}
     if "hbase_thrift" not in this_host.all_groups():
         sinks["hbase"]["is_declared"] = False
     if peers := this_host.peers("redis"):
@@ -142,7 +142,7 @@ def _environment() -> dict[str, str]:
     return regions.endpoint_variables() | ({"AWS_SHARED_CREDENTIALS_FILE": STREAM_KEYS} if given else {})
 
 
-def _hbase() -> dict[str, Any]:
+def _hbase_gateways() -> dict[str, Any]:
     """All gateways, with a different first one for each shipper. Without a gateway, it waits for one on its host."""
     gateways = [peer.address for peer in this_host.peers("hbase_thrift")] or ["127.0.0.1"]
     first = crc32(this_host.name().encode()) % len(gateways)

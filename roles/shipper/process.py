@@ -16,7 +16,7 @@ REDIS_PASSWORD = "redis.password"
 
 def configure(node: NodeSetup) -> None:
     settings = node.settings(Shipper)
-    sinks = {"hbase": values.hbase_sink(settings, **_hbase(node))}
+    sinks = {"hbase": values.hbase_sink(settings, **_hbase_gateways(node))}
     if node.inventory.topology.in_group("redis"):
         sinks["redis"] = values.redis_sink(settings, node.inventory.endpoint("redis", "redis"), REDIS_PASSWORD)
         node.files[REDIS_PASSWORD] = node.secret("redis_shipper").text
@@ -34,8 +34,8 @@ def configure(node: NodeSetup) -> None:
     node.after_start.append(lambda: node.wait_for_port("shipper", settings.metrics_port))
 
 
-def _hbase(node: NodeSetup) -> dict[str, Any]:
-    """Without a gateway, the shipper waits for one on its own node."""
+def _hbase_gateways(node: NodeSetup) -> dict[str, Any]:
+    """The hosts and port of HBase's gateways. Without one, the shipper waits for one on its own node."""
     if not node.inventory.topology.in_group("hbase_thrift"):
         return {"hosts": [node.address], "port": node.settings(HbaseThrift).port}
     host, port = node.inventory.endpoint("hbase_thrift", "thrift")

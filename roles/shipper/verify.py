@@ -78,10 +78,12 @@ def test_the_status_file_lists_every_sink(host: Host, node: LiveNode) -> None:
 
 @awaited
 def test_metrics_match_the_status_file(host: Host, node: LiveNode) -> None:
-    told = samples(node.address, node.settings(Shipper).metrics_port)
-    said = _status(host)
+    metrics = samples(node.address, node.settings(Shipper).metrics_port)
+    status = _status(host)
     lagging = {
-        f'primetime_shipper_lag_seconds{{sink="{sink}"}}' for sink, of in said["sinks"].items() if "disabled" not in of
+        f'primetime_shipper_lag_seconds{{sink="{sink}"}}'
+        for sink, state in status["sinks"].items()
+        if "disabled" not in state
     }
-    assert lagging <= told.keys()
-    assert abs(told["primetime_shipper_report_timestamp_seconds"] - said["at_ms"] / 1000) < 5
+    assert lagging <= metrics.keys()
+    assert abs(metrics["primetime_shipper_report_timestamp_seconds"] - status["at_ms"] / 1000) < 5

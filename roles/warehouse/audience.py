@@ -24,7 +24,7 @@ TOKEN = "/etc/primetime/warehouse/audience.token"
 SHOWS = "/var/lib/primetime-shows"  # Parquet files of shows
 RUN = "/run/primetime-warehouse"  # PostgreSQL's socket
 SERVICE, SETTLE = "primetime-audience", "primetime-settle"
-JOBS, ANSWERS = "warehouse-jobs", "warehouse-answers"  # system users; pg_ident.conf maps them to logins
+JOB_USER, API_USER = "warehouse-jobs", "warehouse-answers"  # system users; pg_ident.conf maps them to logins
 
 
 @deploy("Warehouse audience")
@@ -35,9 +35,9 @@ def warehouse_audience() -> None:
     apt.packages(name="Install the warehouse's Python", packages=this_host.packages(WarehouseAudience))
     unpack_tar(name="Unpack the warehouse's programs", tar=tar, into=bundle)
     spark = _spark()
-    system_user(name="Make the user that settles shows", user=JOBS)
-    system_user(name="Make the user that answers the app", user=ANSWERS)
-    data_folder(name="Make the folder of the shows' files", path=SHOWS, user=JOBS, mode="750")
+    system_user(name="Make the user that settles shows", user=JOB_USER)
+    system_user(name="Make the user that answers the app", user=API_USER)
+    data_folder(name="Make the folder of the shows' files", path=SHOWS, user=JOB_USER, mode="750")
     files.template(
         name="Write the launcher of the warehouse's programs",
         src="templates/warehouse/audience.sh.j2",
@@ -45,7 +45,7 @@ def warehouse_audience() -> None:
         mode="755",
         bundle=bundle,
         python=this_host.python(),
-        runs_as=JOBS,
+        runs_as=JOB_USER,
         config=CONFIG,
     )
     files.template(
@@ -55,13 +55,13 @@ def warehouse_audience() -> None:
         mode="644",
         settings=_config(settings, spark).removeprefix("{"),  # the template adds a key before it
     )
-    _settled(compiles=spark is not None)
+    _schedule_settling(compiles=spark is not None)
     token = secret_file(
         name="Write the token of the app's servers",
         content=this_host.secret("warehouse_audience_token"),
         dest=TOKEN,
-        user=ANSWERS,
-        group=ANSWERS,
+        user=API_USER,
+        group=API_USER,
         mode="400",
     )
     systemd_unit.keep(
@@ -74,10 +74,10 @@ def warehouse_audience() -> None:
         audience=settings,
         bundle=bundle,
         python=this_host.python(),
-        database=_database("app"),
+        database=_connection_string("app"),
         address=this_host.address(),
         token=TOKEN,
-        runs_as=ANSWERS,
+        runs_as=API_USER,
         within=[*this_host.network(), *settings.outside()],
     )
     remove_other_versions(name="Remove earlier programs of the warehouse", current=bundle)
@@ -99,7 +99,7 @@ def _config(settings: WarehouseAudience, spark: Path | None) -> str:
     """The configuration of the job and the service, from the topology."""
     topology = load(host.data.topology)
     config = Config(
-        database=_database("warehouse"),
+        database=_connection_string("warehouse"),
         parquet=Path(SHOWS),
         threads=settings.threads,
         memory_mb=settings.job_mb(this_host.memory()[0]),
@@ -112,11 +112,11 @@ def _config(settings: WarehouseAudience, spark: Path | None) -> str:
     return json.dumps(plain, indent=1, sort_keys=True)
 
 
-def _database(login: str) -> str:
+def _connection_string(login: str) -> str:
     return f"host={RUN} port={from_data(Warehouse, host.data).port} dbname=warehouse user={login} connect_timeout=5"
 
 
-def _settled(compiles: bool) -> None:
+def _schedule_settling(compiles: bool) -> None:
     """Install the timer that settles finished shows."""
     service = files.template(
         name="Write the unit that settles shows",
@@ -124,7 +124,7 @@ def _settled(compiles: bool) -> None:
         dest=f"{UNITS}/{SETTLE}.service",
         mode="644",
         program=PROGRAM,
-        runs_as=JOBS,
+        runs_as=JOB_USER,
         shows=SHOWS,
         compiles=compiles,
     )

@@ -27,7 +27,7 @@ CONFIG = "/etc/primetime/warehouse"
 SERVER = f"{CONFIG}/server"  # read by PostgreSQL when it starts
 DATABASE = f"{CONFIG}/database"  # schema, functions and logins, loaded without a restart
 RUN = "/run/primetime-warehouse"  # created by the unit, for the socket
-LOADED = f"{RUN}/loaded"
+RELOAD_STAMP = f"{RUN}/loaded"
 CERTIFICATE_DAYS = 3650  # clients pin it, and each renewal restarts the server
 TIDY = "primetime-warehouse-tidy"
 LOGINS = ("shipper", "reader", "app", "controller")
@@ -100,7 +100,7 @@ def warehouse() -> None:
         data=DATA,
         start=f"{SERVER}/start",
         prepare=f"{DATABASE}/prepare",
-        loaded=LOADED,
+        loaded=RELOAD_STAMP,
         within=[*this_host.network(), *settings.outside()],
     )
     systemd.daemon_reload(name="Read the warehouse's changed unit", _if=reload_due("primetime-warehouse", unit))
@@ -124,11 +124,11 @@ def warehouse() -> None:
         service="primetime-warehouse",
         _if=lambda: have_drifted and not loaded() and not restarted.did_change(),
     )
-    _tidied(settings)
+    _schedule_retention(settings)
 
 
 def _have_logins_drifted(port: int) -> bool:
-    """Every login can change its own password and limits. The comparison runs on the host, where the hashes stay."""
+    """Whether a login has changed its own password or limits. They are compared on the host, where the hashes stay."""
     query = (
         f"PGCONNECT_TIMEOUT=10 runuser -u postgres -- psql -XAtw -h {RUN} -p {port} -c {shlex.quote(_LOGINS_AS_SQL)}"
     )
@@ -172,10 +172,10 @@ def _database(settings: Warehouse) -> Callable[[], bool]:
         folder=DATABASE,
         logins=f"{DATABASE}/logins.sql",
     )
-    return load_due(*copied, logins, prepare, reads=DATABASE, loaded=LOADED)
+    return load_due(*copied, logins, prepare, reads=DATABASE, loaded=RELOAD_STAMP)
 
 
-def _tidied(settings: Warehouse) -> None:
+def _schedule_retention(settings: Warehouse) -> None:
     """Install the timer that drops old shows every night."""
     files.template(
         name="Write the retention script",

@@ -6,7 +6,7 @@ from typing import ClassVar, Literal
 
 from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
 
-RELOADED = "the next converge loads it into PostgreSQL, without a restart"
+ROTATION_EFFECT = "the next converge loads it into PostgreSQL, without a restart"
 
 
 @dataclass(frozen=True)
@@ -25,13 +25,20 @@ class Warehouse(RoleSettings):
         Secret(
             "warehouse_shipper",
             "the shipper's password",
-            f"{RELOADED}; the shipper logs in again and repeats its request",
+            f"{ROTATION_EFFECT}; the shipper logs in again and repeats its request",
             readers=("shipper",),
         ),
-        Secret("warehouse_reader", "password for SQL queries by people and their tools", RELOADED, readers=("backup",)),
-        Secret("warehouse_app", "the app's password, to read audiences and suggestions", RELOADED, held_by="the app"),
-        Secret("warehouse_controller", "this machine's password, to check and rebuild shows", RELOADED),
-        Secret("warehouse_salt", "salts the hashes of these passwords", RELOADED),
+        Secret(
+            "warehouse_reader",
+            "password for SQL queries by people and their tools",
+            ROTATION_EFFECT,
+            readers=("backup",),
+        ),
+        Secret(
+            "warehouse_app", "the app's password, to read audiences and suggestions", ROTATION_EFFECT, held_by="the app"
+        ),
+        Secret("warehouse_controller", "this machine's password, to check and rebuild shows", ROTATION_EFFECT),
+        Secret("warehouse_salt", "salts the hashes of these passwords", ROTATION_EFFECT),
     )
 
     port: int = 5432  # port of PostgreSQL

@@ -34,50 +34,52 @@ FORBIDDEN = {
     "controller": ("CREATE ROLE x", "SELECT pg_read_file('/etc/passwd')"),
 }
 SSL_REQUEST = struct.pack("!II", 8, 80877103)  # the first message of a client that asks for TLS
-LOGIN_S = 10
+LOGIN_TIMEOUT_S = 10
 SECRETS = [secret.name for secret in Warehouse.secrets]
 
 
-def _as(node: LiveNode, user: str, password: str | None = None) -> psycopg.Connection[Any]:
+def _connect_as(node: LiveNode, user: str, password: str | None = None) -> psycopg.Connection[Any]:
     text = node.secret(f"warehouse_{user}").text if password is None else password
     port = node.settings(Warehouse).port
-    return Login(libpq_host(node.address, port), port, user, lambda: str(text), round(scale_by_load(LOGIN_S))).connect()
+    return Login(
+        libpq_host(node.address, port), port, user, lambda: str(text), round(scale_by_load(LOGIN_TIMEOUT_S))
+    ).connect()
 
 
 def _setting(node: LiveNode, name: str) -> str:
-    with _as(node, "controller") as connection:
+    with _connect_as(node, "controller") as connection:
         row = connection.execute("SELECT current_setting(%s)", [name]).fetchone()
     assert row
     return str(row[0])
 
 
 def test_each_login_can_run_its_queries(node: LiveNode) -> None:
-    for user, questions in ALLOWED.items():
-        with _as(node, user) as connection:
-            for question in questions:
-                connection.execute(question)
+    for user, queries in ALLOWED.items():
+        with _connect_as(node, user) as connection:
+            for query in queries:
+                connection.execute(query)
 
 
 def test_no_login_can_run_forbidden_queries(node: LiveNode) -> None:
-    able = []
-    for user, questions in FORBIDDEN.items():
-        for question in questions:
-            with _as(node, user) as connection:
+    permitted = []
+    for user, queries in FORBIDDEN.items():
+        for query in queries:
+            with _connect_as(node, user) as connection:
                 try:
                     connection.execute("BEGIN")
-                    connection.execute(question)
-                    able.append(f"{user}: {question}")
+                    connection.execute(query)
+                    permitted.append(f"{user}: {query}")
                 except errors.InsufficientPrivilege:
                     pass
                 finally:
                     connection.rollback()
-    assert able == []
+    assert permitted == []
 
 
 def test_refuses_a_wrong_password(node: LiveNode) -> None:
     for user in ALLOWED:
         with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
-            _as(node, user, "wrong").close()
+            _connect_as(node, user, "wrong").close()
 
 
 def test_offers_tls(node: LiveNode) -> None:
@@ -88,7 +90,7 @@ def test_offers_tls(node: LiveNode) -> None:
 
 def test_the_database_schema_is_up_to_date(node: LiveNode) -> None:
     files = {path.stem for path in (search_path()[0] / "templates" / "warehouse" / "schema").glob("*.sql")}
-    with _as(node, "controller") as connection:
+    with _connect_as(node, "controller") as connection:
         assert files == {row[0] for row in connection.execute("SELECT name FROM schema_versions")}
 
 
@@ -97,7 +99,7 @@ def test_commits_are_synced_to_disk(node: LiveNode) -> None:
 
 
 def test_the_reader_has_the_declared_query_timeout(node: LiveNode) -> None:
-    with _as(node, "reader") as connection:
+    with _connect_as(node, "reader") as connection:
         row = connection.execute(
             "SELECT setting::int / 1000 FROM pg_settings WHERE name = 'statement_timeout'"
         ).fetchone()
@@ -130,9 +132,9 @@ def test_old_shows_are_dropped_every_night(host: Host) -> None:
 @awaited
 def test_exports_postgresql_metrics(host: Host, node: LiveNode) -> None:
     """Read from the host itself, since the port is open to monitoring only."""
-    told = read(host, f"http://{node.address}:{node.settings(WarehouseExporter).port}/metrics")
-    assert "\nprimetime_warehouse_gaps" in told
-    assert "\npg_up 1" in told
+    metrics = read(host, f"http://{node.address}:{node.settings(WarehouseExporter).port}/metrics")
+    assert "\nprimetime_warehouse_gaps" in metrics
+    assert "\npg_up 1" in metrics
 
 
 @pytest.mark.daemon("warehouse_audience")

@@ -3,12 +3,14 @@
 from primetime.rolespec.alerts import Alert
 
 # serving members in excess of a majority
-SPARE = '(sum(zookeeper_up) or vector(0)) - floor(count(up{job="zookeeper_exporter"}) / 2) - 1'
+SPARE_MEMBERS = '(sum(zookeeper_up) or vector(0)) - floor(count(up{job="zookeeper_exporter"}) / 2) - 1'
 
 ALERTS = (
     Alert(
         name="QuorumThin",
-        expression=f'(zookeeper_up == 0 or up{{job="zookeeper_exporter"}} == 0) and on () ({SPARE} < $threshold)',
+        expression=(
+            f'(zookeeper_up == 0 or up{{job="zookeeper_exporter"}} == 0) and on () ({SPARE_MEMBERS} < $threshold)'
+        ),
         threshold=1,
         reason="members in excess of a majority: without any, HBase stops if another member does",
         lasts_s=60,  # a member restarts within half of this time

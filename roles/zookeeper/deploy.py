@@ -44,18 +44,18 @@ def zookeeper() -> None:
     )
     config = java.configure(daemon, "zoo.cfg", zookeeper=settings, address=this_host.address(), members=members)
     log = java.log_to_journal(daemon, "org.apache.zookeeper.server.quorum.QuorumPeer")
-    java.begin(daemon, number, config, log, java.define(daemon), at_once=not _joins(_with_data()))
+    java.begin(daemon, number, config, log, java.define(daemon), at_once=not _is_joining(_members_with_data()))
 
 
 @deploy("ZooKeeper")
 def zookeeper_runs() -> None:
     """Start or restart the members. New ones come last and one at a time: if they had a majority, they would start with
     no data, and the other members would delete theirs."""
-    having = _with_data()
-    if not _joins(having):
+    with_data = _members_with_data()
+    if not _is_joining(with_data):
         members = this_host.peers("zookeeper")
-        java.keep("zookeeper", beside=having, serves=not having or len(having) > len(members) // 2)
-    if _joins(having):
+        java.keep("zookeeper", beside=with_data, serves=not with_data or len(with_data) > len(members) // 2)
+    if _is_joining(with_data):
         unit, port = java.unit("zookeeper"), this_host.settings(Zookeeper).client_port
         server.shell(
             name="Start it after the members with data",
@@ -66,12 +66,12 @@ def zookeeper_runs() -> None:
         )
 
 
-def _joins(having: list[str]) -> bool:
+def _is_joining(with_data: list[str]) -> bool:
     """Whether this member is new in an ensemble that has data."""
-    return bool(having) and this_host.name() not in having
+    return bool(with_data) and this_host.name() not in with_data
 
 
-def _with_data() -> list[str]:
+def _members_with_data() -> list[str]:
     """Return the members that have data, or may have some because they do not answer. Empty during a self-converge."""
     found = []
     for member in this_host.peers("zookeeper"):
@@ -93,7 +93,7 @@ def zookeeper_exporter() -> None:
         dest=f"{EXPORTER}/exporter",
         mode="755",
     )
-    telling = files.put(
+    metrics_server = files.put(
         name="Install its module for Prometheus",
         src="primetime/agents/metrics_server.py",
         dest=f"{EXPORTER}/telling.py",
@@ -103,7 +103,7 @@ def zookeeper_exporter() -> None:
         service,
         "ZooKeeper's exporter",
         program,
-        telling,
+        metrics_server,
         src=f"templates/zookeeper/{service}.service.j2",
         new="program or unit",
         reads=EXPORTER,

@@ -13,7 +13,7 @@ from primetime.inventory.live import live
 from primetime.storage.hbase import Cell, Hbase, HbaseUnavailable, admin
 from primetime.storage.hbase.reading_client import ReadingHbase
 from primetime.topology import load
-from roles.hbase.tables import REGIONSERVERS, _metric, is_initialised
+from roles.hbase.tables import REGIONSERVERS_METRIC, _metric, is_initialised
 from tests.conftest import Demo
 
 Thrift = tuple[str, int]
@@ -52,7 +52,7 @@ def test_a_running_master_says_that_it_has_finished_its_start(demo: Demo) -> Non
 def test_the_master_counts_its_regionservers(demo: Demo) -> None:
     """Otherwise a converge that starts the only one would first wait for the states of the tables."""
     host, port = live(load(str(demo.topology))).endpoint("hbase_master", "http")
-    assert _metric(f"{host}:{port}", REGIONSERVERS) == ["1"]
+    assert _metric(f"{host}:{port}", REGIONSERVERS_METRIC) == ["1"]
 
 
 def awkward_qualifiers(count: int) -> list[bytes]:

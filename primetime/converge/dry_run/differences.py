@@ -26,7 +26,7 @@ _NAMED_SECRET = re.compile(r"(?i)((?:pass(?:word|wd)?|secret|token|api_?key|priv
 _SERVICE = re.compile(r"\bsystemctl +(?:--?\S+ +)*(restart|reload|start|stop|enable|disable) +(?:--?\S+ +)*([\w@.-]+)")
 _SECRET_FILE = re.compile(r" && mv (\S+)\.new \1$")  # the last command of `secret_file`
 # pyinfra's commands for one path, and what they do to it
-_ABOUT_A_PATH = (
+_PATH_COMMANDS = (
     (re.compile(r"mkdir -p (?P<path>\S+)"), "new folder"),
     (re.compile(r"rm -r?f (?P<path>\S+)"), "removed"),
     (re.compile(r"chmod (?:-R )?(?P<to>\S+) (?P<path>\S+)"), "mode becomes {to}"),
@@ -43,7 +43,7 @@ class Masks:
 
     @cached_property
     def _secrets(self) -> list[str]:
-        """Longest first, since a secret may contain another."""
+        """The secrets to mask, longest first, since one may contain another."""
         return sorted((secret for secret in self._all() if len(secret) > 3), key=len, reverse=True)
 
     def hide(self, line: str) -> str:
@@ -66,14 +66,14 @@ def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
     """
     if not commands:
         return ""
-    found = hashlib.sha256()
+    hasher = hashlib.sha256()
     for command in commands:
         if isinstance(command, FileUploadCommand):
             source = Path(str(command.src)).name if _is_fetched_later(command.src) else get_file_sha256(command.src)
-            found.update(f"{command.dest} {source} {_remote(host, command.dest)[0]}\0".encode())
+            hasher.update(f"{command.dest} {source} {_read_remote_file(host, command.dest)[0]}\0".encode())
         elif isinstance(command, StringCommand):
-            found.update(f"{command}\0".encode())  # with secrets masked
-    return found.hexdigest()[:16]
+            hasher.update(f"{command}\0".encode())  # with secrets masked
+    return hasher.hexdigest()[:16]
 
 
 def files(host: Host, commands: Sequence[PyinfraCommand], masks: Masks) -> list[str]:
@@ -86,50 +86,50 @@ def files(host: Host, commands: Sequence[PyinfraCommand], masks: Masks) -> list[
 
 
 def _other_change(command: str) -> str:
-    for pattern, change in _ABOUT_A_PATH:
+    for pattern, change in _PATH_COMMANDS:
         if found := pattern.fullmatch(command):
             return f"{found['path']}: {change.format_map(found.groupdict())}"
     return ""
 
 
 def _difference(host: Host, command: FileUploadCommand, masks: Masks) -> Sequence[str]:
-    wanted, (_, there) = _local(command.src), _remote(host, command.dest)
-    if there is None:
+    wanted, (_, current) = _local_lines(command.src), _read_remote_file(host, command.dest)
+    if current is None:
         return [f"{command.dest}: new file"]
-    if wanted is None or _lines(there) is None:
+    if wanted is None or _lines(current) is None:
         return [f"{command.dest}: changed (binary or too large for a diff)"]
     now, then = f"{command.dest} (on the host)", f"{command.dest} (declared)"
-    lines = difflib.unified_diff(_lines(there) or [], wanted, now, then, lineterm="", n=1)
+    lines = difflib.unified_diff(_lines(current) or [], wanted, now, then, lineterm="", n=1)
     shown = [masks.hide(line) for line in lines]
     more = len(shown) - MAX_LINES
     return [*shown[:MAX_LINES], *([f"... and {plural(more, 'more line')}"] if more > 0 else [])]
 
 
 def _is_fetched_later(source: Any) -> bool:
-    """A dry run fetches no packages, so their tar may be missing. Its name has a digest of them."""
+    """Whether a source file is missing, since a dry run fetches no packages. Their tar has a digest in its name."""
     return isinstance(source, (str, Path)) and not Path(source).exists()
 
 
-def _local(source: Any) -> list[str] | None:
+def _local_lines(source: Any) -> list[str] | None:
     if _is_fetched_later(source) or (isinstance(source, (str, Path)) and Path(source).stat().st_size > MAX_BYTES):
         return None
     with get_file_io(source, "rb") as file:
         return _lines(file.read())
 
 
-def _remote(host: Host, path: str) -> tuple[str, bytes | None]:
+def _read_remote_file(host: Host, path: str) -> tuple[str, bytes | None]:
     """(SHA-256, content cut after MAX_BYTES) of a file on the host; the content is None if it does not exist."""
     where = shlex.quote(path)
     connector: Any = host.connector
     connector.reading = True
     try:
-        ask = f"test ! -e {where} || {{ echo $(sha256sum <{where}); head -c {MAX_BYTES + 1} {where} | base64; }}"
-        _, said = host.run_shell_command(StringCommand(ask))
+        command = f"test ! -e {where} || {{ echo $(sha256sum <{where}); head -c {MAX_BYTES + 1} {where} | base64; }}"
+        _, output = host.run_shell_command(StringCommand(command))
     finally:
         connector.reading = False
-    if not said.stdout_lines:
+    if not output.stdout_lines:
         return "", None
-    return said.stdout_lines[0], base64.b64decode("".join(said.stdout_lines[1:]))
+    return output.stdout_lines[0], base64.b64decode("".join(output.stdout_lines[1:]))
 
 
 def _lines(content: bytes) -> list[str] | None:

@@ -12,31 +12,29 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 # Prefixes of our own files and units. No package installs anything there.
-OURS = (
+OWN_PREFIXES = (
     *("/etc/primetime/", "/opt/primetime/", "/var/lib/primetime", "/srv/app/", "/var/lib/app"),
     *("/etc/systemd/system/primetime-", "unit:primetime-"),
 )
 _PATH = re.compile(r"(?<![\w.:@/$}-])/[\w.@%+,~:-]+(?:/[\w.@%+,~:-]+)*")
 _UNIT = re.compile(r"\b([\w@-]+)\.(?:service|timer|path|socket)\b")
 _SYSTEMCTL = re.compile(r"\bsystemctl\b((?: +[^ ;|&\n]+)+)")
-_SETTING = re.compile(r"(?<![\w/.-])[a-z_]+(?:\.[\w-]+)+(?![\w/])")  # net.core.somaxconn
+_SYSCTL_KEY = re.compile(r"(?<![\w/.-])[a-z_]+(?:\.[\w-]+)+(?![\w/])")  # net.core.somaxconn
 _ACCOUNT = re.compile(r"\b(?:user(?:add|mod)|groupadd|getent +\w+|id +-\w+)\b([^;|&<>\n]*)")
 _PACKAGES = re.compile(r"\b(?:apt-get|apt|dpkg|dpkg-query)\b")
 _FIREWALL = re.compile(r"(?<![\w./-])nft ")  # its unit loads what this program lists and changes
 _WAIT = re.compile(r"(?:^|(?<=&& ))/opt/primetime/bin/wait-for(?= )")
-_IGNORED = ("/dev/", "/tmp/pyinfra-", "/usr/bin/", "/bin/", "/proc/")
-_TEMPORARY = ("/tmp", "/var/tmp")  # pyinfra's own files
-_COMMANDS = frozenset(
+_IGNORED_PREFIXES = ("/dev/", "/tmp/pyinfra-", "/usr/bin/", "/bin/", "/proc/")
+_TEMP_FOLDERS = ("/tmp", "/var/tmp")  # pyinfra's own files
+_SYSTEMCTL_VERBS = frozenset(
     ("start", "stop", "restart", "reload", "enable", "disable", "show", "status", "is-active", "is-enabled", "cat")
 )
-_SILENCED = re.compile(r"[12]?>(?:&1| */dev/null)")
+_REDIRECTION = re.compile(r"[12]?>(?:&1| */dev/null)")
 _PROPERTIES = frozenset(("Id", "SubState", "UnitFileState"))
-_ITSELF = re.compile(
-    r"^(?:mkdir|chmod|chown|chgrp|touch) (?!.*-R)"
-)  # commands that do not touch the content of a folder
-_STAT = re.compile(
-    r"^(?:if command -v [^;]*; then \( )?! \(test -e"
-)  # pyinfra's test of a single file or folder, without its content
+# commands that do not touch the content of a folder
+_NON_RECURSIVE_COMMAND = re.compile(r"^(?:mkdir|chmod|chown|chgrp|touch) (?!.*-R)")
+# pyinfra's test of a single file or folder, without its content
+_STAT = re.compile(r"^(?:if command -v [^;]*; then \( )?! \(test -e")
 
 
 @dataclass(frozen=True)
@@ -50,21 +48,25 @@ class Footprint:
     @classmethod
     @lru_cache(4096)  # operations and hosts share most commands
     def of(cls, text: str) -> Footprint:
-        text = _SILENCED.sub("", text)
+        text = _REDIRECTION.sub("", text)
         paths = {path.rstrip(":,.") for path in _PATH.findall(text)}
-        names = {path for path in paths if not path.startswith(_IGNORED) and path not in _TEMPORARY}
+        names = {path for path in paths if not path.startswith(_IGNORED_PREFIXES) and path not in _TEMP_FOLDERS}
         names |= {f"unit:{unit}" for unit in _UNIT.findall(text)}
         names |= {
             f"unit:{word}"
             for words in _SYSTEMCTL.findall(text)
             for word in _arguments(words)
-            if word not in _COMMANDS | _PROPERTIES
+            if word not in _SYSTEMCTL_VERBS | _PROPERTIES
         }
         names |= {f"account:{word}" for words in _ACCOUNT.findall(text) for word in _arguments(words)}
-        names |= {f"setting:{word}" for word in _SETTING.findall(text)}
+        names |= {f"setting:{word}" for word in _SYSCTL_KEY.findall(text)}
         if _FIREWALL.search(text):
             names.add("unit:primetime-firewall")
-        return cls(frozenset(names), bool(_PACKAGES.search(text)), bool(_STAT.match(text) or _ITSELF.match(text)))
+        return cls(
+            frozenset(names),
+            bool(_PACKAGES.search(text)),
+            bool(_STAT.match(text) or _NON_RECURSIVE_COMMAND.match(text)),
+        )
 
     @classmethod
     def of_change(cls, command: str) -> Footprint:
@@ -77,20 +79,20 @@ def _arguments(text: str) -> list[str]:
     return [word.removesuffix(".service") for word in words if re.fullmatch(r"[\w@.-]+", word) and word[0] != "-"]
 
 
-def may_change(commands: Iterable[Footprint], questions: Iterable[Footprint]) -> bool:
+def may_change(commands: Iterable[Footprint], facts: Iterable[Footprint]) -> bool:
     """Whether any of the commands may change any of the facts."""
-    asked = list(questions)
-    return any(_touches(command, question) for command in commands for question in asked)
+    all_facts = list(facts)
+    return any(_touches(command, fact) for command in commands for fact in all_facts)
 
 
-def _touches(command: Footprint, question: Footprint) -> bool:
-    if command.packages and (question.packages or any(not name.startswith(OURS) for name in question.names)):
+def _touches(command: Footprint, fact: Footprint) -> bool:
+    if command.packages and (fact.packages or any(not name.startswith(OWN_PREFIXES) for name in fact.names)):
         return True
     return any(
-        _meets(touched, name, command.itself, question.itself) for touched in command.names for name in question.names
+        _names_overlap(touched, name, command.itself, fact.itself) for touched in command.names for name in fact.names
     )
 
 
-def _meets(touched: str, asked: str, touched_itself: bool, asked_itself: bool) -> bool:
+def _names_overlap(touched: str, asked: str, touched_itself: bool, asked_itself: bool) -> bool:
     below, above = asked.startswith(f"{touched}/"), touched.startswith(f"{asked}/")
     return touched == asked or (below and not touched_itself) or (above and not asked_itself)

@@ -15,17 +15,17 @@ from primetime.converge.dry_run.prediction import Prediction, operation_name
 from primetime.converge.each_host import on_each
 
 
-def changes(foreseen: Sequence[Prediction]) -> list[tuple[str, str]]:
+def changes(predictions: Sequence[Prediction]) -> list[tuple[str, str]]:
     """(host, operation name) of operations that will change something, in execution order."""
-    return [(each.host, each.operation) for each in foreseen if each.outcome == "changes"]
+    return [(each.host, each.operation) for each in predictions if each.outcome == "changes"]
 
 
-def planned_operations(state: State, foreseen: Sequence[Prediction], masks: Masks) -> list[dict[str, Any]]:
+def planned_operations(state: State, predictions: Sequence[Prediction], masks: Masks) -> list[dict[str, Any]]:
     """All operations in execution order, with the files and services that they change."""
     hosts: Mapping[str, Host] = {host.name: host for host in state.inventory}
     digests = on_each(  # first, since they read the files that the differences need too
         hosts.values(),
-        lambda host: iter([differences.digest(host, each.commands) for each in foreseen if each.host == host.name]),
+        lambda host: iter([differences.digest(host, each.commands) for each in predictions if each.host == host.name]),
     )
     shown = set[tuple[str, str]]()
 
@@ -47,7 +47,7 @@ def planned_operations(state: State, foreseen: Sequence[Prediction], masks: Mask
             "services": differences.services(each.commands),
             "digest": next(digests[hosts[each.host]]),
         }
-        for each in foreseen
+        for each in predictions
     ]
 
 

@@ -25,7 +25,7 @@ from primetime.converge.each_host import on_each
 from primetime.rolespec.dependencies import needing
 
 Outcome = Literal["changes", "depends", "same"]
-BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is unknown
+MAX_BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is unknown
 
 
 @dataclass(frozen=True)
@@ -44,7 +44,7 @@ class Prediction:
 
 
 @dataclass(frozen=True)
-class _Earlier:
+class _EarlierChange:
     """An earlier operation that will or may change something."""
 
     name: str
@@ -54,7 +54,7 @@ class _Earlier:
 
 
 @dataclass(frozen=True)
-class Evaluated:
+class Evaluation:
     """The commands of an operation. `deciding`: an uncertain operation on which its `_if` depends."""
 
     commands: tuple[PyinfraCommand, ...]
@@ -63,15 +63,15 @@ class Evaluated:
 
 
 class _Assumptions(threading.local):
-    """For the `_if` that is being evaluated. With gevent, each greenlet has its own."""
+    """Assumed outcomes of earlier operations, while an `_if` is evaluated. Each greenlet has its own."""
 
     def __init__(self) -> None:
         self.were_used = False  # it has asked whether an operation changed something
-        self.is_still = False  # nothing has changed
+        self.nothing_changed = False
         self.outcomes: dict[str, bool] = {}  # of uncertain operations
 
 
-class _Unknown(Exception):
+class _UncertainOutcome(Exception):
     """Raised in an `_if` that depends on an operation with an uncertain outcome."""
 
     def __init__(self, key: str, operation: str) -> None:
@@ -84,8 +84,8 @@ class Predictor:
     def __init__(self, state: State, parts: Mapping[str, str]) -> None:
         self._state, self._parts = state, parts
         every = set(parts.values())
-        self._needers = {part: needing(part, every) for part in every}
-        self._earlier: list[_Earlier] = []
+        self._dependents = {part: needing(part, every) for part in every}
+        self._earlier: list[_EarlierChange] = []
         self._planned = set[tuple[str, str]]()  # (host, command) of earlier operations
         self._assumptions = _Assumptions()
         self._pretended: list[OperationMeta] = []
@@ -102,20 +102,22 @@ class Predictor:
         for op_hash in order:
             hosts = [host for host in self._state.inventory.get_active_hosts() if op_hash in self._state.ops[host]]
             for host, evaluated in on_each(hosts, partial(self._evaluate, op_hash)).items():
-                foreseen = self._predict(host, op_hash, evaluated)
-                self._pretend(self._state.ops[host][op_hash].operation_meta, f"{host.name}: {op_hash}", foreseen)
-                yield foreseen
+                prediction = self._predict(host, op_hash, evaluated)
+                self._pretend(self._state.ops[host][op_hash].operation_meta, f"{host.name}: {op_hash}", prediction)
+                yield prediction
 
-    def _evaluate(self, op_hash: str, host: Host) -> Evaluated | None:
+    def _evaluate(self, op_hash: str, host: Host) -> Evaluation | None:
         """Run the code of an operation, which may read facts. None if its `_if` cannot hold."""
         data = self._state.ops[host][op_hash]
-        gates, deciding = self._outcomes(gates_of(data))
-        if gates == {False}:
+        conditions, deciding = self._outcomes(conditions_of(data))
+        if conditions == {False}:
             return None
         commands = tuple(data.command_generator()) if data.operation_meta.will_change else ()
-        return Evaluated(commands, deciding if len(gates) == 2 else "", self._alone(gates_of(data)))
+        return Evaluation(
+            commands, deciding if len(conditions) == 2 else "", self._holds_without_changes(conditions_of(data))
+        )
 
-    def _predict(self, host: Host, op_hash: str, evaluated: Evaluated | None) -> Prediction:
+    def _predict(self, host: Host, op_hash: str, evaluated: Evaluation | None) -> Prediction:
         name, part = operation_name(self._state, op_hash), self._parts[op_hash]
         if evaluated is None:
             return Prediction(host.name, name, "same")
@@ -124,72 +126,72 @@ class Predictor:
         outcome: Outcome = "depends" if on else "changes" if commands else "same"
         if outcome != "same":
             touches = tuple(map(Footprint.of_change, map(text_of, commands))) or fact_commands(host, op_hash)
-            self._earlier.append(_Earlier(name, host.name, part, touches))
+            self._earlier.append(_EarlierChange(name, host.name, part, touches))
         # A function on this machine finds nothing in a service that is down, which is not its own difference.
         own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
         follows = (outcome == "depends" and own <= self._planned) or not evaluated.runs_alone
         self._planned |= own
         return Prediction(host.name, name, outcome, on, follows, commands)
 
-    def _alone(self, gates: Sequence[Callable[[], bool]]) -> bool:
+    def _holds_without_changes(self, conditions: Sequence[Callable[[], bool]]) -> bool:
         """Whether `_if` would hold if no earlier operation changed anything."""
-        self._assumptions.is_still = True
+        self._assumptions.nothing_changed = True
         try:
-            return all(gate() for gate in gates)
+            return all(condition() for condition in conditions)
         finally:
-            self._assumptions.is_still = False
+            self._assumptions.nothing_changed = False
 
     def _depends_on(
-        self, host: Host, part: str, asked: tuple[Footprint, ...], commands: Sequence[PyinfraCommand]
+        self, host: Host, part: str, facts: tuple[Footprint, ...], commands: Sequence[PyinfraCommand]
     ) -> str:
         """The last earlier operation that may change facts which this one has read, or an empty string."""
         written = {command.dest for command in commands if isinstance(command, FileUploadCommand)}
         # a changed file is written even if its folder changes too
-        decisive = [question for question in asked if written & question.names] or asked
+        decisive = [fact for fact in facts if written & fact.names] or facts
         for each in reversed(self._earlier):
             if each.host == host.name and may_change(each.touches, decisive):
                 return each.name
         if commands and not any(isinstance(command, FunctionCommand) for command in commands):
             return ""  # it reads no facts, so it always runs
-        if not asked:  # a Python function, which may use any host that its part depends on
+        if not facts:  # a Python function, which may use any host that its part depends on
             for each in reversed(self._earlier):
-                if part in self._needers[each.part] or (part, host.name) == (each.part, each.host):
+                if part in self._dependents[each.part] or (part, host.name) == (each.part, each.host):
                     return each.name
         return ""
 
-    def _outcomes(self, gates: Sequence[Callable[[], bool]]) -> tuple[set[bool], str]:
+    def _outcomes(self, conditions: Sequence[Callable[[], bool]]) -> tuple[set[bool], str]:
         """All possible results of `_if`, over the outcomes of uncertain operations, and the first of those."""
         outcomes, to_try, first = set[bool](), [dict[str, bool]()], ""
-        for _ in range(BRANCHES):
+        for _ in range(MAX_BRANCHES):
             if not to_try or len(outcomes) == 2:
                 return outcomes, first
             self._assumptions.outcomes = to_try.pop()
             try:
-                outcomes.add(all(gate() for gate in gates))
-            except _Unknown as unknown:
+                outcomes.add(all(condition() for condition in conditions))
+            except _UncertainOutcome as unknown:
                 first = first or unknown.operation
                 to_try += [{**self._assumptions.outcomes, unknown.key: answer} for answer in (False, True)]
         return {False, True}, first
 
-    def _pretend(self, meta: OperationMeta, key: str, foreseen: Prediction) -> None:
+    def _pretend(self, meta: OperationMeta, key: str, prediction: Prediction) -> None:
         def changed() -> bool:
             self._assumptions.were_used = True
-            if self._assumptions.is_still:
+            if self._assumptions.nothing_changed:
                 return False
-            if foreseen.outcome != "depends":
-                return foreseen.outcome == "changes"
+            if prediction.outcome != "depends":
+                return prediction.outcome == "changes"
             if key not in self._assumptions.outcomes:
-                raise _Unknown(key, foreseen.operation)
+                raise _UncertainOutcome(key, prediction.operation)
             return self._assumptions.outcomes[key]
 
         self._pretended.append(meta)
-        pyinfra_patches.pretend_done(meta, changed, "" if foreseen.outcome == "same" else foreseen.operation)
+        pyinfra_patches.pretend_done(meta, changed, "" if prediction.outcome == "same" else prediction.operation)
 
 
 def fact_commands(host: Host, op_hash: str | None) -> tuple[Footprint, ...]:
     """The facts that an operation has read from its host. None stands for all code outside of operations."""
     connector: Any = host.connector
-    return tuple(map(Footprint.of, connector.asked.get(op_hash, ())))
+    return tuple(map(Footprint.of, connector.facts_by_operation.get(op_hash, ())))
 
 
 def text_of(command: PyinfraCommand) -> str:
@@ -199,7 +201,7 @@ def text_of(command: PyinfraCommand) -> str:
     return str(getattr(command, "dest", ""))
 
 
-def gates_of(data: StateOperationHostData) -> list[Callable[[], bool]]:
+def conditions_of(data: StateOperationHostData) -> list[Callable[[], bool]]:
     """The conditions of an operation's `_if`."""
     found = data.global_arguments.get("_if") or []
     return found if isinstance(found, list) else [found]

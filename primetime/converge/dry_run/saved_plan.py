@@ -22,10 +22,10 @@ from primetime.topology import inheritance
 FORMAT = 1
 MAX_BYTES = 100_000_000  # enough for thousands of operations with the longest diffs
 MAX_LISTED = 5  # differences in the error message
-CODE = ("deploy.py", "group_data", "roles", "templates")
+SOURCE_PATHS = ("deploy.py", "group_data", "roles", "templates")
 
 
-def code(topology: str) -> str:
+def source_digest(topology: str) -> str:
     """A hash of the topology file and all source files that a converge uses."""
     digest = hashlib.sha256(inheritance.text_of(Path(topology)).encode())
     for path in sources():
@@ -35,18 +35,18 @@ def code(topology: str) -> str:
 
 def folders() -> tuple[Path, ...]:
     """The folders, and some files, with the source that a converge uses."""
-    return (PACKAGE, *(place / name for place in search_path() for name in CODE))
+    return (PACKAGE, *(place / name for place in search_path() for name in SOURCE_PATHS))
 
 
 def sources() -> Iterator[Path]:
-    """All source files in them, and the project's other code."""
+    """All source files in `folders()`, and the project's other code."""
     for top in (*folders(), *(project() / name for name in project_modules.used())):
         yield from source_files(top)
 
 
 def save(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
     """Save a plan, readable by the owner only, since it includes diffs of the hosts' files (without secrets)."""
-    content = {"format": FORMAT, "code": code(topology), "operations": [dict(planned) for planned in plan]}
+    content = {"format": FORMAT, "code": source_digest(topology), "operations": [dict(planned) for planned in plan]}
     files.write_text(path, json.dumps(content, indent=1) + "\n", mode=0o600)
 
 
@@ -62,20 +62,23 @@ def read(path: Path, topology: str) -> tuple[str, dict[tuple[str, str], Any]]:
 def require_same(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
     """Raise NotAsDeclared if a saved plan is out of date, and UsageError if the file is not a plan."""
     (saved_code, before), now = read(path, topology), _by_name(plan)
-    moved = [] if saved_code == code(topology) else ["the source or the topology has changed"]
+    differences = [] if saved_code == source_digest(topology) else ["the source or the topology has changed"]
     for node, operation in dict.fromkeys([*before, *now]):
         if before.get((node, operation)) != now.get((node, operation)):
-            moved.append(f"{node}: {operation}")
-    if moved:
+            differences.append(f"{node}: {operation}")
+    if differences:
         listed = "\n  ".join(
-            [*moved[:MAX_LISTED], *([f"and {len(moved) - MAX_LISTED} more"] if moved[MAX_LISTED:] else [])]
+            [
+                *differences[:MAX_LISTED],
+                *([f"and {len(differences) - MAX_LISTED} more"] if differences[MAX_LISTED:] else []),
+            ]
         )
         again = _save_command(path, topology)
         raise NotAsDeclared(f"{path} is out of date; nothing was changed. Create a new plan with {again}\n  {listed}")
 
 
 def _by_name(plan: Sequence[Mapping[str, Any]]) -> dict[tuple[str, str], Any]:
-    """Operations may share a name, as all do that have none of their own."""
+    """Group operations by node and name. Several may share a name, as all unnamed ones do."""
     operations: dict[tuple[str, str], list[dict[str, Any]]] = {}
     for planned in plan:
         operations.setdefault((planned["node"], planned["operation"]), []).append(dict(planned))

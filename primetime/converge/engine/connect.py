@@ -12,7 +12,7 @@ from primetime.core.waiting import stretch
 from primetime.inventory.availability import probed
 from primetime.inventory.model import Inventory
 
-LOGIN_S = 15.0  # after that, a probe tells a busy host from one that hangs
+LOGIN_TIMEOUT_S = 15.0  # after that, a probe tells a busy host from one that hangs
 
 
 def connect(state: State, inventory: Inventory) -> dict[str, str]:
@@ -22,7 +22,7 @@ def connect(state: State, inventory: Inventory) -> dict[str, str]:
     """
     hosts = [host for host in state.inventory if state.is_host_in_limit(host)]
     logins = {host: state.pool.spawn(host.connect) for host in hosts if host.name not in inventory.down}
-    gevent.joinall(list(logins.values()), timeout=stretch(LOGIN_S))
+    gevent.joinall(list(logins.values()), timeout=stretch(LOGIN_TIMEOUT_S))
     waiting = {host.name for host in logins if not host.connected}
     down = probed(inventory, [node for node in inventory.topology.nodes if node.name in waiting]).down
     failed, left_out = set(), {}

@@ -14,18 +14,19 @@ from primetime.core.files import write_json
 from primetime.core.paths import home
 
 MIN_SAMPLES = 5  # finished operations needed to estimate operations without a known duration
-OTHER_WORK, NOTICED_S = 10, 0.5  # an operation that takes 10 times as long, and 0.5 s more, had less to do last time
+# An operation that takes 10 times as long, and 0.5 s more, had less to do last time.
+OUTLIER_FACTOR, OUTLIER_MARGIN_S = 10, 0.5
 TOLERANCE_S = 3.0  # an estimate was wrong if the run takes twice as long, and this much more
-FILE = "operations.json"
+DURATIONS_FILE = "operations.json"
 
 
-class Pace:
-    """Call `expect` first, then `begin` and `end` for each operation. Operations may run in parallel."""
+class Estimator:
+    """Estimates the remaining time. Call `expect`, then `begin` and `end` for each operation; they may overlap."""
 
-    def __init__(self, remembered: Mapping[str, float], clock: Callable[[], float] = time.monotonic) -> None:
-        self._remembered = remembered
+    def __init__(self, last_durations: Mapping[str, float], clock: Callable[[], float] = time.monotonic) -> None:
+        self._last_durations = last_durations
         self._clock = clock
-        self._to_come: list[str] = []
+        self._pending: list[str] = []
         self._possible: frozenset[str] = frozenset()
         self._started = clock()
         self._wrong_after = float("inf")
@@ -34,14 +35,14 @@ class Pace:
 
     def expect(self, operations: Sequence[str], possible: frozenset[str]) -> None:
         """Set all operations in order, and those that may change something. The others take no time."""
-        self._to_come, self._possible, self._started = list(operations), possible, self._clock()
+        self._pending, self._possible, self._started = list(operations), possible, self._clock()
 
     def begin(self, operation: str) -> None:
         self._began[operation] = self._clock()
 
     def end(self, operation: str) -> None:
-        if operation in self._to_come:
-            self._to_come.remove(operation)
+        if operation in self._pending:
+            self._pending.remove(operation)
         if operation in self._possible:
             self.took[operation] = self._clock() - self._began[operation]
 
@@ -54,9 +55,9 @@ class Pace:
         return seconds
 
     def _estimate_s(self) -> float | None:
-        to_come = [operation for operation in self._to_come if operation in self._possible]
-        known = [self._remembered[operation] for operation in to_come if operation in self._remembered]
-        unknown = len(to_come) - len(known)
+        pending = [operation for operation in self._pending if operation in self._possible]
+        known = [self._last_durations[operation] for operation in pending if operation in self._last_durations]
+        unknown = len(pending) - len(known)
         if not unknown:
             return self._slowness() * sum(known)
         if len(self.took) < MIN_SAMPLES:
@@ -67,9 +68,11 @@ class Pace:
 
     def _slowness(self) -> float:
         """Elapsed time of this run, relative to the last durations of the finished operations."""
-        known = self.took.keys() & self._remembered.keys()
-        both = {each for each in known if self.took[each] < OTHER_WORK * self._remembered[each] + NOTICED_S}
-        before = sum(self._remembered[operation] for operation in both)
+        known = self.took.keys() & self._last_durations.keys()
+        both = {
+            each for each in known if self.took[each] < OUTLIER_FACTOR * self._last_durations[each] + OUTLIER_MARGIN_S
+        }
+        before = sum(self._last_durations[operation] for operation in both)
         new = sum(self.took[operation] for operation in self.took.keys() - both)
         if not before or len(both) < MIN_SAMPLES:
             return 1.0
@@ -77,18 +80,18 @@ class Pace:
         return max(self._clock() - self._started - new, *(self.took[operation] for operation in both)) / before
 
 
-def remembered() -> dict[str, float]:
+def load_durations() -> dict[str, float]:
     """Last duration in seconds of each operation."""
     with suppress(OSError, ValueError):
-        found = json.loads((home() / FILE).read_text())
+        found = json.loads((home() / DURATIONS_FILE).read_text())
         if isinstance(found, dict):
             return {name: float(seconds) for name, seconds in found.items()}
     return {}
 
 
-def remember(took: Mapping[str, float]) -> None:
+def save_durations(took: Mapping[str, float]) -> None:
     """Save durations for the next run. Errors are ignored, since they only make estimates worse."""
     with suppress(OSError):
         home().mkdir(parents=True, exist_ok=True, mode=0o700)
-        kept = {**remembered(), **{name: round(seconds, 2) for name, seconds in took.items()}}
-        write_json(home() / FILE, kept)
+        kept = {**load_durations(), **{name: round(seconds, 2) for name, seconds in took.items()}}
+        write_json(home() / DURATIONS_FILE, kept)

@@ -16,20 +16,20 @@ from pyinfra.api.state import State, StateOperationHostData
 from pyinfra.connectors.util import CommandOutput
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.facts.fast_ssh import OWN_CHANNEL, FastSSH, Write, small_upload
+from primetime.converge.facts.fast_ssh import OWN_CHANNEL_ARGUMENTS, FastSSH, Write, small_upload
 from primetime.converge.facts.invalidation import after_change, after_command
 from primetime.converge.facts.uncached import UncachedSSH
 
 # Their later commands do not depend on the effects of their earlier ones.
-_OPERATIONS = {f"pyinfra.operations.files.{name}" for name in ("put", "template", "sync", "directory")}
-_ALONE = (*OWN_CHANNEL, "_dzdo", "_chdir", "_env", "_continue_on_error")
+_JOINABLE_OPERATIONS = {f"pyinfra.operations.files.{name}" for name in ("put", "template", "sync", "directory")}
+_UNJOINABLE_ARGUMENTS = (*OWN_CHANNEL_ARGUMENTS, "_dzdo", "_chdir", "_env", "_continue_on_error")
 _SETS_ACCESS = re.compile(r"ch(?:mod|own|grp) ")
 _MAKES_PUBLIC = re.compile(r"(chmod (?:644|755)|chown root:root) (/[\w./@+-]+)")
-MOST_COMMANDS = 100  # so that a large folder does not fill the memory of the host's shell
+MAX_COMMANDS = 100  # so that a large folder does not fill the memory of the host's shell
 
 
-class _Joined(StringCommand):
-    """Ends at the first command that fails, as pyinfra would."""
+class _JoinedCommand(StringCommand):
+    """Several commands as one. It ends at the first that fails, as pyinfra would."""
 
     def __init__(self, writes: list[Write]) -> None:
         super().__init__("changes of files")  # without their content, since pyinfra may print it
@@ -46,8 +46,8 @@ def joined(host: Host, data: StateOperationHostData) -> Iterator[None]:
     separate = data.command_generator
     is_fast = isinstance(host.connector, FastSSH) and not isinstance(host.connector, UncachedSSH)
     given = data.global_arguments
-    is_plain = not any(map(given.get, _ALONE)) and given.get("_success_exit_codes") == [0]
-    if is_fast and is_plain and pyinfra_patches.full_name(data) in _OPERATIONS:
+    is_plain = not any(map(given.get, _UNJOINABLE_ARGUMENTS)) and given.get("_success_exit_codes") == [0]
+    if is_fast and is_plain and pyinfra_patches.full_name(data) in _JOINABLE_OPERATIONS:
         data.command_generator = partial(join, separate)
     try:
         yield
@@ -56,19 +56,19 @@ def joined(host: Host, data: StateOperationHostData) -> Iterator[None]:
 
 
 def join(generator: Callable[[], Iterator[PyinfraCommand]]) -> Iterator[PyinfraCommand]:
-    """The commands in their order. Large uploads stay separate."""
+    """Join consecutive commands, and keep their order. Large uploads stay separate."""
     writes: list[Write] = []
     for command in generator():
         write = _as_write(command)
-        if writes and (write is None or len(writes) == MOST_COMMANDS):
-            yield _Joined(writes)
+        if writes and (write is None or len(writes) == MAX_COMMANDS):
+            yield _JoinedCommand(writes)
             writes = []
         if write:
             writes.append(write)
         else:
             yield command
     if writes:
-        yield _Joined(writes)
+        yield _JoinedCommand(writes)
 
 
 def _with_shared_access(writes: list[Write]) -> list[Write]:

@@ -22,7 +22,7 @@ from pyinfra.api.output import set_echo
 
 from primetime.core.masking import masked
 
-_PYINFRA = tuple(f"{pyinfra.__path__[0]}{part}" for part in ("/api/", "_cli/"))
+_PYINFRA_FOLDERS = tuple(f"{pyinfra.__path__[0]}{part}" for part in ("/api/", "_cli/"))
 
 
 class Messages:
@@ -51,9 +51,9 @@ class Messages:
 
     @contextmanager
     def showing_log(self, is_wanted: Callable[[], bool]) -> Iterator[None]:
-        """Treat standard error as output too, and while `is_wanted` a role's log and pyinfra's complaints."""
+        """Treat standard error as output too, and while `is_wanted` a role's log and pyinfra's warnings."""
         handler = logging.StreamHandler(sys.stdout)
-        handler.addFilter(lambda record: is_wanted() and _is_news(record))
+        handler.addFilter(lambda record: is_wanted() and _should_show(record))
         logging.getLogger().addHandler(handler)
         pyinfra.logger.setLevel(logging.INFO)
         set_echo(lambda message="", **_: print(message))
@@ -82,6 +82,10 @@ class Messages:
         print(masked(json.dumps(message)), file=self._parent, flush=True)
 
 
-def _is_news(record: logging.LogRecord) -> bool:
-    """Progress is reported in another way. `log` is the method of a host."""
-    return record.levelno >= logging.WARNING or record.funcName == "log" or not record.pathname.startswith(_PYINFRA)
+def _should_show(record: logging.LogRecord) -> bool:
+    """Whether a log record is more than pyinfra's own progress: a warning, or a line from a role or `host.log`."""
+    return (
+        record.levelno >= logging.WARNING
+        or record.funcName == "log"
+        or not record.pathname.startswith(_PYINFRA_FOLDERS)
+    )

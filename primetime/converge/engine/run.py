@@ -80,20 +80,20 @@ def converge(
         refused = [*host_differences.unchangeable(declared, limit), *host_differences.too_small(declared, limit)]
     if refused and (listed or not dry):
         raise NotAsDeclared(refusal(refused))
-    is_near = is_local and os.environ.get(FORWARD) != "1"
-    whole = use_cache and is_near and not (limit or here or plan or purge or refused)
-    whole = whole and unchanged.knows_inputs(declared)
-    sources = unchanged.stamp_sources(declared) if whole else ""
-    if whole and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
+    is_direct = is_local and os.environ.get(FORWARD) != "1"
+    may_skip = use_cache and is_direct and not (limit or here or plan or purge or refused)
+    may_skip = may_skip and unchanged.has_only_built_in_roles(declared)
+    sources = unchanged.stamp_sources(declared) if may_skip else ""
+    if may_skip and not (dry and listed) and (operations := unchanged.operations(declared, sources)) is not None:
         progress("nothing has changed since the last converge")
         return ConvergeReport(0, operations, (), ())
-    words = [absolute(declared.given), handover.encode(declared)]
-    words += [*(["--dry"] if dry else []), *(["--purge"] if purge else [])]
-    words += ["--limit", ",".join(limit)] if limit else []
-    words += [] if use_cache else ["--no-cache"]
-    words += ["--remember"] if whole else []
-    words += ["--here", here] if here else []
-    words += ["--plan", str(Path(plan).resolve())] if plan else []
+    arguments = [absolute(declared.given), handover.encode(declared)]
+    arguments += [*(["--dry"] if dry else []), *(["--purge"] if purge else [])]
+    arguments += ["--limit", ",".join(limit)] if limit else []
+    arguments += [] if use_cache else ["--no-cache"]
+    arguments += ["--remember"] if may_skip else []
+    arguments += ["--here", here] if here else []
+    arguments += ["--plan", str(Path(plan).resolve())] if plan else []
     with nullcontext(runner) if runner else started() as (process, log):
         if not here and (listed or not dry):  # while the runner imports pyinfra
             from primetime.inventory import lowered_limits  # imported late: an unchanged converge must be quick
@@ -101,7 +101,7 @@ def converge(
             lowered_limits.confirm(declared, limit, dry=dry, yes=bool(plan))
         assert process.stdin is not None and process.stdout is not None
         with suppress(BrokenPipeError), process.stdin:  # if it has ended, its log has the reason
-            json.dump(words, process.stdin)
+            json.dump(arguments, process.stdin)
         result = _follow(process.stdout, progress, output or progress)
         process.wait()
         if result is None:
@@ -113,7 +113,7 @@ def converge(
             cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
         }
         raise kinds[result["exit_code"]](result["error"], result.get("hint", ""))
-    if whole:
+    if may_skip:
         unchanged.remember(declared, sources, result["operations"], result["depends_on"])
     refused += map(HostRefusal._make, result["refused"])
     if refused and listed:

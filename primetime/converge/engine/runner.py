@@ -41,7 +41,7 @@ from primetime.converge.dry_run.prediction import Prediction, operation_name  # 
 from primetime.converge.engine import scheduler  # noqa: E402
 from primetime.converge.engine.connect import connect  # noqa: E402
 from primetime.converge.engine.messages import Messages  # noqa: E402
-from primetime.converge.engine.progress import Watch  # noqa: E402
+from primetime.converge.engine.progress import ProgressTracker  # noqa: E402
 from primetime.converge.engine.report import refusal  # noqa: E402
 from primetime.converge.engine.skip_dependents import Dependants, parts_of  # noqa: E402
 from primetime.converge.engine.working_folder import working_folder  # noqa: E402
@@ -49,7 +49,7 @@ from primetime.converge.facts import fast_ssh, unchanged  # noqa: E402
 from primetime.converge.facts.prefetch import Prefetcher  # noqa: E402
 from primetime.converge.facts.server_ssh import ServerSSH, UncachedServerSSH  # noqa: E402
 from primetime.converge.facts.uncached import UncachedSSH  # noqa: E402
-from primetime.converge.guest import Guard  # noqa: E402
+from primetime.converge.guest import ServerSafetyNet  # noqa: E402
 from primetime.converge.project_code import loading, running  # noqa: E402
 from primetime.converge.project_code.prediction import ProjectPredictor  # noqa: E402
 from primetime.converge.project_code.state import Hosts, ProjectState  # noqa: E402
@@ -163,16 +163,16 @@ def _converge(
     arguments: argparse.Namespace,
     messages: Messages,
 ) -> dict[str, Any]:
-    dry, watch, dependants = arguments.dry, Watch(messages.send), Dependants()
-    for handler in (watch, dependants):
+    dry, tracker, dependants = arguments.dry, ProgressTracker(messages.send), Dependants()
+    for handler in (tracker, dependants):
         state.add_callback_handler(handler)  # type: ignore[no-untyped-call]
     state.set_stage(StateStage.Connect)
     down = connect(state, inventory)
-    watch.note_lost(state, "connect")
+    tracker.note_unreachable(state, "connect")
     state.set_stage(StateStage.Prepare)
     messages.send({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
-    questions = Prefetcher(depends.topology, state.active_hosts, arguments.remember)
-    questions.prefetch()
+    prefetcher = Prefetcher(depends.topology, state.active_hosts, arguments.remember)
+    prefetcher.prefetch()
     _prepare(state)
     removals = Removals(state, inventory, arguments.purge, record_only=bool(arguments.here))
     if removals.refused and not dry:
@@ -180,18 +180,18 @@ def _converge(
     number = sum(len(ops) for ops in state.ops.values())
     needs_plan = dry or bool(arguments.plan)  # otherwise the project's operations are evaluated only in their turn
     parts = {name: part for name, part in parts_of(state).items() if needs_plan or name not in state.declared_at}
-    foreseen = ProjectPredictor(state, parts).predict()
-    watch.note_lost(state, "read its state")
-    questions.remember()
-    wanted = changes(foreseen)
-    plan = planned_operations(state, foreseen, Masks(lambda: _secrets(inventory.topology))) if needs_plan else []
+    predictions = ProjectPredictor(state, parts).predict()
+    tracker.note_unreachable(state, "read its state")
+    prefetcher.remember()
+    wanted = changes(predictions)
+    plan = planned_operations(state, predictions, Masks(lambda: _secrets(inventory.topology))) if needs_plan else []
     if arguments.plan:
         saved_plan.require_same(Path(arguments.plan), inventory.topology.file, plan)
-    others = f"; the project has {number - len(foreseen)} more" if state.project_order and not needs_plan else ""
-    messages.send({"progress": f"{len(wanted)} of {len(foreseen)} operations will change something{others}"})
+    others = f"; the project has {number - len(predictions)} more" if state.project_order and not needs_plan else ""
+    messages.send({"progress": f"{len(wanted)} of {len(predictions)} operations will change something{others}"})
     is_due = not dry and (wanted or state.project_order)
-    undone = _execute(state, foreseen, removals, watch, dependants) if is_due else []
-    failures = [*watch.failures, *undone, *([] if dry else removals.record_end())]
+    undone = _execute(state, predictions, removals, tracker, dependants) if is_due else []
+    failures = [*tracker.failures, *undone, *([] if dry else removals.record_end())]
     failures += [{"host": name, "operation": "connect", "said": f"it {why}"} for name, why in down.items()]
     is_settled = not (wanted or failures or removals.refused or removals.has_written or removals.left())
     return {
@@ -203,37 +203,41 @@ def _converge(
         "refused": removals.refused,
         "left": removals.left(),
         "not_tried": [vars(left_out) for left_out in dependants.not_tried],
-        "depends_on": depends.found(questions.digests()) if is_settled and arguments.remember else None,
+        "depends_on": depends.to_record(prefetcher.digests()) if is_settled and arguments.remember else None,
     }
 
 
 def _execute(
-    state: ProjectState, foreseen: Sequence[Prediction], removals: Removals, watch: Watch, dependants: Dependants
+    state: ProjectState,
+    predictions: Sequence[Prediction],
+    removals: Removals,
+    tracker: ProgressTracker,
+    dependants: Dependants,
 ) -> list[dict[str, str]]:
     """Run the operations. Returns a failure for each change that had to be undone."""
-    guard = Guard(state, foreseen)
-    guard.begin()
-    state.before_command = guard.before_command
+    safety_net = ServerSafetyNet(state, predictions)
+    safety_net.begin()
+    state.before_command = safety_net.before_command
     removals.record_beginning()
     state.set_stage(StateStage.Execute)
     state.is_executing = True
     # Without any change, no built-in operation can depend on an earlier one, so their plan is exact.
-    order = state.get_op_order() if changes(foreseen) else state.project_order
-    possible = {each.operation for each in foreseen if each.outcome != "same"}
-    watch.expect(state, order, frozenset(possible | {operation_name(state, name) for name in state.project_order}))
+    order = state.get_op_order() if changes(predictions) else state.project_order
+    possible = {each.operation for each in predictions if each.outcome != "same"}
+    tracker.expect(state, order, frozenset(possible | {operation_name(state, name) for name in state.project_order}))
     dependants.begin(state)
     with suppress(PyinfraError):  # no host remains
         for is_own, names in groupby(order, state.declared_at.__contains__):
             if is_own:
-                goes_on = running.run(state, watch, dependants)
+                goes_on = running.run(state, tracker, dependants)
             else:
                 parts = {name: dependants.parts[name] for name in names}
                 goes_on = scheduler.run_ops(state, parts, removals.first_phases())
             if not goes_on:
                 break
-    watch.settle(state)
-    watch.save_durations()
-    return guard.end()
+    tracker.collect_failures(state)
+    tracker.save_durations()
+    return safety_net.end()
 
 
 def _prepare(state: ProjectState) -> None:

@@ -48,13 +48,13 @@ def run_ops(state: State, parts: Mapping[str, str], first: Sequence[Collection[s
 def _run_phase(
     state: State, order: Sequence[str], hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]], done: set[str]
 ) -> None:
-    to_come = dict.fromkeys(order)
+    pending = dict.fromkeys(order)
     with ctx_state.use(state):
         running: dict[Any, str] = {}
         try:
-            while to_come or running:
-                for name in [name for name in to_come if waits[name] <= done]:
-                    del to_come[name]
+            while pending or running:
+                for name in [name for name in pending if waits[name] <= done]:
+                    del pending[name]
                     running[gevent.spawn(_run_op, state, name, hosts[name])] = name
                 for ended in gevent.joinall(list(running), count=1):
                     done.add(running.pop(ended))
@@ -72,13 +72,13 @@ def waits_for(
         for before, after in pairwise(chain):
             waits[after].add(before)
     every = set(parts.values())
-    needers = {part: needing(part, every) for part in every}
+    dependents = {part: needing(part, every) for part in every}
     earlier: dict[str, set[str]] = {part: set() for part in every}  # part → earlier operations that it needs
     for name in order:
         part = parts[name]
         waits[name] |= earlier[part]
-        for needer in needers[part]:
-            earlier[needer].add(name)
+        for dependent in dependents[part]:
+            earlier[dependent].add(name)
     return waits
 
 

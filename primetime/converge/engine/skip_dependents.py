@@ -16,7 +16,7 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import BaseStateCallback, State
 from pyinfra.context import ctx_host
 
-from primetime.converge.dry_run.prediction import gates_of
+from primetime.converge.dry_run.prediction import conditions_of
 from primetime.converge.engine.report import NotTried
 from primetime.converge.project_code.state import is_of_project
 from primetime.rolespec.dependencies import daemons, has_no_service, label, needing, role
@@ -24,7 +24,7 @@ from primetime.rolespec.settings import settings_classes
 
 
 class Dependants(BaseStateCallback):
-    """A callback for a pyinfra state. Call `begin` when all operations are prepared.
+    """A pyinfra callback that skips the dependants of failed operations. Call `begin` when all are prepared.
 
     `not_tried` lists skipped roles and operations, with the reason. `parts` maps all operations, in order, to their
     part: a service, or `hbase_tables`.
@@ -41,8 +41,8 @@ class Dependants(BaseStateCallback):
         for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
             self._failed.add(host)
             lost = {part for group in host.groups for part in [group] if group in daemons(group)}
-            self._skip_members(state, host, lost, f"{host.name} is unreachable")
-            self._leave_dependants(state, host, lost, f"{host.name} is unreachable")
+            self._stop_rolling_operations(state, host, lost, f"{host.name} is unreachable")
+            self._skip_dependants(state, host, lost, f"{host.name} is unreachable")
 
     def operation_host_error(  # type: ignore[override]
         self, state: State, host: Host, op_hash: str, retry_count: int = 0, max_retries: int = 0
@@ -71,10 +71,10 @@ class Dependants(BaseStateCallback):
         ahead = list(self.parts)[list(self.parts).index(op_hash) + 1 :]
         after = {self.parts[later] for later in ahead if later in state.ops[host]} - {failed}
         self._note(host, after, because)
-        self._skip_members(state, host, {failed} | after, because)
-        self._leave_dependants(state, host, {failed} | after, because)
+        self._stop_rolling_operations(state, host, {failed} | after, because)
+        self._skip_dependants(state, host, {failed} | after, because)
 
-    def _skip_members(self, state: State, failed: Host, parts: set[str], because: str) -> None:
+    def _stop_rolling_operations(self, state: State, failed: Host, parts: set[str], because: str) -> None:
         """Stop operations that run on one host at a time, since a quorum may not survive a second failure.
 
         A project's deploy that declares no service goes on, as in pyinfra.
@@ -87,12 +87,12 @@ class Dependants(BaseStateCallback):
                     name = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[2]
                     self.not_tried.append(NotTried(host.name, f"{label(part)}: {name}", because))
 
-    def _leave_dependants(self, state: State, failed: Host, parts: set[str], because: str) -> None:
+    def _skip_dependants(self, state: State, failed: Host, parts: set[str], because: str) -> None:
         every = set(self.parts.values())
-        for needer in sorted({needer for part in parts for needer in needing(part, every)}):
-            ours = {op_hash for op_hash, part in self.parts.items() if part == needer}
+        for dependant in sorted({dependant for part in parts for dependant in needing(part, every)}):
+            ours = {op_hash for op_hash, part in self.parts.items() if part == dependant}
             for host in self._skip(state, failed, ours):
-                self._note(host, {needer}, because)
+                self._note(host, {dependant}, because)
 
     def _note(self, host: Host, parts: Iterable[str], because: str) -> None:
         self.not_tried += [NotTried(host.name, label(part), because) for part in sorted(parts)]
@@ -101,7 +101,7 @@ class Dependants(BaseStateCallback):
         """Remove operations from all other hosts. Returns the hosts that had any."""
         hosts = []
         for host in sorted(state.active_hosts - {failed}, key=lambda host: str(host.name)):
-            ours = [name for name in state.ops[host] if name in operations and _to_come(state, host, name)]
+            ours = [name for name in state.ops[host] if name in operations and _is_pending(state, host, name)]
             for op_hash in ours:
                 del state.ops[host][op_hash]
             hosts += [host] if ours else []
@@ -109,7 +109,7 @@ class Dependants(BaseStateCallback):
 
 
 def fails_host(state: State, host: Host, op_hash: str) -> bool:
-    """Whether an error of an operation counts. That of a nested one is raised in the outer one, which may catch it."""
+    """Whether an operation's error fails its host. A nested operation's error goes to the outer one instead."""
     data = state.ops[host].get(op_hash)
     if data is None:
         return True
@@ -117,7 +117,7 @@ def fails_host(state: State, host: Host, op_hash: str) -> bool:
     return not (is_ignored or data.parent_op_hash)
 
 
-def _to_come(state: State, host: Host, op_hash: str) -> bool:
+def _is_pending(state: State, host: Host, op_hash: str) -> bool:
     """Whether an operation is still to run, and its `_if` does not rule it out."""
     data = state.ops[host][op_hash]
     if data.operation_meta.is_complete():
@@ -126,7 +126,7 @@ def _to_come(state: State, host: Host, op_hash: str) -> bool:
         return True
     try:
         with ctx_host.use(host):
-            return all(gate() for gate in gates_of(data))
+            return all(condition() for condition in conditions_of(data))
     except RuntimeError:  # its `_if` depends on an operation that has not run yet
         return True
 

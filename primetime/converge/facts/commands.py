@@ -6,17 +6,21 @@ import re
 from collections.abc import Iterable
 
 _PATH = r"(?P<path>'[^']*'|[^\s'\"()]+)"  # as in the command, with its quotes
-ATTRIBUTES = re.compile(
+STAT_REQUEST = re.compile(
     rf"! \(test -e {_PATH} \|\| test -L (?P=path) \) \|\| \( stat -c '(?P<format>[^']*)' (?P=path) .*"
 )
-CONTENT = re.compile(rf"test -e {_PATH} && \( sha1sum (?P=path) .*")
-UNIT = re.compile(
+CHECKSUM_REQUEST = re.compile(rf"test -e {_PATH} && \( sha1sum (?P=path) .*")
+UNIT_REQUEST = re.compile(
     r"(?:if command -v systemctl >/dev/null 2>&1; then \( )?"
     r"systemctl show (?:--all|--timestamp=us\+utc)(?: --property[ =][\w,]+)+ (?P<unit>[\w@.:-]+)(?: \); else .*)?"
 )
-NEWER = re.compile(r"find (?P<paths>.+) -type f -newermt '[^']*' ! -newermt now -print -quit 2>/dev/null \|\| true")
-ACCOUNT = re.compile(r"id -(?:u|Gn) (?P<user>[\w-]+) 2>/dev/null \|\| true")
-PACKAGES = re.compile(r"ls /var/lib/dpkg/updates; dpkg --audit|if command -v dpkg [^;]*; then \( dpkg -l \); else .*")
+NEWER_FILES_REQUEST = re.compile(
+    r"find (?P<paths>.+) -type f -newermt '[^']*' ! -newermt now -print -quit 2>/dev/null \|\| true"
+)
+ACCOUNT_REQUEST = re.compile(r"id -(?:u|Gn) (?P<user>[\w-]+) 2>/dev/null \|\| true")
+PACKAGES_REQUEST = re.compile(
+    r"ls /var/lib/dpkg/updates; dpkg --audit|if command -v dpkg [^;]*; then \( dpkg -l \); else .*"
+)
 UNIT_PROPERTIES = frozenset(  # that pyinfra and our roles ask for
     ("Id", "LoadState", "ActiveState", "SubState", "UnitFileState", "ExecMainStartTimestamp", "NeedDaemonReload")
 )
@@ -31,7 +35,7 @@ def properties(request: str) -> list[str]:
 
 def unit_of(request: str) -> str:
     """The unit that a request is about, if SHOW_UNITS answers it, or else an empty string."""
-    found = UNIT.fullmatch(request)
+    found = UNIT_REQUEST.fullmatch(request)
     return found["unit"] if found and UNIT_PROPERTIES.issuperset(properties(request)) else ""
 
 

@@ -37,7 +37,7 @@ from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.connectors.ssh_util import raise_connect_error
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
-from primetime.converge.facts.batching import Combined, about_folders, combine, file_of
+from primetime.converge.facts.batching import CombinedRequest, combine, file_of, parent_folder_requests
 from primetime.converge.facts.commands import SHOW_UNITS, select_properties, unit_of
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
 from primetime.core.remote_shell import RemoteShell
@@ -45,22 +45,22 @@ from primetime.core.ssh import SUDO_ENDING
 from primetime.core.ssh_proxy import ProxyProcess
 from primetime.core.waiting import stretch
 
-SMALL_BYTES = 64 * 1024  # larger files are faster in a session of their own
-MOST_FILES = 100  # facts about files that are read together
+MAX_INLINE_BYTES = 64 * 1024  # larger files are faster in a session of their own
+MAX_BATCHED_FILES = 100  # facts about files that are read together
 KEEPALIVE_S = 10
 DEAD_AFTER_S = 60  # without a TCP acknowledgement; longer than a host takes to restart its network
 
-LOGIN_S = {"timeout": 10, "banner_timeout": 15, "auth_timeout": 30}  # the defaults of pyinfra and paramiko
-ATTEMPTS = 4  # logins to a busy host
-BUSY = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
+LOGIN_TIMEOUTS_S = {"timeout": 10, "banner_timeout": 15, "auth_timeout": 30}  # the defaults of pyinfra and paramiko
+LOGIN_ATTEMPTS = 4  # logins to a busy host
+BUSY_ERRORS = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
 
 # The open shell does not support these arguments, so such commands get their own channel.
-OWN_CHANNEL = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
+OWN_CHANNEL_ARGUMENTS = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
 _IS_TEXT = re.compile(rb"[\t\n -~]*").fullmatch
 _ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
 
 CommandResult = tuple[int, list[str], list[str]]  # exit code, lines of standard output, and of standard error
-_MISSING: CommandResult = (0, [], [])  # the attributes of a file that does not exist
+_MISSING_FILE: CommandResult = (0, [], [])  # the attributes of a file that does not exist
 
 
 class Write(NamedTuple):
@@ -74,7 +74,7 @@ def _output(out: list[str], err: list[str]) -> CommandOutput:
     return CommandOutput([OutputLine("stdout", text) for text in out] + [OutputLine("stderr", text) for text in err])
 
 
-def _lined(code: int, out: bytes, err: bytes) -> CommandResult:
+def _decode_result(code: int, out: bytes, err: bytes) -> CommandResult:
     return code, _lines(out), _lines(err)
 
 
@@ -98,8 +98,8 @@ def small_upload(filename_or_io: Any, path: str) -> str:
 
     printf is part of the shell, so the content appears in no list of processes.
     """
-    content = read_upload(filename_or_io, SMALL_BYTES + 1)
-    if len(content) > SMALL_BYTES:
+    content = read_upload(filename_or_io, MAX_INLINE_BYTES + 1)
+    if len(content) > MAX_INLINE_BYTES:
         return ""
     if _IS_TEXT(content):  # needs no process; after a failure, cat names the cause
         write = 'printf %s "$1" 2>/dev/null >"$2" || printf %s "$1" | cat >"$2"'
@@ -122,11 +122,11 @@ def close_when_silent(transport: Any) -> None:
 _reading = threading.local()  # with gevent, of each greenlet
 
 
-class Reading:
+class ReadingFlag:
     """Whether a fact is being read, so that the connector's command changes nothing.
 
-    Each thread has its own answer: a deploy may read facts of other hosts than its own. With a common one, a fact would
-    turn into a command when another thread's fact ends, and get the answer to a question that was asked in advance.
+    Each thread has its own flag: a deploy may read facts of other hosts than its own. With a common one, a fact would
+    turn into a command when another thread's fact ends, and get the output of a prefetched request.
     """
 
     def __get__(self, connector: Any, owner: Any = None) -> bool:
@@ -140,31 +140,31 @@ class Reading:
 class NamedLocalConnector(LocalConnector):
     """pyinfra's @local connector, with the node's name."""
 
-    reading = Reading()
+    reading = ReadingFlag()
 
     def __init__(self, state: State, host: Host) -> None:
         super().__init__(state, host)
-        self.asked: dict[str | None, list[str]] = defaultdict(list)
+        self.facts_by_operation: dict[str | None, list[str]] = defaultdict(list)
 
     def run_shell_command(self, command: StringCommand, *args: Any, **arguments: Any) -> tuple[bool, CommandOutput]:
         if self.reading:
-            self.asked[self.host.current_op_hash].append(_text(command))
+            self.facts_by_operation[self.host.current_op_hash].append(_text(command))
         return super().run_shell_command(command, *args, **arguments)
 
 
 class FastSSH(SSHConnector):
-    """Described in the module's docstring."""
+    """An ssh connector with one open shell, and a cache of facts."""
 
     _shell: RemoteShell | None = None
     _proxy: ProxyProcess | None = None
     _is_plain = False
-    _enabled = False  # whether a unit was enabled, and systemd has not read that yet
-    reading = Reading()
+    _needs_daemon_reload = False  # whether a unit was enabled, and systemd has not read that yet
+    reading = ReadingFlag()
 
     def __init__(self, state: State, host: Host) -> None:
         super().__init__(state, host)
-        self.asked: dict[str | None, list[str]] = defaultdict(list)  # operation → commands that read its facts
-        self.questions: dict[str, None] = {}  # all such commands, in order
+        self.facts_by_operation: dict[str | None, list[str]] = defaultdict(list)  # operation → its facts' commands
+        self.fact_requests: dict[str, None] = {}  # all such commands, in order
 
     def connect(self) -> None:
         self._log_in()
@@ -175,19 +175,21 @@ class FastSSH(SSHConnector):
 
     def _log_in(self) -> None:
         """Log in as pyinfra does, with more attempts if the host is busy."""
-        for attempt in range(1, ATTEMPTS + 1):
+        for attempt in range(1, LOGIN_ATTEMPTS + 1):
             try:
                 super().connect()
                 return
             except ConnectError as error:
                 if message := self._end_proxy():
                     raise ConnectError(f"Could not connect ({message})") from error
-                if attempt == ATTEMPTS or not any(sign in str(error) for sign in BUSY):
+                if attempt == LOGIN_ATTEMPTS or not any(sign in str(error) for sign in BUSY_ERRORS):
                     raise
 
     def make_paramiko_kwargs(self) -> dict[str, Any]:
         """With a proxy command, log in over its socket, whatever the operator's ssh configuration says."""
-        arguments = super().make_paramiko_kwargs() | {name: stretch(limit_s) for name, limit_s in LOGIN_S.items()}
+        arguments = super().make_paramiko_kwargs() | {
+            name: stretch(limit_s) for name, limit_s in LOGIN_TIMEOUTS_S.items()
+        }
         if command := self.host.data.get("ssh_proxy_command"):
             self._proxy = ProxyProcess(command)
             arguments |= {"sock": self._proxy.socket, "_pyinfra_ssh_config_file": os.devnull}
@@ -200,7 +202,7 @@ class FastSSH(SSHConnector):
 
     def _open(self) -> None:
         self._facts: dict[str, CommandResult] = {}
-        self._ahead: dict[str, Combined | str] = {}  # commands that read facts, without an answer yet
+        self._pending: dict[str, CombinedRequest | str] = {}  # commands that read facts, without an answer yet
         assert self.client is not None
         transport: Any = self.client.get_transport()
         if not self._proxy:
@@ -211,7 +213,8 @@ class FastSSH(SSHConnector):
         else:
             transport.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, DEAD_AFTER_S * 1000)
         transport.set_keepalive(KEEPALIVE_S)
-        self._turn = threading.Lock()  # roles may use several hosts in parallel, but a shell runs one command at a time
+        # roles may use several hosts in parallel, but a shell runs one command at a time
+        self._shell_lock = threading.Lock()
         channel = transport.open_session()
         channel.exec_command("exec sh")
         self._shell = RemoteShell(channel.sendall, lambda: bytes(channel.recv(65536)))
@@ -228,8 +231,8 @@ class FastSSH(SSHConnector):
 
     def finish(self) -> None:
         """After the host's last built-in operation: have systemd read which units are enabled."""
-        if self._shell and self._enabled:
-            self._enabled = False
+        if self._shell and self._needs_daemon_reload:
+            self._needs_daemon_reload = False
             with suppress(OSError, SSHException, EOFError):  # the next converge would enable the units again
                 self.run_shell_command(StringCommand("systemctl daemon-reload"), _shell_executable=None)
 
@@ -243,52 +246,52 @@ class FastSSH(SSHConnector):
 
     def prefetch(self, lines: Iterable[str]) -> None:
         """Request facts in advance, so that the host reads them one after another without waiting."""
-        with self._turn:
+        with self._shell_lock:
             self._request(lines)
 
     def _request(self, lines: Iterable[str]) -> None:
         assert self._shell is not None
         for each in combine(lines):
             line = each if isinstance(each, str) else each.command
-            if line not in self._ahead:
-                self._ahead[line] = each
+            if line not in self._pending:
+                self._pending[line] = each
                 self._shell.tell(line)
 
-    def heard(self, line: str) -> str:
-        """The output of a line that was asked ahead."""
-        with self._turn:
-            while line in self._ahead:
-                self._hear()
+    def prefetched_output(self, line: str) -> str:
+        """Wait for a prefetched command, and return its output."""
+        with self._shell_lock:
+            while line in self._pending:
+                self._receive_prefetched()
             return "\n".join(self._facts[line][1])
 
     def run_shell_command(
         self, command: StringCommand, print_output: bool = False, print_input: bool = False, **arguments: Any
     ) -> tuple[bool, CommandOutput]:
         if self.reading:
-            self.asked[self.host.current_op_hash].append(_text(command))
+            self.facts_by_operation[self.host.current_op_hash].append(_text(command))
         else:
-            self._keep(after_command(_text(command)))
-        if self._is_plain or any(arguments.get(name) for name in OWN_CHANNEL):
+            self._retain_facts(after_command(_text(command)))
+        if self._is_plain or any(arguments.get(name) for name in OWN_CHANNEL_ARGUMENTS):
             return super().run_shell_command(command, print_output, print_input, **arguments)
         accepted = arguments.pop("_success_exit_codes", None) or [0]
-        for name in OWN_CHANNEL:
+        for name in OWN_CHANNEL_ARGUMENTS:
             arguments.pop(name, None)
         if arguments.get("_shell_executable") == "sh":  # pyinfra's default, which the open shell is anyway
             arguments["_shell_executable"] = None
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
-        code, out, err = self._answer(line)
+        code, out, err = self._run_or_reuse(line)
         return code in accepted, _output(out, err)
 
     def write_all(self, writes: Sequence[Write]) -> tuple[bool, CommandOutput]:
         """Run commands in one round trip, until one fails."""
         assert self._shell is not None
-        self._keep(lambda request, lines: all(each.is_valid(request, lines) for each in writes))
-        with self._turn:
-            code, out, err = _lined(*self._shell.run(" && ".join(f"{{ {each.line}\n}}" for each in writes)))
+        self._retain_facts(lambda request, lines: all(each.is_valid(request, lines) for each in writes))
+        with self._shell_lock:
+            code, out, err = _decode_result(*self._shell.run(" && ".join(f"{{ {each.line}\n}}" for each in writes)))
         return code == 0, _output(out, err)
 
     def put_file(self, filename_or_io: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
-        self._keep(after_change([remote_filename]))
+        self._retain_facts(after_change([remote_filename]))
         try:
             return bool(super().put_file(filename_or_io, remote_filename, *args, **kwargs))
         except EOFError as error:  # pyinfra does not treat it as a lost connection
@@ -299,14 +302,14 @@ class FastSSH(SSHConnector):
             super()._put_file(filename_or_io, remote_location)  # type: ignore[no-untyped-call]
             return
         assert self._shell is not None
-        with self._turn:
+        with self._shell_lock:
             code, _, error = self._shell.run(line)
         if code:
             raise OSError(error.decode(errors="replace").strip() or f"{remote_location} could not be written")
 
     def rsync(self, *args: Any, **arguments: Any) -> Any:
         """rsync starts its own ssh, which finds a proxy or a server's login only in the ssh configuration."""
-        self._keep(lambda request, lines: False)
+        self._retain_facts(lambda request, lines: False)
         direct: Any = SSHConnector(self.state, self.host)
         if self._proxy:
             config = self.host.data.ssh_config
@@ -315,26 +318,26 @@ class FastSSH(SSHConnector):
             arguments["_sudo"] = arguments.get("_sudo") or config.endswith(SUDO_ENDING)
         return direct.rsync(*args, **arguments)
 
-    def _answer(self, line: str) -> CommandResult:
+    def _run_or_reuse(self, line: str) -> CommandResult:
         """Run a command, or return a cached fact if nothing has changed since."""
         assert self._shell is not None
-        with self._turn:
+        with self._shell_lock:
             if not self.reading:
                 line, enabled = _ENABLE.subn("systemctl enable --no-reload ", line)
-                self._enabled |= bool(enabled)
-                return _lined(*self._shell.run(line))
-            self.questions[line] = None
-            return self._known(line) or self._read(line)
+                self._needs_daemon_reload |= bool(enabled)
+                return _decode_result(*self._shell.run(line))
+            self.fact_requests[line] = None
+            return self._cached(line) or self._read(line)
 
-    def _known(self, line: str) -> CommandResult | None:
-        while line not in self._facts and self._ahead:
-            self._hear()
+    def _cached(self, line: str) -> CommandResult | None:
+        while line not in self._facts and self._pending:
+            self._receive_prefetched()
         return self._facts.get(line)
 
     def _read(self, line: str) -> CommandResult:
         """Read a fact, together with those that are usually needed next."""
-        if any(self._facts.get(each) == _MISSING for each in about_folders(line)):
-            return _MISSING
+        if any(self._facts.get(each) == _MISSING_FILE for each in parent_folder_requests(line)):
+            return _MISSING_FILE
         if file_of(line):
             self._request_files(line)
         elif unit := unit_of(line):
@@ -345,30 +348,32 @@ class FastSSH(SSHConnector):
 
     def _request_files(self, line: str) -> None:
         """Request a fact about a file, its folders, and the files that its operation has needed after it before."""
-        asked = self.asked[self.host.current_op_hash] if self.host.current_op_hash else [line]
-        following = list(filter(file_of, dropwhile(line.__ne__, dict.fromkeys(asked))))
-        unknown = [each for each in (*following, *about_folders(line)) if each not in self._facts][:MOST_FILES]
+        requests = self.facts_by_operation[self.host.current_op_hash] if self.host.current_op_hash else [line]
+        following = list(filter(file_of, dropwhile(line.__ne__, dict.fromkeys(requests))))
+        unknown = [each for each in (*following, *parent_folder_requests(line)) if each not in self._facts][
+            :MAX_BATCHED_FILES
+        ]
         self._request(unknown if len(unknown) > 1 else ())
 
     def _run_once(self, line: str) -> CommandResult:
         assert self._shell is not None
-        self._facts[line] = self._known(line) or _lined(*self._shell.run(line))
+        self._facts[line] = self._cached(line) or _decode_result(*self._shell.run(line))
         return self._facts[line]
 
-    def _hear(self) -> None:
-        """Read the next answer to a request in advance."""
+    def _receive_prefetched(self) -> None:
+        """Read the response to the oldest pending request into the cache."""
         assert self._shell is not None
-        line, request = next(iter(self._ahead.items()))
-        answer = _lined(*self._shell.answer())
+        line, request = next(iter(self._pending.items()))
+        answer = _decode_result(*self._shell.answer())
         if isinstance(request, str):
             self._facts[line] = answer
         else:
-            self._facts |= {question: (0, lines, []) for question, lines in request.split(answer[1]).items()}
-        del self._ahead[line]
+            self._facts |= {fact: (0, lines, []) for fact, lines in request.split(answer[1]).items()}
+        del self._pending[line]
 
-    def _keep(self, is_valid: IsValid) -> None:
-        """Before a change: forget all other facts."""
-        with self._turn:
-            while self._ahead:
-                self._hear()
-            self._facts = {line: said for line, said in self._facts.items() if is_valid(line, said[1])}
+    def _retain_facts(self, is_valid: IsValid) -> None:
+        """Before a change, drop all cached facts except those that stay valid."""
+        with self._shell_lock:
+            while self._pending:
+                self._receive_prefetched()
+            self._facts = {line: result for line, result in self._facts.items() if is_valid(line, result[1])}

@@ -9,41 +9,49 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 
-from primetime.converge.facts.commands import ACCOUNT, ATTRIBUTES, CONTENT, NEWER, PACKAGES, SHOW_UNITS, unit_of
+from primetime.converge.facts.commands import (
+    ACCOUNT_REQUEST,
+    CHECKSUM_REQUEST,
+    NEWER_FILES_REQUEST,
+    PACKAGES_REQUEST,
+    SHOW_UNITS,
+    STAT_REQUEST,
+    unit_of,
+)
 
-_DPKG = ("/var/lib/dpkg/status", "/var/lib/dpkg/updates", "/var/lib/dpkg/info")
+_DPKG_PATHS = ("/var/lib/dpkg/status", "/var/lib/dpkg/updates", "/var/lib/dpkg/info")
 _IN_DIGEST = "primetime_digest"  # a variable of the shell
 
 
-def with_inputs(question: str, inputs: str) -> str:
-    """A slow question, for which the digest runs `inputs`: a command that prints all that the answer depends on."""
-    return f'if [ "${_IN_DIGEST}" ]; then {inputs}; else {question}; fi'
+def with_inputs(request: str, inputs: str) -> str:
+    """Wrap a slow fact command, so that the digest runs `inputs` instead, which prints all that the fact depends on."""
+    return f'if [ "${_IN_DIGEST}" ]; then {inputs}; else {request}; fi'
 
 
-def digest_command(questions: Iterable[str]) -> str:
-    """A command that prints a SHA-256, which changes whenever the output of a question changes."""
+def digest_command(requests: Iterable[str]) -> str:
+    """A command that prints a SHA-256, which changes whenever the output of a request changes."""
     attributes: dict[str, None] = {}
     contents: dict[str, None] = {}
     units: dict[str, None] = {}
     watched: dict[str, None] = {}
     users: dict[str, None] = {}
     others = list[str]()
-    for question in questions:
-        if found := ATTRIBUTES.fullmatch(question):
+    for request in requests:
+        if found := STAT_REQUEST.fullmatch(request):
             attributes[found["path"]] = None
-        elif found := CONTENT.fullmatch(question):
+        elif found := CHECKSUM_REQUEST.fullmatch(request):
             contents[found["path"]] = None
-        elif unit := unit_of(question):
+        elif unit := unit_of(request):
             units[unit] = None
-        elif found := NEWER.fullmatch(question):
+        elif found := NEWER_FILES_REQUEST.fullmatch(request):
             watched[found["paths"]] = None
-        elif found := ACCOUNT.fullmatch(question):
+        elif found := ACCOUNT_REQUEST.fullmatch(request):
             users[found["user"]] = None
-        elif PACKAGES.fullmatch(question):
-            contents |= dict.fromkeys(_DPKG)
+        elif PACKAGES_REQUEST.fullmatch(request):
+            contents |= dict.fromkeys(_DPKG_PATHS)
         else:
-            others.append(question)
-    commands = [f"(eval {shlex.quote(question)})" for question in others]
+            others.append(request)
+    commands = [f"(eval {shlex.quote(request)})" for request in others]
     if attributes:
         commands.append(f"stat -c '%U %G %A %F %N' {' '.join(attributes)}")
     if contents:  # every write changes the ctime of a file, and no program can set it

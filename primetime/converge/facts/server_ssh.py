@@ -31,7 +31,7 @@ from primetime.drivers.ssh.on_server import APT_CONFIG
 _ENVIRONMENT = f"export APT_CONFIG={APT_CONFIG} NEEDRESTART_SUSPEND=1 LANGUAGE=C; "
 
 
-def _feed(given: Any, stdin: Any) -> None:
+def _write_input(given: Any, stdin: Any) -> None:
     with suppress(BrokenPipeError), stdin:  # the command need not read it
         write_stdin(given, stdin)
 
@@ -40,7 +40,7 @@ def _decoded(stream: Any) -> Iterator[str]:
     return (line.decode(errors="replace") for line in stream)
 
 
-class _OwnSessions(SSHConnector):
+class _OpenSSHSessions(SSHConnector):
     """Replaces paramiko's channels by ssh processes, for what the open shell cannot do."""
 
     def ssh_command(self, line: str, *options: str) -> list[str]:
@@ -54,7 +54,7 @@ class _OwnSessions(SSHConnector):
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
         words, pipe = self.ssh_command(line, *(["-tt"] if has_terminal else [])), subprocess.PIPE
         with subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe) as process:
-            writer = gevent.spawn(_feed, given, process.stdin)
+            writer = gevent.spawn(_write_input, given, process.stdin)
             try:
                 out, err = _decoded(process.stdout), _decoded(process.stderr)
                 output = read_output_buffers(out, err, within_s, print_output, self.host.print_prefix)
@@ -78,11 +78,11 @@ class _OwnSessions(SSHConnector):
         return done.stdout
 
 
-class ServerSSH(FastSSH, _OwnSessions):
-    """Described in the module's docstring."""
+class ServerSSH(FastSSH, _OpenSSHSessions):
+    """FastSSH with its open shell in an OpenSSH process."""
 
     def connect(self) -> None:
-        self._facts, self._ahead, self._turn = {}, {}, threading.Lock()
+        self._facts, self._pending, self._shell_lock = {}, {}, threading.Lock()
         shell = ssh.plain_command(self.host.data.ssh_config, str(self.host.name), f"{_ENVIRONMENT}exec sh")
         self._proxy = process = ProxyProcess(shell)
         try:
@@ -93,4 +93,4 @@ class ServerSSH(FastSSH, _OwnSessions):
 
 
 class UncachedServerSSH(UncachedSSH, ServerSSH):
-    """The same for `converge --no-cache`."""
+    """ServerSSH without the cache of facts, for `converge --no-cache`."""

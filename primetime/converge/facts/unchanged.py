@@ -34,9 +34,9 @@ from primetime.rolespec.group_data import group_data
 from primetime.topology import Topology, inheritance
 
 FORMAT = 1
-OLDEST_S = 12 * 3600  # certificates and secrets expire
+MAX_AGE_S = 12 * 3600  # certificates and secrets expire
 RESPONSE_TIMEOUT_S = 20.0
-TABLES_S = 5.0
+THRIFT_TIMEOUT_S = 5.0
 SSH_PORT = 22
 # HBase's Thrift2 call getTableNamesByPattern(regex=".*", includeSysTables=false), in the binary protocol.
 LIST_TABLES = b"".join(
@@ -87,7 +87,7 @@ class Dependencies:
         with suppress(OSError):  # HBase is not installed yet
             self._tables = hash_tables(self._gateway)
 
-    def found(self, hosts: Mapping[str, tuple[str, str]] | None) -> dict[str, Any] | None:
+    def to_record(self, hosts: Mapping[str, tuple[str, str]] | None) -> dict[str, Any] | None:
         """The record for `remember`, or None if the converge also read other sources.
 
         `hosts` has the digest command of each host, and its output.
@@ -98,7 +98,7 @@ class Dependencies:
         return {"files": self._reads.files, "hosts": hosts, "gateway": self._gateway, "tables": self._tables}
 
 
-def knows_inputs(topology: Topology) -> bool:
+def has_only_built_in_roles(topology: Topology) -> bool:
     """Whether only built-in roles take part in a converge."""
     has_deploy = project() != REPO and (project() / "deploy.py").exists()
     used = {role(group) for group in topology.all_groups()}
@@ -136,28 +136,32 @@ def remember(topology: Topology, sources: str, operations: int, depends_on: Mapp
 
 def operations(topology: Topology, sources: str) -> int | None:
     """The number of operations of the last converge, or None if something may have changed since."""
-    kept = files.read_json(_file(topology)) or {}
-    if kept.get("format") != FORMAT or kept["sources"] != sources or not 0 <= time.time() - kept["at"] < OLDEST_S:
+    record = files.read_json(_file(topology)) or {}
+    if (
+        record.get("format") != FORMAT
+        or record["sources"] != sources
+        or not 0 <= time.time() - record["at"] < MAX_AGE_S
+    ):
         return None
-    if any(_stamp(path) != stamp for path, stamp in kept["files"].items()):
+    if any(_stamp(path) != stamp for path, stamp in record["files"].items()):
         return None
     inventory = live(topology)
     located = inventory.located
-    if inventory.down or located.keys() != kept["hosts"].keys():
+    if inventory.down or located.keys() != record["hosts"].keys():
         return None
 
     def is_same(node: str) -> bool:
-        command, printed = kept["hosts"][node]
-        script = f"set +e; {command}"  # as in the converge: a question that fails is part of the digest
+        command, printed = record["hosts"][node]
+        script = f"set +e; {command}"  # as in the converge: a command that fails is part of the digest
         return ssh.Host(located[node].ssh_config, node).run(script, RESPONSE_TIMEOUT_S) == str(printed)
 
     with ThreadPoolExecutor(len(located) + 1) as pool:
-        tables = pool.submit(hash_tables, kept["gateway"])
+        tables = pool.submit(hash_tables, record["gateway"])
         try:
-            same = all(pool.map(is_same, located)) and tables.result() == kept["tables"]
+            same = all(pool.map(is_same, located)) and tables.result() == record["tables"]
         except (PrimetimeError, OSError):  # a full converge reports the error
             return None
-    return int(kept["operations"]) if same else None
+    return int(record["operations"]) if same else None
 
 
 def forget(name: str) -> None:
@@ -176,7 +180,7 @@ def hash_tables(gateway: Sequence[Any] | None) -> str:
 
 
 def _call(gateway: Sequence[Any], requests: bytes) -> bytes:
-    with connections.connect((gateway[0], gateway[1]), TABLES_S) as connection:
+    with connections.connect((gateway[0], gateway[1]), THRIFT_TIMEOUT_S) as connection:
         connection.sendall(requests)
         connection.shutdown(socket.SHUT_WR)  # the gateway closes the connection after its response
         return b"".join(iter(lambda: connection.recv(65536), b""))
@@ -187,7 +191,7 @@ def _file(topology: Topology) -> Path:
 
 
 def _stamps(top: str) -> Iterator[tuple[str, Stamp]]:
-    """Of a file, or of the source files in a folder. Without pathlib, which is slow for so many."""
+    """The stamp of a file, or of each source file in a folder. It avoids pathlib, which is slow for so many."""
     if not Path(top).is_dir():
         yield top, _stamp(top)
     for folder, _, names in os.walk(top):

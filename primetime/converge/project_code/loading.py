@@ -40,7 +40,7 @@ def load(state: ProjectState) -> None:
         if deploy.is_file():
             state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
             load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
-        for apply in remaining(state):
+        for apply in remaining_roles(state):
             load_func(state, call, apply)
 
 
@@ -53,8 +53,8 @@ def load_config(state: ProjectState) -> None:
             _run(state, file, lambda: exec(compile(text, str(file), "exec", dont_inherit=True), names))
 
 
-def remaining(state: ProjectState) -> Iterator[Callable[[], None]]:
-    """A function for each such role, to call for every host. Roles come after those that they need, then by name."""
+def remaining_roles(state: ProjectState) -> Iterator[Callable[[], None]]:
+    """A function for each role that deploy.py leaves out, to call for every host. Sorted by `needs`, then by name."""
     groups = {group for host in state.active_hosts for group in host.groups} - role_folders.named_in_deploy()
     roles = sorted(filter(needs_no_line, groups))
     for number, role in enumerate(sorted(roles, key=lambda role: -len(needing(role, roles))), DEPLOY_NUMBER + 1):
@@ -65,7 +65,7 @@ def remaining(state: ProjectState) -> Iterator[Callable[[], None]]:
 
 
 def _run(state: ProjectState, file: Path, code: Callable[[], object]) -> None:
-    """Errors on a host that has failed are ignored, since they are a consequence."""
+    """Run a project's code, and name file and line in its errors. Errors on a host that has failed are ignored."""
     try:
         code()
     except (Exception, SystemExit) as error:

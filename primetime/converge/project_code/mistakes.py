@@ -13,7 +13,7 @@ from primetime.core.paths import PACKAGE, project
 
 def calling_lines() -> list[str]:
     """The project's part of the call stack as `file:line`, the outermost call first."""
-    return _own_lines(traceback.walk_stack(sys._getframe()))[::-1]
+    return _project_lines(traceback.walk_stack(sys._getframe()))[::-1]
 
 
 def cause_of(error: BaseException) -> BaseException:
@@ -28,12 +28,12 @@ def describe(error: BaseException, otherwise: str = "") -> str:
     cause = cause_of(error)
     if isinstance(cause, PrimetimeError):
         return str(cause)
-    lines = _own_lines(traceback.walk_tb(cause.__traceback__))
+    lines = _project_lines(traceback.walk_tb(cause.__traceback__))
     return ": ".join(filter(None, (lines[-1] if lines else otherwise, type(cause).__name__, str(cause))))
 
 
-def _own_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
-    """A virtual environment or a checkout of primetime may be inside the project."""
+def _project_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
+    """The project's frames as `file:line`, without a virtual environment or checkout of primetime inside it."""
     top, ours = f"{project()}/", f"{PACKAGE}/"
     lines = (f"{frame.f_code.co_filename}:{number}" for frame, number in frames)
     return [line for line in lines if line.startswith(top) and not line.startswith(ours) and "-packages/" not in line]

@@ -11,11 +11,11 @@ from pyinfra.api.host import Host
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import (
-    Evaluated,
+    Evaluation,
     Prediction,
     Predictor,
+    conditions_of,
     fact_commands,
-    gates_of,
     operation_name,
 )
 from primetime.converge.project_code.mistakes import describe
@@ -24,7 +24,10 @@ from primetime.core.errors import PrimetimeError
 
 
 class ProjectPredictor(Predictor):
-    """An operation that cannot be evaluated depends on the last earlier change. Without one, that is an error."""
+    """A Predictor that also evaluates a project's operations.
+
+    An operation that cannot be evaluated depends on the last earlier change. Without one, that is an error.
+    """
 
     _state: ProjectState
 
@@ -52,7 +55,7 @@ class ProjectPredictor(Predictor):
                 self._opaque = each.operation
         return found
 
-    def _evaluate(self, op_hash: str, host: Host) -> Evaluated | None:
+    def _evaluate(self, op_hash: str, host: Host) -> Evaluation | None:
         if not self._state.is_plain:
             return super()._evaluate(op_hash, host)
         try:
@@ -69,22 +72,22 @@ class ProjectPredictor(Predictor):
             logger.warning(
                 f"{host.print_prefix}{operation_name(self._state, op_hash)} cannot be evaluated yet: {reason}"
             )
-            return Evaluated((), self._earlier[-1].name, runs_alone=True)
+            return Evaluation((), self._earlier[-1].name, runs_alone=True)
 
-    def _evaluate_own(self, op_hash: str, host: Host) -> Evaluated | None:
+    def _evaluate_own(self, op_hash: str, host: Host) -> Evaluation | None:
         data, facts_before = self._state.ops[host][op_hash], len(fact_commands(host, None))
-        gates = gates_of(data)
+        conditions = conditions_of(data)
         try:
-            outcomes, deciding = self._outcomes(gates)
-            runs_alone = True in outcomes and self._alone(gates)
+            outcomes, deciding = self._outcomes(conditions)
+            runs_alone = True in outcomes and self._holds_without_changes(conditions)
         except pyinfra_patches.NotRunYet as unknown:
             outcomes, deciding, runs_alone = {False, True}, str(unknown), False
         deciding = deciding if len(outcomes) == 2 else ""
         if self._earlier and len(fact_commands(host, None)) > facts_before:
             deciding = deciding or self._earlier[-1].name
-        elif gates and not self._assumptions.were_used:  # it may read any variable or file
+        elif conditions and not self._assumptions.were_used:  # it may read any variable or file
             deciding = deciding or self._opaque
         if outcomes == {False} and not deciding:
             return None
         commands = tuple(data.command_generator())
-        return Evaluated(commands, deciding or ("" if commands else self._opaque), runs_alone)
+        return Evaluation(commands, deciding or ("" if commands else self._opaque), runs_alone)

@@ -14,7 +14,7 @@ from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
-from primetime.converge.engine.progress import Watch
+from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.scheduler import waits_for
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
 from primetime.converge.project_code.mistakes import describe
@@ -42,42 +42,42 @@ def _in_pyinfra_order(state: State, parts: Mapping[str, str]) -> list[str]:
     return list(State.get_op_order(view))
 
 
-def run(state: ProjectState, watch: Watch, dependants: Dependants) -> bool:
-    """Run them all. False if the run must end, as pyinfra's does after an exception or with FAIL_PERCENT."""
+def run(state: ProjectState, tracker: ProgressTracker, dependants: Dependants) -> bool:
+    """Run the project's operations. False if the converge must stop, after an exception or with FAIL_PERCENT."""
     gevent.get_hub().SYSTEM_ERROR = (
         KeyboardInterrupt,
         SystemError,
     )  # else a role's sys.exit() would prevent the report
     with state.plain():
         for number, op_hash in enumerate(state.project_order):
-            if reason := _too_many_failed(state) or _run_one(state, op_hash, watch):
+            if reason := _too_many_failed(state) or _run_one(state, op_hash, tracker):
                 dependants.note_stop(state, state.project_order[number:], reason)
                 return False
     return True
 
 
 def _too_many_failed(state: State) -> str:
-    """Also counts hosts that are down, or have failed in a built-in role."""
+    """The reason to stop if FAIL_PERCENT is exceeded. Hosts that are down or failed in a built-in role count too."""
     limit, wanted = state.config.FAIL_PERCENT, sum(map(state.is_host_in_limit, state.inventory))
     if limit is None or (1 - len(state.active_hosts) / wanted) * 100 <= limit:
         return ""
     return f"over {limit}% of the hosts failed (FAIL_PERCENT in config.py)"
 
 
-def _run_one(state: ProjectState, op_hash: str, watch: Watch) -> str:
-    """Returns the reason if no other operation may follow."""
+def _run_one(state: ProjectState, op_hash: str, tracker: ProgressTracker) -> str:
+    """Run one operation on all hosts. Returns the reason if no other operation may follow."""
     place = state.declared_at[op_hash]
 
     def note(host: Host, error: BaseException) -> None:
         if host not in state.failed_hosts:  # else a fact has failed, and the log has the cause
-            watch.note_failure(host, operation_name(state, op_hash), [describe(error, place)])
+            tracker.note_failure(host, operation_name(state, op_hash), [describe(error, place)])
 
     try:
         pyinfra_patches.run_operation(state, op_hash, note)
     except (Exception, SystemExit) as error:
         state.pool.join()
-        watch.operation_end(state, op_hash)
-        if not watch.failures:
+        tracker.operation_end(state, op_hash)
+        if not tracker.failures:
             raise PrimetimeError(describe(error, place)) from error
         return _too_many_failed(state) or f"the operation at {place} raised an exception"
     return ""

@@ -42,7 +42,7 @@ class UnreadableFact(PyinfraError):
 
 
 class ProjectState(OrderedState):
-    """An operation that is added within `plain` belongs to the project, whichever module defines it."""
+    """pyinfra's state, which also tracks the project's operations: all that are added within `plain`."""
 
     def __init__(self, **options: Any) -> None:
         self.is_plain = False

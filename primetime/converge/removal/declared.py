@@ -16,26 +16,26 @@ from pyinfra.api.state import State
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
 from primetime.converge.project_code.state import ProjectState
-from primetime.converge.removal.record import UNITS, Placed, Record, unit_name
+from primetime.converge.removal.record import UNITS, Record, Resources, unit_name
 from primetime.rolespec.dependencies import has_no_service, role
 from primetime.rolespec.settings import settings_classes
 
 OUR_FOLDERS = ("/etc/primetime", "/opt/primetime")
-OURS = (*(f"{folder}/" for folder in OUR_FOLDERS), f"{UNITS}/primetime-")
-SYSTEM = re.compile(r"/(bin|boot|dev|etc|lib\w*|opt|proc|root|run|sbin|sys|tmp|usr)(/|$)")
-_SHARED = re.compile(r"(/var)?(/[^/]*)?")  # /srv and /var/lib belong to no role
+OWN_PREFIXES = (*(f"{folder}/" for folder in OUR_FOLDERS), f"{UNITS}/primetime-")
+SYSTEM_PATH = re.compile(r"/(bin|boot|dev|etc|lib\w*|opt|proc|root|run|sbin|sys|tmp|usr)(/|$)")
+_SHARED_FOLDER = re.compile(r"(/var)?(/[^/]*)?")  # /srv and /var/lib belong to no role
 _PATH_ARGUMENT = {"directory": "path", "file": "path", "link": "path", "unpack_tar": "into"}  # otherwise `dest`
-_WHOLE_FILES = ("put", "template", "download", "link", "secret_file")
-_FOLDERS = ("directory", "sync", "unpack_tar")
+_FILE_OPERATIONS = ("put", "template", "download", "link", "secret_file")
+_FOLDER_OPERATIONS = ("directory", "sync", "unpack_tar")
 
 
 @dataclass
 class Declared:
-    """The things that a converge declares on a host."""
+    """The units, paths and users that a converge declares on a host."""
 
-    roles: dict[str, Placed] = field(default_factory=dict)  # by inventory group, in start order
+    roles: dict[str, Resources] = field(default_factory=dict)  # by inventory group, in start order
     titles: dict[str, str] = field(default_factory=dict)  # inventory group → title of its deploy
-    everything: Placed = field(default_factory=Placed)  # also of operations outside of roles
+    everything: Resources = field(default_factory=Resources)  # also of operations outside of roles
     folders: set[str] = field(default_factory=set)  # those that an operation creates by itself
     replaced: set[str] = field(default_factory=set)  # existing files that a role without services overwrites
 
@@ -52,43 +52,46 @@ def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]
         function = "directory" if function == "data_folder" else function
         title = operation_name(state, op_hash).partition(" | ")[0]
         group = role_of[op_hash] if role_of.get(op_hash) in without_service else groups.get(title, role_of.get(op_hash))
-        is_content = group in without_service and function in _WHOLE_FILES
+        is_content = group in without_service and function in _FILE_OPERATIONS
         placed = _placed(function, arguments, is_content)
         found.replaced.update(placed.paths if is_content else ())
         found.everything |= placed
-        found.folders.update(placed.paths if function in _FOLDERS else ())
+        found.folders.update(placed.paths if function in _FOLDER_OPERATIONS else ())
         if group:
-            is_shared = function == "directory" and placed.paths and not placed.paths[0].startswith(OURS)
-            found.roles[group] = found.roles.get(group, Placed()) | (Placed() if is_shared else placed)
+            is_shared = function == "directory" and placed.paths and not placed.paths[0].startswith(OWN_PREFIXES)
+            found.roles[group] = found.roles.get(group, Resources()) | (Resources() if is_shared else placed)
             found.titles.setdefault(group, title)
     for group in host.groups:
         if cls := settings_classes().get(group):
-            placed = Placed(units=tuple(map(unit_name, cls.services)), data=cls.data_dirs)
-            found.roles[group] = found.roles.get(group, Placed()) | placed
+            placed = Resources(units=tuple(map(unit_name, cls.services)), data=cls.data_dirs)
+            found.roles[group] = found.roles.get(group, Resources()) | placed
             found.everything |= placed
     _drop_foreign_files(found, before, ask)
     return found
 
 
-def _placed(function: str, arguments: Mapping[str, Any], is_content: bool = False) -> Placed:
-    """With `is_content`, a file is the role's in any folder. Otherwise it may be the data of a service there."""
+def _placed(function: str, arguments: Mapping[str, Any], is_content: bool = False) -> Resources:
+    """The resources that one operation creates.
+
+    With `is_content`, a file is the role's in any folder. Otherwise it may be the data of a service there.
+    """
     if function == "system_user":
-        return Placed(users=(arguments["user"],))
+        return Resources(users=(arguments["user"],))
     given = arguments.get(_PATH_ARGUMENT.get(function, "dest"))
     # A mask stays, as the package does whose service it keeps from starting.
     if not str(given).startswith("/") or not arguments.get("present", True) or arguments.get("target") == "/dev/null":
-        return Placed()
+        return Resources()
     path = posixpath.normpath(str(given))
-    if is_content or SYSTEM.match(path):
+    if is_content or SYSTEM_PATH.match(path):
         folder, name = posixpath.split(path)
-        return Placed(units=(name,) if folder == UNITS and name == unit_name(name) else (), paths=(path,))
-    return Placed(data=(path,)) if function == "directory" and not _SHARED.fullmatch(path) else Placed()
+        return Resources(units=(name,) if folder == UNITS and name == unit_name(name) else (), paths=(path,))
+    return Resources(data=(path,)) if function == "directory" and not _SHARED_FOLDER.fullmatch(path) else Resources()
 
 
 def _drop_foreign_files(found: Declared, before: Record, ask: Callable[[str], str]) -> None:
     recorded = {path for placed in before.roles.values() for path in placed.paths}
     doubtful = {
-        group: {path for path in placed.paths if not path.startswith(OURS) and path not in recorded}
+        group: {path for path in placed.paths if not path.startswith(OWN_PREFIXES) and path not in recorded}
         for group, placed in found.roles.items()
     }
     foreign = doubtful.pop("base", set())  # base is never removed

@@ -41,13 +41,13 @@ class Removals:
         def read(host: Host) -> tuple[Record, HostChange]:
             node = nodes[host]
             ask = partial(self._invoke, node.name)
-            output = ask(record.READ)
+            output = ask(record.READ_COMMAND)
             before = record.parse(output, node.name, node.groups, inventory.settings(node))
             self._stored[host] = output.rpartition("\n")[2]
             wanted = declared(state, host, before, ask)
             if record_only:
-                during = steps.recorded_only(inventory, node, before, wanted)
-                return before, HostChange(steps.keeping_originals(wanted, ask), during, during)
+                during = steps.extended_record(inventory, node, before, wanted)
+                return before, HostChange(steps.backup_steps(wanted, ask), during, during)
             return before, steps.host_change(inventory, node, before, wanted, ask, purge)
 
         found = on_each(nodes, read)
@@ -103,7 +103,7 @@ class Removals:
             return str(host.get_fact(Command, command=command) or "")
 
     def _add_operations(self) -> None:
-        """pyinfra identifies and orders operations by the number of their deploy file, so each step gets its own."""
+        """Add each step as an operation, with its own file number, by which pyinfra identifies and orders them."""
         numbers: dict[tuple[Phase, str, str], int] = {}
         for change in self._changes.values():
             for step in change.steps:

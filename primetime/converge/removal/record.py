@@ -17,12 +17,12 @@ PATH = "/var/lib/primetime-roles.json"
 UNITS = "/etc/systemd/system"
 SPOOL_ROLES = ("collector", "shipper")
 # Prints our units, and the record if there is one.
-READ = f"ls {UNITS} | grep '^primetime-'; test ! -e {PATH} || cat {PATH}"
+READ_COMMAND = f"ls {UNITS} | grep '^primetime-'; test ! -e {PATH} || cat {PATH}"
 
 
 @dataclass(frozen=True)
-class Placed:
-    """The things of one role. `paths` are configuration and programs; `data` and `users` stay until a purge."""
+class Resources:
+    """A role's resources. `paths` are configuration and programs; `data` and `users` stay until a purge."""
 
     units: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()
@@ -32,11 +32,11 @@ class Placed:
     def __bool__(self) -> bool:
         return bool(self.units or self.paths or self.data or self.users)
 
-    def __or__(self, other: Placed) -> Placed:
-        return Placed(**{name: tuple(sorted({*own, *vars(other)[name]})) for name, own in vars(self).items()})
+    def __or__(self, other: Resources) -> Resources:
+        return Resources(**{name: tuple(sorted({*own, *vars(other)[name]})) for name, own in vars(self).items()})
 
-    def without(self, needed: Placed) -> Placed:
-        """The things that are not `needed`. A folder is needed if anything in it is."""
+    def without(self, needed: Resources) -> Resources:
+        """The resources that are not `needed`. A folder is needed if anything in it is."""
         in_use = (*needed.paths, *needed.data)
 
         def unused(paths: Iterable[str]) -> tuple[str, ...]:
@@ -44,15 +44,15 @@ class Placed:
 
         units = tuple(unit for unit in self.units if unit not in needed.units)
         users = tuple(user for user in self.users if user not in needed.users)
-        return Placed(units, unused(self.paths), unused(self.data), users)
+        return Resources(units, unused(self.paths), unused(self.data), users)
 
 
 @dataclass(frozen=True)
 class Record:
     """`roles` by inventory group, in start order. `left` has the data and users of removed roles."""
 
-    roles: Mapping[str, Placed] = field(default_factory=dict)
-    left: Mapping[str, Placed] = field(default_factory=dict)
+    roles: Mapping[str, Resources] = field(default_factory=dict)
+    left: Mapping[str, Resources] = field(default_factory=dict)
     spool: str = ""  # the folder of the host's spool, if it has or had one
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
     regions: int = 0  # hbase_regions_per_server, on the hosts of HBase's masters
@@ -62,14 +62,17 @@ class Record:
 
 
 def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str, Any]) -> Record:
-    """The record in the output of READ. For a host without a valid one, the roles are inferred from its units."""
+    """The record in the output of READ_COMMAND. Without a valid one, the roles are inferred from the units."""
     lines = output.splitlines()
     try:
         content = json.loads(lines[-1])
         if content["format"] > FORMAT:
             raise PrimetimeError(f"{host}: {PATH} is from a newer primetime", hint="install that version")
         roles, left = (
-            {group: Placed(**{name: tuple(items) for name, items in placed.items()}) for group, placed in part.items()}
+            {
+                group: Resources(**{name: tuple(items) for name, items in placed.items()})
+                for group, placed in part.items()
+            }
             for part in (content["roles"], content["left"])
         )
         return Record(roles, left, content["spool"], dict(content.get("ports", {})), content.get("regions", 0))
@@ -91,16 +94,16 @@ def unit_name(service: str) -> str:
 
 
 def _inferred(units: list[str], groups: Collection[str], settings: Mapping[str, Any]) -> Record:
-    """For a host that an earlier version has converged. A unit belongs to the service with the longest same start."""
+    """Infer the record that an earlier version did not write. A unit belongs to the longest matching service name."""
     group_of = {service: group for group, cls in settings_classes().items() for service in cls.services}
-    roles: dict[str, Placed] = {}
+    roles: dict[str, Resources] = {}
     for unit in units:
         services = [name for name in group_of if unit.startswith((f"{name}.", f"{name}-", f"{name}@"))]
         if services and unit == unit_name(unit):
             group = group_of[max(services, key=len)]
-            placed = Placed(
+            placed = Resources(
                 (unit,), (f"{UNITS}/{unit}", f"/etc/primetime/{label(group)}"), settings_classes()[group].data_dirs
             )
-            roles[group] = Placed() if group in groups else roles.get(group, Placed()) | placed
+            roles[group] = Resources() if group in groups else roles.get(group, Resources()) | placed
     has_spool = any(group in roles for group in SPOOL_ROLES)
     return Record(roles, {}, value("collector", "spool_path", settings) if has_spool else "")

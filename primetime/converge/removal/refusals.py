@@ -14,18 +14,18 @@ from primetime.rolespec.settings import settings_classes, value
 from primetime.topology import NodeSpec, Topology
 
 SSH_PORT = "22"
-RECOMPUTED = ("redis", "logs_store")  # roles whose data is never the only copy
+REBUILDABLE_ROLES = ("redis", "logs_store")  # roles whose data is never the only copy
 
-Ask = Callable[[str, str], str]  # (host, shell command that changes nothing) → its output
+QueryHost = Callable[[str, str], str]  # (host, shell command that changes nothing) → its output
 
 
 def refusals(
-    inventory: Inventory, records: Mapping[str, Record], ask: Ask, purge: bool = False
+    inventory: Inventory, records: Mapping[str, Record], ask: QueryHost, purge: bool = False
 ) -> Iterator[HostRefusal]:
     """The refused changes of the hosts in `records`."""
     topology = inventory.topology
     yield from store_ports.refusals(inventory, records, ask)
-    yield from _other_regions(inventory, records)
+    yield from _region_count_refusals(inventory, records)
     for node in topology.nodes:
         if (record := records.get(node.name)) is None:
             continue
@@ -40,7 +40,7 @@ def refusals(
                 "close: remove the setting; it names the port of sshd, and does not change it",
             )
         is_purged = purge and record.spool and not spool_of(inventory, node)
-        stuck = stuck_segment(record.spool, kept_s(inventory, node))
+        stuck = stuck_segment(record.spool, segment_retention_s(inventory, node))
         if (is_purged or must_drain(inventory, node, record)) and ask(node.name, stuck):
             yield HostRefusal(
                 node.name,
@@ -68,7 +68,7 @@ def must_drain(inventory: Inventory, node: NodeSpec, record: Record) -> bool:
 
 def holds_only_copy(group: str) -> bool:
     """Whether a role has data that nothing else can restore."""
-    return group in settings_classes() and bool(settings_classes()[group].data_dirs) and group not in RECOMPUTED
+    return group in settings_classes() and bool(settings_classes()[group].data_dirs) and group not in REBUILDABLE_ROLES
 
 
 def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[str, Record]) -> str:
@@ -93,7 +93,7 @@ def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[st
     return ""
 
 
-def kept_s(inventory: Inventory, node: NodeSpec) -> float:
+def segment_retention_s(inventory: Inventory, node: NodeSpec) -> float:
     """The longest time for which a host's shipper keeps a segment that all sinks have."""
     return float(value("shipper", "redis_keep_s", inventory.settings(node)))
 
@@ -103,7 +103,7 @@ def regions_of(inventory: Inventory, node: NodeSpec) -> int:
     return int(value("hbase", "regions_per_server", inventory.settings(node))) if "hbase_master" in node.groups else 0
 
 
-def _other_regions(inventory: Inventory, records: Mapping[str, Record]) -> Iterator[HostRefusal]:
+def _region_count_refusals(inventory: Inventory, records: Mapping[str, Record]) -> Iterator[HostRefusal]:
     for node in inventory.topology.in_group("hbase_master"):
         if (before := records.get(node.name, Record()).regions) not in (0, regions_of(inventory, node)):
             yield HostRefusal(

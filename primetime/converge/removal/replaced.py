@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection
 FOLDER = "/var/lib/primetime-replaced"  # has each file under its full path
 
 
-def keeping(paths: Collection[str], ask: Callable[[str], str]) -> tuple[str, ...]:
+def backup_commands(paths: Collection[str], ask: Callable[[str], str]) -> tuple[str, ...]:
     """Commands that copy those of these existing files that have no copy yet."""
-    new = sorted({*paths} - {*_kept(ask)}) if paths else []
+    new = sorted({*paths} - {*_backed_up_paths(ask)}) if paths else []
     files = ask(f"find {shlex.join(new)} -maxdepth 0 ! -type d || true") if new else ""  # `dest` may be a folder
     return tuple(
         f"mkdir -p -m 700 {FOLDER} {shlex.quote(posixpath.dirname(FOLDER + path))} && "
@@ -20,12 +20,12 @@ def keeping(paths: Collection[str], ask: Callable[[str], str]) -> tuple[str, ...
     )
 
 
-def restoring(needed: Collection[str], ask: Callable[[str], str]) -> tuple[str, ...]:
+def restore_commands(needed: Collection[str], ask: Callable[[str], str]) -> tuple[str, ...]:
     """Commands that put back the files that no role declares any more."""
-    moves = [shlex.join(["mv", "-T", FOLDER + path, path]) for path in _kept(ask) if path not in needed]
+    moves = [shlex.join(["mv", "-T", FOLDER + path, path]) for path in _backed_up_paths(ask) if path not in needed]
     return (*moves, f"find {FOLDER} -type d -empty -delete") if moves else ()
 
 
-def _kept(ask: Callable[[str], str]) -> list[str]:
+def _backed_up_paths(ask: Callable[[str], str]) -> list[str]:
     lines = ask(f"find {FOLDER} ! -type d ! -path {FOLDER}/.new 2>/dev/null || true").splitlines()
     return sorted(line.removeprefix(FOLDER) for line in lines if line.startswith(FOLDER))

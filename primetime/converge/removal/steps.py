@@ -13,8 +13,8 @@ from typing import NamedTuple
 import msgspec
 
 from primetime.converge.removal import drains, refusals, replaced, store_ports
-from primetime.converge.removal.declared import OUR_FOLDERS, OURS, SYSTEM, Declared
-from primetime.converge.removal.record import UNITS, Placed, Record, is_within
+from primetime.converge.removal.declared import OUR_FOLDERS, OWN_PREFIXES, SYSTEM_PATH, Declared
+from primetime.converge.removal.record import UNITS, Record, Resources, is_within
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.drivers.ssh import on_server
@@ -53,10 +53,10 @@ class HostChange:
     after: Record
 
 
-def recorded_only(inventory: Inventory, node: NodeSpec, before: Record, declared: Declared) -> Record:
-    """The record with the declared things added. A role that returns gets its data back."""
+def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declared: Declared) -> Record:
+    """The record with the declared resources added. A role that returns gets its data back."""
     roles = {
-        group: before.roles.get(group, Placed()) | before.left.get(group, Placed()) | placed
+        group: before.roles.get(group, Resources()) | before.left.get(group, Resources()) | placed
         for group, placed in declared.roles.items()
     }
     left = {group: placed for group, placed in before.left.items() if group not in roles}
@@ -70,16 +70,16 @@ def host_change(
 ) -> HostChange:
     """Compare a host's record with its declaration. `ask` runs a command there that changes nothing."""
     spool, needed = refusals.spool_of(inventory, node), declared.everything
-    during = recorded_only(inventory, node, before, declared)
+    during = extended_record(inventory, node, before, declared)
     roles, left = dict(during.roles), dict(during.left)
-    steps = [*_drains(inventory, node, before), *keeping_originals(declared, ask)]
+    steps = [*_drains(inventory, node, before), *backup_steps(declared, ask)]
     gone = {group: roles.pop(group).without(needed) for group in refusals.removed_roles(node, before)}
     for group, placed in gone.items():
-        placed = replace(placed, paths=_not_of_packages(placed.paths, ask))
-        steps.append(Step(Phase.REMOVE, f"Remove the role {label(group)}", _removal(placed, needed)))
-        left[group] = Placed(data=placed.data, users=placed.users)
+        placed = replace(placed, paths=_unpackaged_paths(placed.paths, ask))
+        steps.append(Step(Phase.REMOVE, f"Remove the role {label(group)}", _removal_commands(placed, needed)))
+        left[group] = Resources(data=placed.data, users=placed.users)
     if not all(map(_is_built_in, gone)):
-        steps.append(Step(Phase.REMOVE, "Put back the replaced files", replaced.restoring(needed.paths, ask)))
+        steps.append(Step(Phase.REMOVE, "Put back the replaced files", replaced.restore_commands(needed.paths, ask)))
     left = {group: unused for group, placed in left.items() if (unused := placed.without(needed))}
     if purge:
         is_guest = bool(left) and inventory.topology.can(Ability.SHARE_SERVERS)
@@ -89,23 +89,25 @@ def host_change(
     for group in filter(_is_built_in, declared.titles):
         stale = _stale(roles[group].without(needed), inventory.topology.can(Ability.ATTACH_VOLUMES))
         name = "Remove files that are no longer declared"
-        steps.append(Step(Phase.TIDY, name, _removal(stale, needed), declared.titles[group]))
+        steps.append(Step(Phase.TIDY, name, _removal_commands(stale, needed), declared.titles[group]))
         roles[group] = roles[group].without(stale)
     steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, ask)))
     after = Record(roles, left, spool or ("" if purge else before.spool), during.ports, during.regions)
     return HostChange(tuple(step for step in steps if step.commands), during, after)
 
 
-def keeping_originals(declared: Declared, ask: Callable[[str], str]) -> tuple[Step, ...]:
+def backup_steps(declared: Declared, ask: Callable[[str], str]) -> tuple[Step, ...]:
     """The step that copies the files which roles are about to overwrite, if there are any."""
-    commands = replaced.keeping(declared.replaced, ask)
+    commands = replaced.backup_commands(declared.replaced, ask)
     return (Step(Phase.REMOVE, "Keep the files that roles replace", commands),) if commands else ()
 
 
 def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[Step]:
     if refusals.must_drain(inventory, node, before):
         yield Step(
-            Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool, refusals.kept_s(inventory, node)),)
+            Phase.DRAIN,
+            "Drain the spool",
+            (drains.drain_spool(before.spool, refusals.segment_retention_s(inventory, node)),),
         )
     if "hbase_regionserver" in refusals.removed_roles(node, before) and inventory.topology.in_group(
         "hbase_regionserver"
@@ -114,35 +116,40 @@ def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[St
 
 
 def _is_built_in(group: str) -> bool:
-    """A project's role may declare a file only while it is missing, so its files stay as long as the role does."""
+    """Whether a role is primetime's own.
+
+    A project's role may declare a file only while it is missing, so its files stay as long as the role does.
+    """
     file = sys.modules[settings_classes()[group].__module__].__file__ if group in settings_classes() else None
     return bool(file) and Path(str(file)).is_relative_to(REPO / "roles")
 
 
-def _stale(unused: Placed, has_volumes: bool) -> Placed:
-    """Configuration and units. Earlier programs stay for `roll --back`, and on EC2 the units that mount volumes."""
-    places = (OURS[0],) if has_volumes else (OURS[0], OURS[-1])
+def _stale(unused: Resources, has_volumes: bool) -> Resources:
+    """The unused configuration and units to delete. Programs stay for `roll --back`, and on EC2 volumes' units."""
+    places = (OWN_PREFIXES[0],) if has_volumes else (OWN_PREFIXES[0], OWN_PREFIXES[-1])
     paths = tuple(path for path in unused.paths if path.startswith(places))
-    return Placed(tuple(unit for unit in unused.units if f"{UNITS}/{unit}" in paths), paths)
+    return Resources(tuple(unit for unit in unused.units if f"{UNITS}/{unit}" in paths), paths)
 
 
-def _not_of_packages(paths: Iterable[str], ask: Callable[[str], str]) -> tuple[str, ...]:
-    """Without the files that a package has installed, and the role only replaced."""
-    foreign = [path for path in paths if not path.startswith(OURS)]
+def _unpackaged_paths(paths: Iterable[str], ask: Callable[[str], str]) -> tuple[str, ...]:
+    """The paths without those that a package has installed, and the role only replaced."""
+    foreign = [path for path in paths if not path.startswith(OWN_PREFIXES)]
     lines = ask(f"dpkg-query -S {shlex.join(foreign)} 2>/dev/null || true").splitlines() if foreign else []
     return tuple(path for path in paths if not any(line.endswith(f": {path}") for line in lines))
 
 
-def _removal(placed: Placed, needed: Placed) -> tuple[str, ...]:
-    """Commands that can be repeated. Timers stop first, since they would start their services again."""
+def _removal_commands(placed: Resources, needed: Resources) -> tuple[str, ...]:
+    """Idempotent commands that remove resources. Timers stop first, since they would start their services again."""
     commands = []
     units = [shlex.quote(unit.replace("@.", "@*.")) for unit in sorted(placed.units, key=lambda u: ".service" in u)]
     for unit in units:
         commands.append(f"systemctl stop {unit} || ! systemctl -q is-active {unit}")
         commands += [] if "*" in unit else [f"systemctl disable {unit} || ! systemctl -q is-enabled {unit}"]
     only_file = "rm -f {0} || test -d {0}"  # a `dest` in /srv or /home may be a folder, with data
-    commands += [("rm -rf {0}" if SYSTEM.match(path) else only_file).format(shlex.quote(path)) for path in placed.paths]
-    if folders := Placed(paths=tuple(sorted(_parents(placed.paths), reverse=True))).without(needed).paths:
+    commands += [
+        ("rm -rf {0}" if SYSTEM_PATH.match(path) else only_file).format(shlex.quote(path)) for path in placed.paths
+    ]
+    if folders := Resources(paths=tuple(sorted(_parents(placed.paths), reverse=True))).without(needed).paths:
         commands.append(f"rmdir {shlex.join(folders)} 2>/dev/null || true")
     if units:
         commands.append(f"systemctl daemon-reload && {{ systemctl reset-failed {' '.join(units)} 2>/dev/null; true; }}")
@@ -158,10 +165,10 @@ def _originals(node: NodeSpec, ask: Callable[[str], str]) -> on_server.Before:
         raise PrimetimeError(problem, hint="converge without --purge") from error
 
 
-def _purge(role: str, placed: Placed, originals: on_server.Before | None) -> Iterator[Step]:
-    """On a server of others, only the data and the users that came with primetime are deleted."""
+def _purge(role: str, placed: Resources, originals: on_server.Before | None) -> Iterator[Step]:
+    """The steps that delete a removed role's data and users; on a server, only those that came with primetime."""
     old = {path: state for path, state in originals["data"].items() if not state.get("is_new")} if originals else {}
-    own = placed.without(Placed(data=tuple(path for path in old if old[path].get("had_content", True)))).data
+    own = placed.without(Resources(data=tuple(path for path in old if old[path].get("had_content", True)))).data
     emptying = "test ! -d {0} || find {0}/ -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {{}} +"
     commands = [(emptying if path in old else "rm -rf {0}").format(shlex.quote(path)) for path in own]
     users = [shlex.quote(user) for user in placed.users if not originals or user in originals["users"]]
@@ -172,7 +179,7 @@ def _purge(role: str, placed: Placed, originals: on_server.Before | None) -> Ite
 
 
 def _folder_modes(declared: Declared, ask: Callable[[str], str]) -> tuple[str, ...]:
-    """Our folders that only exist because a declared file is in them must be readable for every service."""
+    """Commands that make the implicit parent folders of our files readable for every service."""
     implied = [
         folder
         for folder in sorted(_parents(declared.everything.paths))

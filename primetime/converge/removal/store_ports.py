@@ -33,7 +33,7 @@ def declared(inventory: Inventory, node: NodeSpec) -> dict[str, int]:
 def refusals(
     inventory: Inventory, records: Mapping[str, Record], ask: Callable[[str, str], str]
 ) -> Iterator[HostRefusal]:
-    """At most one refusal. `ask` runs a command on a host."""
+    """Yield one refusal if a port of the store changes when it must not. `ask` runs a command on a host."""
     topology = inventory.topology
     nodes = [node for node in topology.nodes if node.name in records and _daemons(node)]
     changed = {

@@ -62,7 +62,7 @@ def read_records(topology: Topology, names: Collection[str]) -> dict[str, Record
 
     def read(name: str, config: str) -> Record | None:
         try:
-            output = ssh.Host(config, name).run(f"set +e; {record.READ}")
+            output = ssh.Host(config, name).run(f"set +e; {record.READ_COMMAND}")
         except PrimetimeError:
             return None
         return record.parse(output, name, groups.get(name, ()), settings)

@@ -106,7 +106,7 @@ def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
         host.run(f"for unit in {store}; do systemctl stop $unit; done", STOPPED_S)
         block_copies.await_copies(inventory, node)
     except BaseException:
-        host.attempt(f"rm -f {drains.DRAINING}; systemctl start --no-block {store} {units.get('collector', '')}")
+        host.attempt(f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {store} {units.get('collector', '')}")
         raise
 
 

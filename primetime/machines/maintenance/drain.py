@@ -20,7 +20,7 @@ def drain(host: Host, settings: Mapping[str, Any], progress: Callable[[str], Non
 
     The spool is the one in the host's record, since the topology may already declare another folder or other roles.
     """
-    if spool := record.parse(host.run(f"set +e; {record.READ}"), host.name, (), settings).spool:
+    if spool := record.parse(host.run(f"set +e; {record.READ_COMMAND}"), host.name, (), settings).spool:
         progress(f"{host.name}: waiting until its spool is stored")
         kept_s = float(value("shipper", "redis_keep_s", settings))
         host.run(f"set +e; {drains.drain_spool(spool, kept_s)}", DRAINED_S + kept_s)

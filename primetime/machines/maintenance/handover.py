@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from primetime.converge.removal.drains import MOVER
+from primetime.converge.removal.drains import REGION_MOVER
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
 from primetime.machines.maintenance import health
@@ -40,7 +40,7 @@ def hand_over(inventory: Inventory, node: NodeSpec) -> None:
         _shell(inventory, node)(f"{HA} -failover {node.name} {others[0]}")
     if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
         try:
-            _shell(inventory, node, MOVE_S)(f"{MOVER} -r {node.name} -o unload -m 8 -f {MOVED}")
+            _shell(inventory, node, MOVE_S)(f"{REGION_MOVER} -r {node.name} -o unload -m 8 -f {MOVED}")
         except PrimetimeError as error:
             raise PrimetimeError(
                 f"{node.name}: HBase could not move all regions to other hosts ({error}): the log of the active HBase "
@@ -56,7 +56,7 @@ def return_regions(inventory: Inventory, node: NodeSpec) -> None:
 
 def loading(node: NodeSpec) -> str:
     """The shell command that moves the host's regions back to it."""
-    return f"test ! -e {MOVED} || {MOVER} -r {node.name} -o load -m 8 -f {MOVED}"
+    return f"test ! -e {MOVED} || {REGION_MOVER} -r {node.name} -o load -m 8 -f {MOVED}"
 
 
 def save_files(inventory: Inventory, node: NodeSpec) -> None:

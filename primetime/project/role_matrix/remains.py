@@ -62,18 +62,18 @@ def files(disk: Path, reference: Path, accepted: Sequence[str] = (), image: Path
     return sorted(leftovers)
 
 
-def removable(disk: Path) -> record.Placed:
+def removable(disk: Path) -> record.Resources:
     """The things that a removal promises to delete, stop or put back. Read them before it."""
     roles = record.parse((disk / record.PATH.lstrip("/")).read_text(), str(disk), (), {}).roles
     originals = disk / replaced.FOLDER.lstrip("/")
     files = [file for file in originals.rglob("*") if not file.is_dir()]
-    placed = record.Placed(paths=tuple(f"/{file.relative_to(originals)}" for file in files))
+    placed = record.Resources(paths=tuple(f"/{file.relative_to(originals)}" for file in files))
     for group in roles.keys() - {"base"}:
         placed |= roles[group]
     return placed
 
 
-def had_to_go(leftover: str, placed: record.Placed) -> bool:
+def had_to_go(leftover: str, placed: record.Resources) -> bool:
     """Whether a sentence of `active` or `files` is about something declared. Other things stay by design."""
     thing = leftover.rpartition(" is ")[0]
     if thing.startswith("/"):

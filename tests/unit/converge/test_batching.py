@@ -11,7 +11,7 @@ from pyinfra.facts.files import File, Sha1File
 from pyinfra.facts.server import Command
 from pyinfra.facts.systemd import SystemdEnabled, SystemdStatus
 
-from primetime.converge.facts.batching import Combined, combine
+from primetime.converge.facts.batching import CombinedRequest, combine
 from primetime.converge.facts.fast_ssh import _lines
 
 UNITS = """Id=a.service
@@ -48,7 +48,7 @@ def test_files_links_folders_and_missing_files(tmp_path: Path) -> None:
     assert len(combined) == 2
     answers = {}
     for each in combined:
-        assert isinstance(each, Combined)
+        assert isinstance(each, CombinedRequest)
         answers |= each.split(output(each.command))
     assert answers == {request: output(request) for request in requests}
 
@@ -56,7 +56,7 @@ def test_files_links_folders_and_missing_files(tmp_path: Path) -> None:
 def test_units_keep_their_own_properties() -> None:
     ours = "systemctl show --timestamp=us+utc --property=ActiveState,UnitFileState a.service"
     [combined] = combine([state(SystemdStatus, "a.service"), state(SystemdEnabled, "b.service"), ours])
-    assert isinstance(combined, Combined)
+    assert isinstance(combined, CombinedRequest)
     assert combined.command.endswith(" a.service b.service")
     assert combined.split(UNITS.removesuffix("\n").split("\n")) == {
         state(SystemdStatus, "a.service"): ["Id=a.service", "SubState=running"],
@@ -68,7 +68,7 @@ def test_units_keep_their_own_properties() -> None:
 def test_an_unexpected_output_answers_nothing() -> None:
     requests = [state(SystemdStatus, "a.service"), str(File().command(path="/a")), str(Sha1File().command(path="/a"))]
     for each in combine(requests):
-        assert isinstance(each, Combined)
+        assert isinstance(each, CombinedRequest)
         assert each.split([]) == {}
 
 

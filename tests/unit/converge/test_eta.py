@@ -1,6 +1,6 @@
 """Estimates the remaining time of a converge from earlier durations and the speed of this run."""
 
-from primetime.converge.engine.eta import Pace
+from primetime.converge.engine.eta import Estimator
 
 
 class Run:
@@ -8,7 +8,7 @@ class Run:
 
     def __init__(self, remembered: dict[str, float], operations: list[str], changing: list[str]) -> None:
         self.now = 0.0
-        self.pace = Pace(remembered, lambda: self.now)
+        self.pace = Estimator(remembered, lambda: self.now)
         self.pace.expect(operations, frozenset(changing))
 
     def do(self, operation: str, seconds: float) -> None:

@@ -20,8 +20,8 @@ from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.facts.files import File
 from pyinfra.operations import files
 
-from primetime.converge.engine.joined_commands import MOST_COMMANDS, join, joined
-from primetime.converge.facts.fast_ssh import ATTEMPTS, SMALL_BYTES, FastSSH
+from primetime.converge.engine.joined_commands import MAX_COMMANDS, join, joined
+from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, MAX_INLINE_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.core.remote_shell import RemoteShell
 
@@ -48,9 +48,9 @@ class Shell:
 @pytest.fixture
 def connector() -> Any:
     connector: Any = object.__new__(FastSSH)
-    connector._shell, connector._facts, connector._turn = Shell(), {}, threading.Lock()
+    connector._shell, connector._facts, connector._shell_lock = Shell(), {}, threading.Lock()
     connector.state, connector.host = SimpleNamespace(), SimpleNamespace(connector_data={}, current_op_hash=None)
-    connector.asked, connector.questions, connector._ahead = defaultdict(list), {}, {}
+    connector.facts_by_operation, connector.fact_requests, connector._pending = defaultdict(list), {}, {}
     return connector
 
 
@@ -116,7 +116,7 @@ def test_a_fact_stays_one_when_another_thread_s_fact_ends(connector: Any) -> Non
 
 
 @pytest.mark.parametrize(
-    ("said", "attempts"), [("SSH error (No existing session)", ATTEMPTS), ("Could not connect (timed out)", 1)]
+    ("said", "attempts"), [("SSH error (No existing session)", LOGIN_ATTEMPTS), ("Could not connect (timed out)", 1)]
 )
 def test_only_a_busy_host_is_tried_again(
     connector: Any, monkeypatch: pytest.MonkeyPatch, said: str, attempts: int
@@ -197,7 +197,7 @@ def with_real_shell(connector: Any):
 
 @pytest.mark.parametrize(
     "content",
-    [b"", b"\0", bytes(range(256)) * (SMALL_BYTES // 256), b"-n '$(id)' \\n %s\t\\\n\n", bytes(range(32, 127))],
+    [b"", b"\0", bytes(range(256)) * (MAX_INLINE_BYTES // 256), b"-n '$(id)' \\n %s\t\\\n\n", bytes(range(32, 127))],
     ids=len,
 )
 def test_a_small_file_arrives_through_the_open_shell(with_real_shell: Any, tmp_path, content: bytes) -> None:
@@ -213,7 +213,7 @@ def test_an_upload_to_a_full_disk_fails_with_the_cause(with_real_shell: Any) -> 
 
 
 def test_a_large_file_goes_whole_to_sftp(connector: Any) -> None:
-    content, sent = os.urandom(SMALL_BYTES + 2), []
+    content, sent = os.urandom(MAX_INLINE_BYTES + 2), []
     connector.get_file_transfer_connection = lambda: SimpleNamespace(putfo=lambda file, _: sent.append(file.read()))
     assert connector.put_file(io.BytesIO(content), "/large")
     assert (sent, connector._shell.ran) == ([content], [])
@@ -235,8 +235,8 @@ def test_joined_commands_end_at_the_first_failure_with_its_message(with_real_she
 
 
 def test_a_large_upload_keeps_its_place_between_joined_commands() -> None:
-    large, small = FileUploadCommand(io.BytesIO(bytes(SMALL_BYTES + 1)), "/a/b"), StringCommand("chmod 644 /a")
-    commands = join(lambda: iter([small, small, large, *[small] * (MOST_COMMANDS + 1)]))
+    large, small = FileUploadCommand(io.BytesIO(bytes(MAX_INLINE_BYTES + 1)), "/a/b"), StringCommand("chmod 644 /a")
+    commands = join(lambda: iter([small, small, large, *[small] * (MAX_COMMANDS + 1)]))
     assert [each is large for each in commands] == [False, True, False, False]
 
 

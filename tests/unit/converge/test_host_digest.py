@@ -72,7 +72,7 @@ def test_files_and_units_take_a_process_for_all(tmp_path: Path) -> None:
     units = [
         str(fact().command(services=f"a{n}.service")) for n in range(9) for fact in (SystemdStatus, SystemdEnabled)
     ]
-    ours = [restart.STATE.format(unit=f"a{n}.service") for n in range(9)]
+    ours = [restart.STATE_COMMAND.format(unit=f"a{n}.service") for n in range(9)]
     command = digest_command([*many, *units, *ours])
     assert (command.count("stat "), command.count("systemctl ")) == (2, 1)
 
@@ -87,7 +87,9 @@ def test_a_file_that_becomes_newer_than_its_service_changes_it(tmp_path: Path) -
     file.parent.mkdir()
     file.touch()
     os.utime(file, (0, 0))
-    asked = [restart._NEWER.format(paths=path, since="Thu 2020-01-02 00:00:00 UTC") for path in ("/none", tmp_path)]
+    asked = [
+        restart._FIND_NEWER.format(paths=path, since="Thu 2020-01-02 00:00:00 UTC") for path in ("/none", tmp_path)
+    ]
     before = digest(Path("/none"), *asked)
     assert digest(Path("/none"), *asked) == before
     os.utime(file, (1.6e9, 1.6e9))

@@ -15,7 +15,7 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 import roles
 from primetime.converge import pyinfra_patches
-from primetime.converge.engine.progress import Watch
+from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
 from primetime.converge.facts import unchanged
 from primetime.converge.facts.fast_ssh import NamedLocalConnector
@@ -69,7 +69,7 @@ def prepared(project, *lines):
     connect_all(state)
     state.set_stage(StateStage.Prepare)
     with state.plain():
-        for apply in loading.remaining(state):
+        for apply in loading.remaining_roles(state):
             for host in hosts:
                 with ctx_host.use(host):
                     apply()
@@ -79,7 +79,7 @@ def prepared(project, *lines):
 
 def run(state):
     """(failures, skipped roles)."""
-    watch, dependants = Watch(lambda message: None), Dependants()
+    watch, dependants = ProgressTracker(lambda message: None), Dependants()
     state.callback_handlers += [watch, dependants]
     state.is_executing = True
     dependants.begin(state)
@@ -208,7 +208,7 @@ messages.send({"changes": []})"""
 def test_no_converge_with_code_of_the_project_is_skipped(project):
     def knows_inputs(role):
         project.write("t.yml", TOPOLOGY % role)
-        return unchanged.knows_inputs(load(str(project.folder / "t.yml")))
+        return unchanged.has_only_built_in_roles(load(str(project.folder / "t.yml")))
 
     project.write("roles/trial/deploy.py", "")
     assert (knows_inputs("base"), knows_inputs("trial")) == (True, False)

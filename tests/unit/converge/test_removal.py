@@ -13,7 +13,7 @@ import pytest
 
 from primetime.converge.removal import drains, record
 from primetime.converge.removal.declared import Declared
-from primetime.converge.removal.record import Placed, Record
+from primetime.converge.removal.record import Record, Resources
 from primetime.converge.removal.refusals import refusals
 from primetime.converge.removal.steps import HostChange, host_change
 from primetime.core.errors import PrimetimeError
@@ -41,7 +41,7 @@ def declaring(**roles: str) -> Inventory:
 )
 def test_a_role_leaves_unless_data_or_a_quorum_is_lost(before: list[str], after: list[str], says: str) -> None:
     records = {
-        name: Record(dict.fromkeys(inventory_groups([role]), Placed()))
+        name: Record(dict.fromkeys(inventory_groups([role]), Resources()))
         for name, role in zip(("a-1", "b-1"), before, strict=True)
     }
     refused = list(refusals(declaring(a=after[0], b=after[1]), records, lambda host, command: ""))
@@ -73,8 +73,8 @@ def test_the_regions_of_an_existing_table_do_not_change(recorded: int, is_refuse
     assert [f"declare {recorded} again" in reason for _, reason in refused] == [True] * is_refused
 
 
-def change(before: Record, now: dict[str, Placed], role: str, purge: bool = False, answer: str = "") -> HostChange:
-    inventory, everything = declaring(a=role), Placed()
+def change(before: Record, now: dict[str, Resources], role: str, purge: bool = False, answer: str = "") -> HostChange:
+    inventory, everything = declaring(a=role), Resources()
     for placed in now.values():
         everything |= placed
     declared = Declared(now, {group: group for group in now}, everything)
@@ -89,18 +89,18 @@ def deleted(found: HostChange) -> list[str]:
 
 def test_what_another_role_or_a_package_has_is_not_deleted() -> None:
     shared, conffile = "/opt/primetime/bin/shared", "/etc/memcached.conf"
-    own = Placed(paths=(conffile, "/opt/primetime/bin/own", shared), data=("/srv/own", "/var/lib/both"))
-    now = {"redis": Placed(paths=(shared,), data=("/var/lib/both/redis",))}
+    own = Resources(paths=(conffile, "/opt/primetime/bin/own", shared), data=("/srv/own", "/var/lib/both"))
+    now = {"redis": Resources(paths=(shared,), data=("/var/lib/both/redis",))}
     found = change(Record({"own": own}), now, "redis", purge=True, answer=f"memcached: {conffile}")
     assert deleted(found) == ["/opt/primetime/bin/own", "/srv/own"]
     assert ("own" in found.during.roles, "own" in found.after.roles, found.after.left) == (True, False, {})
 
 
 def test_a_role_that_stays_loses_configuration_that_it_no_longer_declares_but_no_program() -> None:
-    before = Record({"redis": Placed(paths=("/etc/primetime/redis/follow", "/opt/primetime/redis-1"))})
-    found = change(before, {"redis": Placed()}, "redis")
+    before = Record({"redis": Resources(paths=("/etc/primetime/redis/follow", "/opt/primetime/redis-1"))})
+    found = change(before, {"redis": Resources()}, "redis")
     assert deleted(found) == ["/etc/primetime/redis/follow"]
-    assert change(found.after, {"redis": Placed()}, "redis").steps == ()
+    assert change(found.after, {"redis": Resources()}, "redis").steps == ()
 
 
 def test_without_a_valid_record_each_unit_belongs_to_the_nearest_service() -> None:
@@ -113,7 +113,7 @@ def test_without_a_valid_record_each_unit_belongs_to_the_nearest_service() -> No
 
 
 def test_a_record_is_read_back_and_a_newer_one_is_refused() -> None:
-    written = Record({"redis": Placed(("a.service",), ("/etc/a",))}, {"own": Placed(users=("own",))}, "/spool")
+    written = Record({"redis": Resources(("a.service",), ("/etc/a",))}, {"own": Resources(users=("own",))}, "/spool")
     assert record.parse(written.text(), "a-1", [], {}) == written
     with pytest.raises(PrimetimeError, match="from a newer primetime"):
         record.parse('{"format": 2}', "a-1", [], {})
@@ -123,13 +123,13 @@ def test_a_record_is_read_back_and_a_newer_one_is_refused() -> None:
 def test_a_collector_is_stopped_only_when_its_spool_is_stored(
     is_stored: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(drains, "DRAINING", str(tmp_path / "draining"))
+    monkeypatch.setattr(drains, "DRAIN_FLAG_FILE", str(tmp_path / "draining"))
     (tmp_path / "1.sealed").touch()
     programs = {"systemctl": f'echo "$@" >>{tmp_path}/calls', "sleep": f"rm {tmp_path}/1.sealed" if is_stored else ":"}
     for name, text in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
         (tmp_path / name).chmod(0o755)
-    monkeypatch.setattr(drains, "STALLED_S", 2)
+    monkeypatch.setattr(drains, "STALL_TIMEOUT_S", 2)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     done = subprocess.run(["sh", "-c", drains.drain_spool(str(tmp_path))], capture_output=True)
     outcome = (done.returncode == 0, (tmp_path / "calls").exists(), (tmp_path / "draining").exists())
@@ -139,8 +139,8 @@ def test_a_collector_is_stopped_only_when_its_spool_is_stored(
 def test_a_drain_waits_for_as_long_as_the_shipper_keeps_a_stored_segment(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(drains, "DRAINING", str(tmp_path / "draining"))
-    monkeypatch.setattr(drains, "STALLED_S", 1)
+    monkeypatch.setattr(drains, "DRAIN_FLAG_FILE", str(tmp_path / "draining"))
+    monkeypatch.setattr(drains, "STALL_TIMEOUT_S", 1)
     (tmp_path / "1.sealed").touch()
     fakes = f"systemctl() {{ :; }}; sleep() {{ [ $waited -lt 30 ] || rm {tmp_path}/1.sealed; }}"
     codes = [subprocess.run(["sh", "-c", fakes + drains.drain_spool(str(tmp_path), s)]).returncode for s in (0, 29.5)]
@@ -157,8 +157,10 @@ def test_a_purge_spares_the_data_and_users_that_a_server_had_before(tmp_path: Pa
         (path / "ours").mkdir(parents=True)
     local = declaring(a="base")
     inventory = replace(local, topology=replace(local.topology, provider="ssh"))
-    left = Record(left={"zookeeper": Placed(data=tuple(map(str, folders)), users=("their-own-user",))})
-    purge = partial(host_change, inventory, inventory.topology.nodes[0], left, Declared({}, {}, Placed()), purge=True)
+    left = Record(left={"zookeeper": Resources(data=tuple(map(str, folders)), users=("their-own-user",))})
+    purge = partial(
+        host_change, inventory, inventory.topology.nodes[0], left, Declared({}, {}, Resources()), purge=True
+    )
 
     script = "; ".join(line for step in purge(lambda line: before * ("cat " in line)).steps for line in step.commands)
     assert "userdel" not in script
@@ -171,7 +173,7 @@ def test_a_purge_spares_the_data_and_users_that_a_server_had_before(tmp_path: Pa
 
 @pytest.mark.parametrize("purge", [False, True])
 def test_the_data_of_a_removed_role_stays_without_purge_and_a_spool_with_events_always(purge):
-    before = Record({"own": Placed(data=("/srv/own",))}, {"old": Placed(data=("/srv/old",))}, spool="/srv/spool")
+    before = Record({"own": Resources(data=("/srv/own",))}, {"old": Resources(data=("/srv/old",))}, spool="/srv/spool")
     found = change(before, {}, "redis", purge)
     assert (sorted(deleted(found)), len(found.after.left)) == ((["/srv/old", "/srv/own"], 0) if purge else ([], 2))
     refused = refusals(

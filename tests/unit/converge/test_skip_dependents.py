@@ -26,7 +26,7 @@ from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 from pyinfra.operations import server
 
-from primetime.converge.engine.progress import Watch
+from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.scheduler import run_ops
 from primetime.converge.engine.skip_dependents import Dependants, _parts_by_deploy
 from primetime.core.paths import REPO
@@ -142,12 +142,12 @@ def converge(*broken: tuple[str, str]) -> Run:
     state.init(hosts, config)
     state.cwd = "."
     state.current_deploy_filename = __file__
-    watch, dependants = Watch(lambda message: None), Dependants()
+    watch, dependants = ProgressTracker(lambda message: None), Dependants()
     state.add_callback_handler(watch)
     state.add_callback_handler(dependants)
     state.set_stage(StateStage.Connect)
     connect_all(state)
-    watch.note_lost(state, "connect")
+    watch.note_unreachable(state, "connect")
     state.set_stage(StateStage.Prepare)
     for one in state.inventory.get_active_hosts():
         with ctx_host.use(one):
@@ -156,7 +156,7 @@ def converge(*broken: tuple[str, str]) -> Run:
     dependants.begin(state)
     with suppress(PyinfraError):
         run_ops(state, dependants.parts)
-    watch.settle(state)
+    watch.collect_failures(state)
     return Run(world.told, watch.failures, [str(left_out) for left_out in dependants.not_tried])
 
 

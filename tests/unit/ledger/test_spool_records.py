@@ -65,7 +65,7 @@ def test_a_drain_does_not_cover_what_the_spool_accepts_afterwards(hbase, tmp_pat
 
 
 def test_the_drain_of_a_host_waits_for_its_record(hbase, tmp_path, monkeypatch):
-    monkeypatch.setattr(drains, "DRAINING", str(drain_file := tmp_path / "draining"))
+    monkeypatch.setattr(drains, "DRAIN_FLAG_FILE", str(drain_file := tmp_path / "draining"))
     systemctl = f'systemctl() {{ [ "$1" != stop ] || rm {drain_file}; }}\n'
     script, shipper = systemctl + drains.drain_spool(str(tmp_path)), recorder(tmp_path, hbase)
     with subprocess.Popen(["sh", "-c", script]) as drain:

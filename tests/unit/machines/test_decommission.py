@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.converge.removal import record
-from primetime.converge.removal.record import Placed, Record
+from primetime.converge.removal.record import Record, Resources
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.inventory.model import HostAccess, Inventory
@@ -58,7 +58,7 @@ class Rack:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.topology = parse(RACK, "t.yml")
-        self.records = {node.name: Record(dict.fromkeys(node.groups, Placed())) for node in self.topology.nodes}
+        self.records = {node.name: Record(dict.fromkeys(node.groups, Resources())) for node in self.topology.nodes}
         self.surveys, self.scripts, self.deleted, self.failing, self.trouble = ["0 0"], [], [], "\0", ""
         self.live_datanodes = 2
         located = {name: HostAccess("127.0.0.1", "", "", "") for name in self.records}
@@ -79,7 +79,7 @@ class Rack:
 
     def _answer(self, name: str, script: str) -> CompletedProcess[bytes]:
         self.scripts.append(script)
-        output = self.records[name].text() if record.READ in script else ""
+        output = self.records[name].text() if record.READ_COMMAND in script else ""
         if ".java" in script:
             assert script.endswith((" data-3", " edge-2")), "HDFS must be asked about the host that leaves"
             output = self.surveys.pop(0) if self.surveys[1:] else self.surveys[0]
@@ -122,9 +122,9 @@ def test_a_datanode_stays_until_its_blocks_are_replaced(rack: Rack, monkeypatch:
 @pytest.mark.parametrize(
     ("recorded", "reason"),
     [
-        (Record({"hdfs_datanode": Placed()}), "no other host has 1 block"),
-        (Record({"warehouse": Placed()}), "last copy of the data of warehouse"),
-        (Record(left={"warehouse": Placed()}), "data of the removed role warehouse"),
+        (Record({"hdfs_datanode": Resources()}), "no other host has 1 block"),
+        (Record({"warehouse": Resources()}), "last copy of the data of warehouse"),
+        (Record(left={"warehouse": Resources()}), "data of the removed role warehouse"),
     ],
 )
 def test_a_role_counts_that_only_the_host_still_has(rack: Rack, recorded: Record, reason: str) -> None:
@@ -151,8 +151,8 @@ def test_a_datanode_stays_until_hdfs_has_noticed_its_stop(rack, monkeypatch, liv
 
 
 def test_purge_gives_up_the_last_copy_of_a_role_but_never_of_the_events(rack):
-    rack.records["edge-2"] = Record({"hdfs_journalnode": Placed()})
+    rack.records["edge-2"] = Record({"hdfs_journalnode": Resources()})
     rack.refuses("edge-2", "last copy of stored events")
-    rack.records["edge-2"] = Record({"warehouse": Placed()}, left={"monitoring": Placed()})
+    rack.records["edge-2"] = Record({"warehouse": Resources()}, left={"monitoring": Resources()})
     leave(rack.topology, ["edge-2"], len, purge=True)
     assert [node.name for node in rack.deleted] == ["edge-2"]

@@ -15,7 +15,7 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 import roles
 from primetime.artifacts import role_packages
 from primetime.converge.dry_run import saved_plan
-from primetime.converge.project_code.loading import remaining
+from primetime.converge.project_code.loading import remaining_roles
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import replaced
 from primetime.converge.removal.declared import declared
@@ -120,7 +120,7 @@ def test_each_role_has_its_own_files_and_comes_after_those_that_it_needs(project
     ):
         connect_all(state)
         state.set_stage(StateStage.Prepare)
-        for apply in remaining(state):
+        for apply in remaining_roles(state):
             apply()
         state.set_stage(StateStage.Execute)
         run_ops(state)
@@ -140,10 +140,10 @@ def test_the_first_version_of_a_replaced_file_comes_back_when_no_role_needs_it(t
     file = tmp_path / "it's here"
     for text in ("original", "of the role"):
         file.write_text(text)
-        run(*replaced.keeping([str(file), str(tmp_path)], run))
+        run(*replaced.backup_commands([str(file), str(tmp_path)], run))
     assert (tmp_path / "kept").stat().st_mode & 0o777 == 0o700
-    assert replaced.restoring([str(file)], run) == ()
-    run(*replaced.restoring([], run))
+    assert replaced.restore_commands([str(file)], run) == ()
+    run(*replaced.restore_commands([], run))
     assert (file.read_text(), (tmp_path / "kept").exists()) == ("original", False)
 
 
@@ -167,7 +167,7 @@ def test_packages_are_installed_here_and_for_hosts_without_another_pyinfra(proje
 
 
 def test_a_saved_plan_notices_a_change_of_any_operation_without_a_name(tmp_path, monkeypatch):
-    monkeypatch.setattr(saved_plan, "code", lambda topology: "same")
+    monkeypatch.setattr(saved_plan, "source_digest", lambda topology: "same")
     first, second = ({"node": "a-1", "operation": "Script | files.put", "commands": [path]} for path in ("/a", "/b"))
     saved_plan.save(tmp_path / "plan", "t", [second])
     with pytest.raises(NotAsDeclared, match="out of date"):

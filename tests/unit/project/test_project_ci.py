@@ -19,7 +19,7 @@ import yaml
 import roles
 from primetime.artifacts import role_packages
 from primetime.cli import _parser
-from primetime.converge.removal.record import Placed
+from primetime.converge.removal.record import Resources
 from primetime.core import program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
@@ -401,7 +401,7 @@ def test_files_that_no_package_and_no_other_host_has_are_left_by_a_role(tmp_path
 
 
 def test_only_declared_things_have_to_go_with_a_role():
-    placed = Placed(units=("a@.service",), paths=("/etc/a",))
+    placed = Resources(units=("a@.service",), paths=("/etc/a",))
     declared = ["/etc/a/b is left", "the service a@1.service is left", 'the firewall rule "a" is left']
     others = ["/etc/ab is left", "/etc/b is deleted", "the service b.service is left", "a listener on port 80 is left"]
     assert [left for left in declared + others if remains.had_to_go(left, placed)] == declared

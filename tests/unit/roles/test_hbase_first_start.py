@@ -28,7 +28,7 @@ def test_a_master_that_never_starts_is_named(monkeypatch):
 
 @pytest.mark.parametrize(("regionservers", "questions"), [("0", 1), ("1", 2)])
 def test_a_plan_waits_for_the_states_of_tables_only_if_a_regionserver_runs(monkeypatch, regionservers, questions):
-    metrics = {tables.INITIALISED: ["1700000000000"], tables.REGIONSERVERS: [regionservers]}
+    metrics = {tables.INITIALISED_METRIC: ["1700000000000"], tables.REGIONSERVERS_METRIC: [regionservers]}
     monkeypatch.setattr(tables, "_metric", lambda master, name: metrics[name])
     monkeypatch.setattr(tables, "state", SimpleNamespace(current_stage=StateStage.Prepare))
     monkeypatch.setattr(tables, "existing", Answers(["ledger"]))

@@ -23,7 +23,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 from roles.jenkins import verify
 from roles.jenkins.accounts import MATRIX
-from roles.jenkins.jobs import JOBS, reviewed
+from roles.jenkins.jobs import JOBS, reviewed_jobs_pattern
 from roles.jenkins.local_file import verified_path
 from roles.jenkins.requirements import require
 from roles.jenkins.settings import Jenkins
@@ -39,7 +39,7 @@ def configuration(**settings: Any) -> dict[str, Any]:
         matrix=MATRIX,
         jobs=JOBS,
         token='to"k${en}',
-        reviewed=reviewed(Jenkins(**settings).jobs_branch),
+        reviewed=reviewed_jobs_pattern(Jenkins(**settings).jobs_branch),
         jenkins=Jenkins(**settings),
         url="https://10.0.0.10:443/",
     ).text

@@ -17,7 +17,17 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from roles.jenkins import plugins
-from roles.jenkins.plugins import INDEX, ROOTS, Plugin, ensure, inactive, lock_command, locked, resolved, write_lock
+from roles.jenkins.plugins import (
+    INDEX,
+    ROOTS,
+    Plugin,
+    ensure,
+    inactive,
+    lock_command,
+    locked,
+    with_dependencies,
+    write_lock,
+)
 
 
 def digest(content: bytes) -> str:
@@ -145,12 +155,12 @@ def offered(**needs: list[tuple[str, bool]]) -> dict[str, Any]:
 
 def test_required_dependencies_are_locked_and_optional_ones_are_not() -> None:
     index = offered(a=[("b", False), ("d", True)], b=[("c", False)], c=[("a", False)], d=[], e=[])
-    assert resolved(index, ["a"]) == [Plugin(name, f"{name}-1", digest(name.encode())) for name in "abc"]
+    assert with_dependencies(index, ["a"]) == [Plugin(name, f"{name}-1", digest(name.encode())) for name in "abc"]
 
 
 def test_a_plugin_that_is_not_offered_is_named() -> None:
     with pytest.raises(PrimetimeError, match="the update center has no plugin b"):
-        resolved(offered(a=[("b", False)]), ["a"])
+        with_dependencies(offered(a=[("b", False)]), ["a"])
 
 
 def test_a_lock_that_was_written_reads_the_same(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -21,7 +21,7 @@ from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from primetime import artifacts
-from primetime.converge.dry_run.prediction import gates_of, operation_name, text_of
+from primetime.converge.dry_run.prediction import conditions_of, operation_name, text_of
 from primetime.converge.pyinfra_patches import install, pretend_done
 from primetime.core.paths import REPO
 from primetime.inventory.model import HostAccess, Inventory
@@ -88,9 +88,9 @@ def restarts_after(state: State, host: Host) -> Iterator[tuple[str, bool]]:
     operations = state.ops[host]
     commands = {key: list(map(text_of, data.command_generator())) for key, data in operations.items()}
     restarts = [
-        gates_of(data)
+        conditions_of(data)
         for key, data in operations.items()
-        if gates_of(data) and commands[key] != ["systemctl daemon-reload"]
+        if conditions_of(data) and commands[key] != ["systemctl daemon-reload"]
     ]
 
     def due(changed: str | None) -> int:

@@ -107,9 +107,9 @@ def test_instances_get_a_file_that_needs_no_other(staging: str, tmp_path: Path) 
 
 def test_an_edit_of_the_base_outdates_saved_plans_and_the_last_converge(tmp_path: Path) -> None:
     own = write(tmp_path, "extends: base\nname: small\n")
-    before = saved_plan.code(own), stamp_sources(load(own))
+    before = saved_plan.source_digest(own), stamp_sources(load(own))
     (tmp_path / "base.yml").write_text(BASE.replace("64", "48"))
-    assert saved_plan.code(own) != before[0] and stamp_sources(load(own)) != before[1]
+    assert saved_plan.source_digest(own) != before[0] and stamp_sources(load(own)) != before[1]
 
 
 def test_plan_prints_how_two_topologies_differ(staging: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -13,7 +13,7 @@ from primetime.core.errors import UsageError
 from primetime.core.ssh_config import key_pair
 from primetime.topology import Topology, parse
 from roles.base import revoked_keys
-from roles.base.operators import keys_in, wanted
+from roles.base.operators import keys_in, updated_keys_file
 
 (PRIVATE, FIRST), (_, SECOND), (_, SHARED) = (
     key_pair(Ed25519PrivateKey.generate(), each) for each in ("", "a b", "pt")
@@ -64,16 +64,16 @@ def test_servers_need_a_shared_account() -> None:
 def test_operators_replace_only_the_shared_key_and_leave_no_trace(comment: str, stays: bool) -> None:
     before = f'# ours\nfrom="10.0.0.1" {SECOND}{SHARED}'
     operators = declared({"pt": FIRST}).operators
-    after = wanted(before, operators, comment)
+    after = updated_keys_file(before, operators, comment)
     assert keys_in(after) == {line.split()[1] for line in (FIRST, SECOND, *([SHARED] if stays else []))}
-    assert wanted(after, operators, comment) == after
-    assert wanted(after, {}, comment) == before
+    assert updated_keys_file(after, operators, comment) == after
+    assert updated_keys_file(after, {}, comment) == before
 
 
 def after_revoking_second():
     both, one = declared({"first": FIRST, "second": SECOND}).operators, declared({"first": FIRST}).operators
-    before = wanted("", both, "")
-    return wanted(before, one, "", revoked_keys.revoked([before], one)), one, both
+    before = updated_keys_file("", both, "")
+    return updated_keys_file(before, one, "", revoked_keys.revoked([before], one)), one, both
 
 
 def test_a_revoked_key_is_remembered_until_it_is_declared_again() -> None:
@@ -81,7 +81,7 @@ def test_a_revoked_key_is_remembered_until_it_is_declared_again() -> None:
     assert keys_in(text) == {FIRST.split()[1]}
     revoked = revoked_keys.revoked([text], one)
     assert list(revoked.values()) == ["second"]
-    assert wanted(text, one, "", revoked) == text
+    assert updated_keys_file(text, one, "", revoked) == text
     assert revoked_keys.revoked([text], both) == {}
 
 

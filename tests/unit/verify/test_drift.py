@@ -9,7 +9,7 @@ import pytest
 
 from primetime.converge.engine.report import Planned
 from primetime.core.errors import UsageError
-from primetime.verify.drift import Accepted, drift, read
+from primetime.verify.drift import AcceptedDrift, drift, read
 
 TODAY = date(2027, 1, 10)
 EDITED = Planned("redis-1", "Redis | Write redis.conf", "changes", files=("-a",))
@@ -29,8 +29,8 @@ ENTRY = """
 """
 
 
-def accepted(until: date) -> Accepted:
-    return Accepted("redis-1", "Redis | *", "ops@example.com", "tried", until)
+def accepted(until: date) -> AcceptedDrift:
+    return AcceptedDrift("redis-1", "Redis | *", "ops@example.com", "tried", until)
 
 
 def test_consequences_of_a_difference_are_not_drift() -> None:
@@ -39,7 +39,7 @@ def test_consequences_of_a_difference_are_not_drift() -> None:
 
 def test_an_accepted_difference_does_not_hide_one_that_depends_on_it() -> None:
     disabled = Planned("redis-1", "Redis | Keep Redis running", "depends", on=RESTART.operation)
-    exception = Accepted("redis-1", EDITED.operation, "ops@example.com", "tried", TODAY)
+    exception = AcceptedDrift("redis-1", EDITED.operation, "ops@example.com", "tried", TODAY)
     assert drift([EDITED, disabled], [exception], TODAY).differing == ((disabled, None),)
 
 
@@ -74,7 +74,7 @@ def test_exceptions_may_come_from_any_editor(tmp_path: Path, encoding: str, unti
     path = tmp_path / "demo.exceptions.yml"
     text = ENTRY.format(until=until).replace("ops@example.com", "Büro").replace("a larger buffer is tried", "4711")
     path.write_text(text, encoding, newline="\r\n")
-    assert read(path) == [Accepted("redis-*", "Redis | Write*", "Büro", "4711", date(2027, 1, 15))]
+    assert read(path) == [AcceptedDrift("redis-*", "Redis | Write*", "Büro", "4711", date(2027, 1, 15))]
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ import pytest
 from primetime.rolespec.endpoints import Endpoint
 from primetime.verify.collect import Skipped
 from primetime.verify.port_matrix import Network, listening
-from primetime.verify.ssh_backend import Shell, Unreachable, see, ssh
+from primetime.verify.ssh_backend import Shell, Unreachable, connect, ssh
 
 NODE = SimpleNamespace(name="cache-1", address="10.40.0.4")
 
@@ -45,7 +45,7 @@ def test_ports_of_other_hosts_are_skipped() -> None:
 
 
 def test_a_failed_command_is_explained_by_its_last_error() -> None:
-    host = see("cache-1", "")
+    host = connect("cache-1", "")
     try:
         with pytest.raises(AssertionError, match=r"^python3 ended with exit code 1: OSError: no route$"):
             host.check_output("python3 -c %s", "raise OSError('no route')")
@@ -54,7 +54,7 @@ def test_a_failed_command_is_explained_by_its_last_error() -> None:
 
 
 def test_a_command_that_is_cut_off_has_no_result_and_a_closed_host_runs_none(monkeypatch):
-    host = see("cache-1", "")
+    host = connect("cache-1", "")
     try:
         assert host.run("exit 124").rc == 124
         monkeypatch.setattr("primetime.verify.ssh_backend.scale_by_load", lambda _: 1)

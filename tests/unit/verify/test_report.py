@@ -2,7 +2,7 @@
 
 from primetime.converge import ConvergeReport
 from primetime.converge.engine.report import Failure
-from primetime.verify.run import Finding, drifted, summarise
+from primetime.verify.run import Finding, drift_results, summarise
 from primetime.verify.runner import SSH_CHECK, Result
 
 
@@ -51,7 +51,7 @@ def test_a_service_of_base_explains_nothing() -> None:
 
 def test_an_unreachable_host_is_reported_once_and_explains_all_its_failures() -> None:
     unreachable = ConvergeReport(0, 0, (), (Failure("redis-1", "connect", ""),))
-    report = summarise([broken("base", SSH_CHECK, 0), LISTENS, *drifted(unreachable, ["base"])])
+    report = summarise([broken("base", SSH_CHECK, 0), LISTENS, *drift_results(unreachable, ["base"])])
     assert named(report.failed) == [SSH_CHECK]
     assert named(report.following) == [LISTENS.check]
 
@@ -60,13 +60,13 @@ def test_a_stopped_sshd_is_reported_although_the_open_connection_works() -> None
     unreachable = ConvergeReport(0, 0, (), (Failure("redis-1", "connect", ""),))
     stopped = broken("base", "ssh is running", 0)
     listens = broken("base", "ssh listens on port 22", 1)
-    report = summarise([stopped, listens, *drifted(unreachable, ["base"])])
+    report = summarise([stopped, listens, *drift_results(unreachable, ["base"])])
     assert (named(report.failed), named(report.following)) == ([stopped.check], [listens.check, SSH_CHECK])
 
 
 def test_drift_is_reported_with_the_role_of_its_daemon() -> None:
     changes = (("s", "Base | Keep sshd"), ("s", "HBase tables | Make them"), ("s", "HDFS NameNode | Write it"))
-    report = summarise(drifted(ConvergeReport(3, 10, changes, ()), ["hdfs", "hdfs_namenode", "hbase", "base"]))
+    report = summarise(drift_results(ConvergeReport(3, 10, changes, ()), ["hdfs", "hdfs_namenode", "hbase", "base"]))
     assert [(b.role, b.check) for b in report.failed] == [
         ("base", "matches the declaration: Keep sshd"),
         ("hbase", "matches the declaration: Make them"),

@@ -15,7 +15,7 @@ from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import parse
 from primetime.verify import port_matrix, runner
 from primetime.verify.collect import Check
-from primetime.verify.port_matrix import CONTROLLER, NoTime, Prober
+from primetime.verify.port_matrix import CONTROLLER, Prober, ProbeTimeout
 from primetime.verify.run import is_unreachable
 from primetime.verify.runner import SSH_CHECK, LiveNode, _run, run_checks
 
@@ -56,7 +56,7 @@ def test_a_check_without_a_shell_does_not_wait_for_those_with_one(monkeypatch: p
     def slow(host) -> None:
         assert has_run.wait(60)
 
-    checks = [Check("redis", "is slow", slow, {})] * runner.ssh_backend.SHELLS + [
+    checks = [Check("redis", "is slow", slow, {})] * runner.ssh_backend.MAX_SHELLS + [
         Check("redis", "asks", has_run.set, {})
     ]
     monkeypatch.setattr(runner, "_checks_of", lambda *_: checks)
@@ -97,5 +97,5 @@ def test_a_timeout_is_retried_before_it_counts_as_a_closed_port(second: str, wro
 
 def test_a_busy_host_is_not_reported_as_unreachable() -> None:
     slow = Prober("redis-1", "10.0.0.2", ["timeout", "0.1", "sleep", "60"])
-    with pytest.raises(NoTime, match="redis-1 is too busy to test its network"):
+    with pytest.raises(ProbeTimeout, match="redis-1 is too busy to test its network"):
         slow.answer()

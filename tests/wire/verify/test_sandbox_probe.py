@@ -7,7 +7,7 @@ from ast import literal_eval
 
 import pytest
 
-from primetime.verify.sandbox import NAMES, NOWHERE, PROBE
+from primetime.verify.sandbox import DNS_PORT, OUTSIDE_ADDRESS, PROBE
 from tests.support.suite.capabilities import require
 
 # Without IPv6 and ARP, the link carries only what a test sends.
@@ -18,8 +18,14 @@ LINK = (
 ROUTER = f"{LINK}; ip route add default via 10.9.9.1; sysctl -q net.ipv4.ip_forward=1"
 CHAIN = "{ type filter hook output priority 0; policy drop; oif lo accept; }"
 FILTER = f"nft 'add table inet t; add chain inet t out {CHAIN}'"
-OPEN = [f"may send to any address at port {NAMES}"]
-ASKED = {"system": [], "others": [], "connect": [], "send": [[NOWHERE, NAMES]], "beyond": [[NOWHERE, NAMES]]}
+OPEN = [f"may send to any address at port {DNS_PORT}"]
+ASKED = {
+    "system": [],
+    "others": [],
+    "connect": [],
+    "send": [[OUTSIDE_ADDRESS, DNS_PORT]],
+    "beyond": [[OUTSIDE_ADDRESS, DNS_PORT]],
+}
 
 
 def run_in(network, program):
