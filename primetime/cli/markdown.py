@@ -39,6 +39,10 @@ class _Transcript:
         self.lines.append(text)
         self._console.print(text, colour)
 
+    def print_wrapped(self, text: str, colour: str = "") -> None:
+        self.lines.append(text)
+        self._console.print_wrapped(text, colour)
+
     def print_error(self, text: str) -> None:
         self.lines.append(text)
         self._console.print_error(text)
