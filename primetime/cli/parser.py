@@ -25,11 +25,13 @@ from primetime.workflows.policy import Command
 
 T = TypeVar("T")
 ABOUT = "Provision, scale and verify a cluster for bursts of second-screen updates."
-# Options that came after a release in which their first letters were the abbreviation of another option.
+# Options whose first letters were the abbreviation of another option before, with the minor version that added them.
 NEWER_OPTIONS = {
-    "events": ("--follow",),
-    "restore": ("--during-show",),
-    "test": ("--hosts", "--resume", "--aws", "--clean", "--controllers"),
+    "demo": {"--during-show": 5},
+    "events": {"--follow": 4},
+    "restore": {"--during-show": 4},
+    "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5},
+    "verify": {"--junit": 5},
 }
 FIRST_COMMANDS = ("demo", "init", "doctor", "up", "converge", "verify", "status", "down")
 _GLOBAL_OPTIONS = ("-t", "--topology", "--json")
@@ -48,8 +50,9 @@ class Parser(argparse.ArgumentParser):
     def _get_option_tuples(self, option_string: str) -> list[Any]:
         """The options that an abbreviation can mean. A released meaning wins."""
         matches = super()._get_option_tuples(option_string)
-        newer = NEWER_OPTIONS.get("".join(self.prog.split()[1:2]), ())
-        return [match for match in matches if match[1] not in newer] or matches
+        newer = NEWER_OPTIONS.get("".join(self.prog.split()[1:2]), {})
+        oldest = min((newer.get(match[1], 0) for match in matches), default=0)
+        return [match for match in matches if newer.get(match[1], 0) == oldest]
 
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:
         """Keep the hint of a value's reader, which argparse would join to the message."""

@@ -25,6 +25,11 @@ RECORDED = REPO / "tests" / "unit" / "recorded" / "0.3.0"
 WORDS = {None: "{}", "?": "[{}]", "*": "[{}...]", "...": "[{}...]", "+": "{}..."}
 
 
+def recorded_lines(name):
+    """The different lines of a recording, over all releases."""
+    return sorted({line for file in RECORDED.parent.glob(f"0.*/{name}") for line in file.read_text().splitlines()})
+
+
 def subparsers(parser):
     return next((action for action in parser._actions if isinstance(action, argparse._SubParsersAction)), None)
 

@@ -7,9 +7,9 @@ import re
 
 import pytest
 
-from tests.support.released_surface import RECORDED, accepted, parsers, subparsers
+from tests.support.released_surface import RECORDED, accepted, parsers, recorded_lines, subparsers
 
-LATEST = (RECORDED / "options.txt").read_text().splitlines()
+LATEST = recorded_lines("options.txt")
 OF_0_1 = (RECORDED.parent / "command_line.txt").read_text().splitlines()
 
 

@@ -44,7 +44,7 @@ IMPORTED = {
 }
 # The same for versions 0.2 (cbf971f) and 0.3: a module and its names on each line.
 RECORDED = (REPO / "tests" / "unit" / "recorded" / "released_imports.txt").read_text().splitlines()
-RECORDED += (REPO / "tests" / "unit" / "recorded" / "0.3.0" / "imports.txt").read_text().splitlines()
+RECORDED += released_surface.recorded_lines("imports.txt")
 # Modules that were imported from their package.
 SUBMODULES = {
     "primetime.drivers": "autoscaling ec2 iam load_balancer",
@@ -107,7 +107,7 @@ def test_an_unknown_name_is_no_module() -> None:
 def test_the_documented_api_of_version_0_3_can_be_called_as_before() -> None:
     present = {name: parameters for name, *parameters in map(str.split, released_surface.api())}
     broken = []
-    for name, *old in map(str.split, (released_surface.RECORDED / "api.txt").read_text().splitlines()):
+    for name, *old in map(str.split, released_surface.recorded_lines("api.txt")):
         new = present.get(name, ["is missing"])
         positions = [word.rstrip("=") for word in old[: old.index("*")]] if old else []
         keeps_positions = [word.rstrip("=") for word in new[: len(positions)]] == positions
