@@ -33,6 +33,11 @@ def _is_quiet() -> bool:
     return cgroup.cpu_s("primetime") - before < QUIET_CORES * QUIET_S
 
 
+def wait_until_quiet() -> None:
+    """Hosts still count, flush and compile for a while after a command."""
+    wait_for(_is_quiet, QUIET_WITHIN_S)
+
+
 class Side:
     """A revision: its code, and its own hosts. They are those of its demo, with `changes` of the topology's keys."""
 
@@ -54,7 +59,7 @@ class Side:
     def command(self, *words: str) -> tuple[float, float, str]:
         """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
         environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
-        wait_for(_is_quiet, QUIET_WITHIN_S)  # hosts still count, flush and compile after the command before
+        wait_until_quiet()
         before, began = self.cpu_s(), time.monotonic()
         with (
             subprocess.Popen(
@@ -84,6 +89,12 @@ class Side:
             )
         self.progress = [(ended - when, line) for when, line in lines]
         return ended - began, self.cpu_s() - before, output.result().decode()
+
+    def cgroup_of(self, unit: str) -> str:
+        """The control group of a service that runs on one of its hosts."""
+        hosts = f"primetime/{self.network}"
+        [below] = {each.relative_to(top) for top in cgroup.folders(hosts) for each in top.rglob(unit)}
+        return f"{hosts}/{below}"
 
     def cpu_s(self) -> float:
         """CPU seconds so far of all ended commands, and of its hosts."""

@@ -54,8 +54,7 @@ Found = dict[str, dict[str, list[Any]]]  # measurement → side → results, one
 def _path_cpu_s(side: Side) -> tuple[float, float]:
     """CPU seconds so far of the hosts that accept and store events, and of the shipper alone."""
     hosts = f"primetime/{side.network}"
-    [shipper] = {each.relative_to(top) for top in cgroup.folders(hosts) for each in top.rglob(SHIPPER)}
-    return sum(cgroup.cpu_s(f"{hosts}/{host}") for host in PATH), cgroup.cpu_s(f"{hosts}/{shipper}")
+    return sum(cgroup.cpu_s(f"{hosts}/{host}") for host in PATH), cgroup.cpu_s(side.cgroup_of(SHIPPER))
 
 
 def demo(side: Side) -> Took:
