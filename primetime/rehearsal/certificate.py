@@ -26,6 +26,7 @@ NAMED = 20  # missing ids in a certificate
 COLLECTOR_FAULTS = {"kill": "a collector killed", "fill": "a disk filled"}  # these delay acknowledgements
 _LIMITS = {
     "generator": "the generator was the limit (its CPU, or too few --connections)",
+    "machine": "the machine was the limit (the generator shared its full CPUs with local hosts or other programs)",
     "cluster": "the cluster was the limit (the generator waited for its answers)",
     None: "the record does not say what the limit was",
 }
@@ -64,7 +65,7 @@ class Certificate:
     unopened: int = 0  # connections
     planned_seconds: float | None = None  # this and the next: None in certificates of 0.3 and earlier
     in_time: bool | None = None
-    limit: str | None = None  # `generator` or `cluster`, if the burst took too long
+    limit: str | None = None  # `generator`, `machine` or `cluster`, if the burst took too long
     faults: dict[str, float] = field(default_factory=dict)  # a fault of the live page → its seconds during the run
 
     @classmethod

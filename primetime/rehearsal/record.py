@@ -20,6 +20,8 @@ from primetime.rehearsal.plan import BYTES_VERSION, Burst, usual_connections
 from primetime.rehearsal.worker_messages import ACKED, Tally
 from primetime.topology import Topology
 
+MOSTLY_GENERATOR = 0.75  # from this share of full CPUs on, other programs are not the cause
+
 
 @dataclass(frozen=True)
 class Record:
@@ -45,6 +47,7 @@ class Record:
     https: bool = False
     unopened: int = 0
     busy_s: float | None = None  # of the generator; None in records of 0.3 and earlier
+    cpu_share: float | None = None  # of the generator, on a machine whose CPUs were full
 
     @classmethod
     def of(cls, burst: Burst, tally: Tally, *, https: bool = False) -> Record:
@@ -61,6 +64,7 @@ class Record:
             https=https,
             unopened=tally.unopened,
             busy_s=tally.busy_s,
+            cpu_share=tally.cpu_share,
         )
 
     @property
@@ -70,12 +74,12 @@ class Record:
 
     @property
     def limit(self) -> str | None:
-        """The cause of a burst that took too long: `generator` or `cluster`. None if it did not, or if unknown."""
+        """The cause of a slow burst: `generator`, `machine` or `cluster`. None if it was in time, or if unknown."""
         plan = self.burst.plan
         if self.busy_s is None or self.accept_seconds is None or self.accept_seconds <= plan.seconds:
             return None
         if self.busy_s >= min(plan.seconds, self.accept_seconds / 2) and not self.resends:
-            return "generator"
+            return "machine" if self.cpu_share is not None and self.cpu_share < MOSTLY_GENERATOR else "generator"
         # A connection has one request at a time, so too few of them are slow even if the answers are quick.
         usual = usual_connections(plan.updates, plan.seconds, plan.batch)
         answering_s = plan.requests * (self.p50_ms or 0) / 1000

@@ -20,7 +20,7 @@ import sys
 from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
-from time import monotonic
+from time import monotonic, process_time
 
 from primetime.rehearsal import idle_crowd
 from primetime.rehearsal.connection import IDLE, LATER, READABLE, WRITABLE, Connection, TlsConnection
@@ -83,6 +83,7 @@ class Generator:
         """
         heard, heard_at = 0, start
         began, self._waited_s = monotonic(), 0.0
+        cpu_before_s = process_time()
         sweep_at, report_at = start, start + 1
         while not self.book.settled:
             now = monotonic()
@@ -102,11 +103,12 @@ class Generator:
                 report_at = now + 1
                 report(self.book.answered)
         busy_s = monotonic() - min(began, start) - self._waited_s
+        cpu_s = process_time() - cpu_before_s
         self._finish_connecting()
         # A full server or NAT may complete the handshake and then drop a connection, so only an answer proves one.
         answered = sum(connection.answered for connection in self.connections)
         unopened = max(len(self._unopened), min(len(self.connections), self.book.total) - answered)
-        return replace(self.book.tally(start), unopened=unopened, busy_s=round(busy_s, 3))
+        return replace(self.book.tally(start), unopened=unopened, busy_s=round(busy_s, 3), cpu_s=cpu_s)
 
     def _finish_connecting(self) -> None:
         """Give attempts that are under way their time: on a busy machine, a short burst may end before them."""

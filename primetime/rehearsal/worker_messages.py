@@ -67,6 +67,8 @@ class Tally:
     - `latest`: the last LATEST acknowledged requests as (time, request)
     - `unopened`: connections that never opened, or never got an answer
     - `busy_s`: seconds in which the busiest process worked, or waited for a CPU
+    - `cpu_s`: CPU seconds of all processes
+    - `cpu_share`: their part of this machine's work, if they ran here and its CPUs were full
     """
 
     outcomes: bytes
@@ -80,6 +82,8 @@ class Tally:
     per_tenth: list[int] = field(default_factory=list)
     unopened: int = 0
     busy_s: float | None = None
+    cpu_s: float = 0
+    cpu_share: float | None = None
 
     @property
     def accept_seconds(self) -> float | None:
@@ -136,6 +140,7 @@ def merge(parts: Sequence[Tally]) -> Tally:
         latest=heapq.nlargest(LATEST, [(when, request) for part in parts for when, request in part.latest]),
         per_tenth=_sum([part.per_tenth for part in parts]),
         unopened=sum(part.unopened for part in parts),
+        cpu_s=sum(part.cpu_s for part in parts),
         busy_s=max((part.busy_s for part in parts if part.busy_s is not None), default=None),
     )
 

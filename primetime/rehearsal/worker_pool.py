@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from time import monotonic
 
 from primetime.certificates.trust import Trust
@@ -19,6 +19,7 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.core.plurals import plural
+from primetime.rehearsal.machine_load import MachineLoad
 from primetime.rehearsal.plan import Burst, Plan
 from primetime.rehearsal.worker_messages import Share, Tally, merge
 
@@ -104,7 +105,9 @@ def send(
             start = monotonic() + (REMOTE_START_IN_S if remote else START_IN_S)
             for process in crowd:
                 process.send_line(repr(start + process.sender.clock_offset_s))
-            return merge(list(pool.map(_Listener(burst.plan, progress), crowd)))
+            load = MachineLoad()
+            tally = merge(list(pool.map(_Listener(burst.plan, progress), crowd)))
+            return tally if remote else replace(tally, cpu_share=load.share_if_full(tally.cpu_s))
         finally:  # end the processes first, since the pool's threads wait for them
             for process in crowd:
                 process.child.kill()

@@ -11,6 +11,7 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.rehearsal.certificate import Certificate, certify, check
 from primetime.rehearsal.ids import new_run
+from primetime.rehearsal.machine_load import MachineLoad
 from primetime.rehearsal.plan import BYTES_VERSION, Burst, Plan
 from primetime.rehearsal.read_back import StoredEvents
 from primetime.rehearsal.record import Record
@@ -126,6 +127,9 @@ def test_a_refused_update_fails_the_run(tmp_path: Path, hbase: ReadHbase) -> Non
     ("measured", "connections", "limit"),
     [
         ({"busy_s": 48.0}, 64, "generator"),
+        ({"busy_s": 48.0, "cpu_share": 0.75}, 64, "generator"),
+        ({"busy_s": 48.0, "cpu_share": 0.74}, 64, "machine"),
+        ({"busy_s": 0.3, "cpu_share": 0.01, "p50_ms": 40_000.0}, 64, "cluster"),
         ({"busy_s": 0.3, "p50_ms": 2500.0}, 1, "generator"),
         ({"busy_s": 0.3, "p50_ms": 40_000.0}, 64, "cluster"),
         ({"busy_s": 0.3, "resends": 900}, 1, "cluster"),
@@ -142,6 +146,16 @@ def test_a_slow_burst_is_never_called_passed_and_names_its_limit(tmp_path, hbase
     assert [certificate.verdict.exit_code(needs_proof=deadline) for deadline in (False, True)] == [0, 3]
 
 
+@pytest.mark.parametrize(("idle", "share"), [(90, 0.4), (110, None)])
+def test_the_generator_has_a_share_only_of_usable_cpus_that_were_full(tmp_path, monkeypatch, idle, share):
+    monkeypatch.setattr("os.sched_getaffinity", lambda _: {1}, raising=False)
+    (stat := tmp_path / "stat").write_text("cpu0 0 0 0 0 0 0 0 0 0 0\ncpu1 500 0 0 0 0 0 0 0 0 0\n")
+    load = MachineLoad(stat)
+    stat.write_text(f"cpu0 0 0 0 999 0 0 0 0 0 0\ncpu1 900 0 400 {idle} 0 0 100 0 70 0\n")
+    assert load.share_if_full(3.6) == share
+    assert MachineLoad(tmp_path / "none").share_if_full(3.6) is None
+
+
 def test_a_burst_in_time_is_proved(tmp_path, hbase):
     replace(record_of(bytes([ACKED] * 20)), accept_seconds=4.9, busy_s=4.8).save(tmp_path)
     certificate = check(tmp_path, hbase)
@@ -151,7 +165,7 @@ def test_a_burst_in_time_is_proved(tmp_path, hbase):
 
 def test_a_record_and_a_certificate_of_0_3_are_read(folder, hbase):
     saved = json.loads((folder / "run.json").read_text())
-    del saved["unopened"], saved["busy_s"], saved["burst"]["plan"]["mix_poll"]
+    del saved["unopened"], saved["busy_s"], saved["cpu_share"], saved["burst"]["plan"]["mix_poll"]
     (folder / "run.json").write_text(json.dumps(saved))
     added = ("unopened", "planned_seconds", "in_time", "limit", "faults", "verdict")
     old = {key: value for key, value in check(folder, hbase).to_json().items() if key not in added}
