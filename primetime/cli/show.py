@@ -266,6 +266,8 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
         console.print(f"warning: the steps above ignore open connections: add --phones {viewers.phones}")
     needs = crowds.compare(crowd)
     console.print("\n".join(needs.text_lines()))
+    if needs.at_slower_rate:
+        console.print(crowds.rate_warning(crowd.batch, needs.at_slower_rate))
     console.print("\nbased on these measurements:")
     rows = [(name, f"{f.value:,.0f} {f.unit}", f.date, f.machine, f.command) for name, f in FIGURES.items()]
     console.print(table(rows, ("figure", "value", "date", "machine", "command")))

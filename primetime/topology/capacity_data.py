@@ -1,5 +1,7 @@
 """Measured values per core, connection and event, for primetime.topology.capacity."""
 
+from dataclasses import replace
+
 from primetime.topology.capacity import Figure
 
 MACHINE = "2 cores, 24 GB, otherwise idle"
@@ -24,5 +26,9 @@ FIGURES = {
     "spool_bytes": Figure(190, "bytes of 150-byte events", "2026-11-24", "-", "docs/formats/spool.md"),
 }
 
-# The run in docs/performance.md was slower. FIGURES stay, so that no calendar changes by itself.
-SLOWER = {"accept_batch_10": 374_455, "accept_batch_20": 347_641}
+# Later measurements, which only cause warnings. FIGURES stay, so that no calendar changes by itself.
+SLOWER = {
+    "accept_batch_1": Figure(23_400, "updates a CPU second, over HTTPS", "2026-12-30", MACHINE, "bench/votes"),
+    "accept_batch_10": replace(FIGURES["accept_batch_10"], value=374_455),
+    "accept_batch_20": replace(FIGURES["accept_batch_20"], value=347_641),
+}

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from primetime.core.plurals import plural
 from primetime.topology import Topology, cloud_of
-from primetime.topology.capacity import Load, capacity
+from primetime.topology.capacity import Load, accepted_per_core, capacity
 from primetime.topology.capacity_data import FIGURES, SLOWER
 from primetime.topology.schedule import load_of
 
@@ -38,7 +38,7 @@ class Need:
 
 @dataclass(frozen=True)
 class Crowds:
-    """`at_slower_rate`: the collectors for the slower measurement of batches, if those are more; otherwise 0."""
+    """`at_slower_rate`: the collectors for the slower measured rate, if those are more; otherwise 0."""
 
     warm: Need
     cold: Need
@@ -53,8 +53,13 @@ class Crowds:
                 f"TLS at the balancer: AWS bills at least {plural(self.billed_units, 'capacity unit')} an hour "
                 "while all are connected, and takes no reservation, so rehearse a cold crowd"
             )
-        if self.at_slower_rate:
-            yield f"warning: batches were also measured slower; that rate needs {self.at_slower_rate} collectors"
+
+
+def rate_warning(batch: int, collectors: int) -> str:
+    """The warning for a crowd that needs more collectors at the slower measured rate."""
+    known, rate = accepted_per_core(batch, FIGURES | SLOWER)
+    what = "single votes over HTTPS" if known == 1 else f"batches of {known}"
+    return f"warning: {what} were measured at {rate:,.0f} updates/s per core; that rate needs {collectors} collectors"
 
 
 def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True) -> Crowds:
@@ -70,7 +75,7 @@ def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True
         collectors = int(capacity(crowd, FIGURES).needs["collectors"])
         return Need(collectors, mbit, units if can_reserve and not has_tls_balancer else None)
 
-    slow = FIGURES | {name: replace(FIGURES[name], value=value) for name, value in SLOWER.items()}
+    slow = FIGURES | SLOWER
     planned, at_slower_rate = (int(capacity(load, figures).needs["collectors"]) for figures in (FIGURES, slow))
     cold = warm if has_tls_balancer else replace(warm, connecting_s=load.seconds)
     return Crowds(

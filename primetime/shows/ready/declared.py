@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from ipaddress import ip_address
 from typing import Any
 
 from primetime.core.errors import UsageError
 from primetime.core.suggestions import suggestion
-from primetime.inventory import phones
+from primetime.inventory import needed_collectors, phones
 from primetime.machines import notifications
 from primetime.rolespec import alerts
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
 from primetime.topology import Topology, cloud_of, ec2_names, inventory_groups, schedule
 from primetime.topology.abilities import Ability
-from primetime.topology.capacity import Load, capacity
-from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import Broadcast
 from primetime.topology.shows import Show
 
@@ -54,6 +51,7 @@ class Declared:
     thresholds: dict[str, float]
     routes: notifications.Routes
     origins: tuple[str, ...] = ()  # of web pages that send events
+    rate_warnings: dict[str, str] = field(default_factory=dict)  # by show
 
 
 @dataclass(frozen=True)
@@ -101,15 +99,14 @@ def declared_by(topology: Topology) -> Declared:
     cloud = cloud_of(topology) if topology.can(Ability.MANAGE_ACCOUNT) else None
     if cloud and (group := topology.scaling_collectors):
         scaling = Scaling(cloud.region, ec2_names.group(topology.name, group.name), group.most or 0)
-        needs = {show.name: schedule.collectors(show, len(cloud.zones), group.cores, FIGURES) for show in cloud.shows}
     else:
-        scaling, needs = None, {show.name: _fixed_collectors(show, _cores(topology)) for show in topology.timed}
+        scaling = None
     names = [*([cloud.dns] if cloud and cloud.dns else []), *filter(_is_host_name, collector.names)]
     watched = alerts.of(alerts.declared(), notifications.settings(topology).alerts)
     return Declared(
         topology=topology.name,
         shows=topology.timed,
-        collectors=needs,
+        collectors=needed_collectors.by_show(topology),
         hosts=hosts,
         scaling=scaling,
         names=tuple(dict.fromkeys(names)),
@@ -120,6 +117,7 @@ def declared_by(topology: Topology) -> Declared:
         thresholds={alert.name: alert.threshold for alert in watched if alert.name in _ALERTS},
         routes=notifications.routes_of(topology),
         origins=tuple(collector.origins),
+        rate_warnings=needed_collectors.rate_warnings(topology),
     )
 
 
@@ -138,19 +136,6 @@ def broadcast_of(topology: Topology, name: str, now: datetime) -> Broadcast | No
         return found
     hint = f"the next broadcast is {coming[0].name}" if coming else f"give it a new start in {topology.given}"
     raise UsageError(f"{name} is over, or is not in the calendar", hint=hint)
-
-
-def _fixed_collectors(show: Show, cores: int) -> int:
-    """The machines of `show capacity`, without its reserve for the loss of a zone."""
-    needs = capacity(schedule.load_of(show, cores=cores), FIGURES).needs
-    return max(math.ceil(needs["collector_cores"] / cores), int(needs.get("phone_collectors", 0)))
-
-
-def _cores(topology: Topology) -> int:
-    """The cores that the smallest fixed collector can use: one for each worker, unless its host has fewer."""
-    limits = [group.cores for group in topology.instance_groups if "collector" in group.roles]
-    limits += [math.ceil(node.cpus) for node in topology.in_group("collector") if node.cpus]
-    return min(filter(None, [*limits, phones.settings(topology).workers]), default=Load.cores)
 
 
 def _settings(topology: Topology, group: str) -> Mapping[str, Any]:

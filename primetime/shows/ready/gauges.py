@@ -98,7 +98,8 @@ class Gauges:
         if ready < (1 if is_early else occasion.collectors_at(max(occasion.now, broadcast.begins))):
             hint = f"run {occasion.command('status')}, and follow {page('runbooks/ShowSoon.md')}"
             raise PrimetimeError(f"{demand}, but {present}", hint)
-        return f"{demand}; {present}" + (f" now, and the group may grow to {most}" if is_early else "")
+        present += f" now, and the group may grow to {most}" if is_early else ""
+        return "; ".join(filter(None, [demand, present, declared.rate_warnings.get(broadcast.show.name)]))
 
     def spools(self) -> str:
         """Each spool must hold its part of a burst while the store is down."""

@@ -16,6 +16,7 @@ from primetime.core import paths
 from primetime.core.brand import Brand
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
+from primetime.machines.plan_warnings import plan_warnings
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.from_outside import check_show
 from primetime.shows.ready.gauges import REDIS_BYTES, STORE_RESERVE, Gauges
@@ -94,6 +95,15 @@ def test_a_show_that_is_not_coming_is_refused(shows: str, given: str, message: s
 def test_fixed_hosts_are_compared_with_the_audience(shows: str, message: str) -> None:
     with pytest.raises(PrimetimeError, match=message):
         Gauges(occasion(demo(shows)), None).capacity()
+
+
+@pytest.mark.parametrize(("updates", "is_warned"), [("1e5", False), ("2.5e5", True)])
+def test_plan_and_readiness_warn_where_the_measured_rate_needs_more_collectors(updates, is_warned):
+    topology = demo(WEEKLY.replace("1e5", updates))
+    gauges = Gauges(occasion(topology), None)
+    gauges.ready_collectors = lambda: 1
+    for text in (gauges.capacity(), "\n".join(plan_warnings(topology))):
+        assert bool(re.search("warning: single votes over HTTPS .* needs 2 collectors", text)) == is_warned
 
 
 def test_a_cluster_that_is_not_up_is_a_no_go(no_local_hosts: None) -> None:

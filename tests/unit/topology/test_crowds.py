@@ -5,7 +5,10 @@ from datetime import UTC, datetime
 import pytest
 import yaml
 
+from primetime.cli import _run
+from primetime.core.console import Console
 from primetime.core.paths import REPO
+from primetime.inventory import needed_collectors
 from primetime.shows.ready.declared import declared_by
 from primetime.topology import cloud_of, crowds, ec2_schedule, parse, real_viewers, schedule
 from primetime.topology.capacity import Load
@@ -51,3 +54,13 @@ def test_calendar_plan_and_show_ready_agree_on_a_warm_and_a_cold_show(keys, cold
 
 def test_batches_get_a_warning_only_where_the_slower_rate_needs_more():
     assert [crowds.compare(Load(updates, 5, batch=10)).at_slower_rate for updates in (10**6, 7 * 10**6)] == [0, 6]
+
+
+def test_single_votes_get_a_warning_and_the_calendar_keeps_its_size(capsys):
+    assert needed_collectors.rate_warnings(parse(PRODUCTION, "t.yml")) == {}
+    topology = parse(PRODUCTION.replace("phones: 1e6", ""), "t.yml")
+    [warning] = needed_collectors.rate_warnings(topology).values()
+    assert warning.endswith("needs 12 collectors") and needed_collectors.by_show(topology) == {"quiz": 6}
+    for phones, is_warned in (([], True), (["--phones", "1e6"], False)):
+        assert _run(["show", "capacity", "--updates", "1e6", "--in", "5s", *phones], Console(as_json=False)) == 0
+        assert (warning in capsys.readouterr().out) == is_warned
