@@ -221,7 +221,7 @@ print(json.dumps([load("mine").name, known()["ownrole"]().size, group_data()["ow
     ("text", "says"),
     [
         ("ownrole_size = = 2", "ownrole.py:1: syntax error"),
-        ("ownrole_syze = 2", "did you mean size?"),
+        ("ownrole_syze = 2", "did you mean ownrole_size?"),
         ("1 / 0", "ZeroDivisionError"),
     ],
 )

@@ -296,8 +296,8 @@ files.template("templates/own.j2", "/a", jinja_env_kwargs=BRACKETS)
     for name, text in files.items():
         project.write(name, text)
     assert run("check")["problems"] == []
-    project.write("config.py", "SUDO = ")
-    assert "config.py:1: syntax error" in run("check")["problems"][0]
+    project.write("config.py", "from pyinfra import config\nconfig.SUDO = ")
+    assert "config.py:2: syntax error" in run("check")["problems"][0]
 
 
 def test_this_repository_passes_its_check():

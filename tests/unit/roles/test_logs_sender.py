@@ -104,7 +104,8 @@ def test_before_it_stops_it_sends_everything_and_reports_that_nothing_waits(tmp_
     server.came = [b"refused before"]  # type: ignore[attr-defined]
     threading.Thread(target=server.serve_forever, daemon=True).start()
     journal = tmp_path / "journalctl"
-    journal.write_text(f"#!/bin/sh\nexec tail -c +1 -f {tmp_path}/entries\n")
+    follow = f"*--follow*) exec tail -c +1 -f {tmp_path}/entries"
+    journal.write_text(f'#!/bin/sh\ncase "$*" in {follow};; *"i=2;"*) ;; *) tail -n +4 {tmp_path}/entries;; esac\n')
     journal.chmod(0o755)
     (tmp_path / "entries").write_bytes(entry(1))
     words = [sys.executable, str(PROGRAM), f"http://127.0.0.1:{server.server_port}/upload", str(tmp_path / "cursor")]

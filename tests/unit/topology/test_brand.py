@@ -79,7 +79,7 @@ def test_each_page_has_the_title_the_logo_the_colours_and_the_language(tmp_path:
     style = pages.content(pages.BRAND_CSS, own)
     for text, german in (
         (pages.content("stage.html", own) + style, ">insgesamt gespeichert<"),
-        (pages.content("vote.html", own) + style, ">Wählen Sie"),
+        (pages.content("vote.html", own) + style, "Ihre letzte Wahl"),
         (recording.html(recording.Recording(), own).decode(), ">insgesamt gespeichert<"),
         (report, ">Nicht nachgewiesen<"),
     ):

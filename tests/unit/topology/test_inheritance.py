@@ -165,7 +165,7 @@ def test_policies_end_at_the_topology_s_own_backups_and_groups(tmp_path: Path) -
     account = Account("123456789012", "aws")
     [store] = [group for group in own.instance_groups if "backup" in group.roles]
     [manual] = (REPO / "docs/formats").glob("backup*.md")
-    files = re.findall(r"(?m)^\| `(\w+/TOPOLOGY[^`]*)`", manual.read_text())
+    files = re.findall(r"(?m)^\| `(\w+/TOPOLOGY[^`]*)`(?! \| only in a folder)", manual.read_text())
     assert len(files) >= 8
     operator = operator_policy.policy(own, account)
     for policy, action, file in product((iam_policy.policy(own, store, account), operator), ("Put", "Delete"), files):

@@ -122,7 +122,7 @@ def test_aliases_that_multiply_are_not_followed() -> None:
     bomb = "x0: &x0 [a, a]\n" + "".join(f"x{n}: &x{n} [*x{n - 1}, *x{n - 1}]\n" for n in range(1, 40))
     assert complaints(f"{bomb}shows: *x39\n")[0] == (
         "t.yml:1:1: unknown key x0: the keys of a topology are name, provider, image, network, shows, seeded, "
-        "keep_shows, protect_shows, protect_data, "
+        "keep_shows, protect_shows, protect_data, hardened, "
         "polls, flows, partial, app, backup, notify, operators, audiences, suggestions, "
         "brand, groups, settings, extends"
     )

@@ -150,7 +150,7 @@ def test_a_project_file_and_group_data_may_come_from_windows(
     monkeypatch.setattr(project_file, "project", lambda: tmp_path)
     assert project_file.read() == {"topology": "demo"}
     (tmp_path / "redis.py").write_bytes("redis_port = 6380\r\n".encode("utf-16") if mark else b"redis_port = 6380\r\n")
-    assert group_data._read(tmp_path / "redis.py") == {"redis_port": 6380}
+    assert group_data.values_in(tmp_path / "redis.py") == {"redis_port": 6380}
 
 
 def test_the_content_of_another_file_is_not_shown() -> None:

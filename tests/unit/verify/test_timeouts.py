@@ -17,7 +17,7 @@ from primetime.verify import port_matrix, runner
 from primetime.verify.collect import Check
 from primetime.verify.port_matrix import CONTROLLER, Prober, ProbeTimeout
 from primetime.verify.run import is_unreachable
-from primetime.verify.runner import SSH_CHECK, LiveNode, _run, run_checks
+from primetime.verify.runner import SSH_CHECK, LiveNode, run_check, run_checks
 
 TOPOLOGY = """
 name: a
@@ -74,7 +74,7 @@ def test_a_check_that_expects_an_error_fails_without_one() -> None:
             pass
 
     check = Check("redis", "refuses a wrong password", refuses_a_wrong_password, {})
-    found = _run(LiveNode("redis-1", "", ("redis",), {}, ""), check, None, Future())
+    found = run_check(LiveNode("redis-1", "", ("redis",), {}, ""), check, None, Future())
     assert (found.passed, found.skipped, found.why) == (False, False, "DID NOT RAISE OSError")
 
 
