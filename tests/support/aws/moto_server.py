@@ -17,6 +17,7 @@ from moto.autoscaling.models import FakeAutoScalingGroup
 from moto.core import responses
 from moto.core.responses import BaseResponse
 from moto.ec2.models import amis
+from moto.ec2.models.launch_templates import LaunchTemplate
 from moto.elbv2.models import ELBv2Backend
 from moto.iam.exceptions import NotFoundException
 from moto.iam.models import IAMBackend
@@ -162,6 +163,8 @@ def running(address: str = "127.0.0.1", port: int = 0) -> Iterator[Moto]:
             mock.patch.object(ELBv2Backend, "create_load_balancer", _create_balancer),
             mock.patch.object(ELBv2Backend, "create_listener", _create_listener),
             mock.patch.object(FakeAutoScalingGroup, "set_desired_capacity", _set_capacity),
+            # moto would show the tags of a template's creation for ever.
+            mock.patch.object(LaunchTemplate, "tags", property(LaunchTemplate.get_tags, lambda *_: None), create=True),
             mock.patch.object(BaseResponse, "call_action", _understood),
             # For speed: moto would list services and methods at each call, and create Amazon's images at each reset.
             mock.patch.object(backends, "list_of_moto_modules", list(backends.list_of_moto_modules()).copy),

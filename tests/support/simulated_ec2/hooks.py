@@ -29,7 +29,6 @@ from moto.core.responses import ActionResult, EmptyResult
 from moto.ec2.exceptions import EC2ClientError, VolumeInUseError
 from moto.ec2.models import EC2Backend
 from moto.ec2.models.elastic_block_store import EBSBackend
-from moto.ec2.models.launch_templates import LaunchTemplate
 from moto.ec2.responses.launch_templates import LaunchTemplates
 from moto.ec2.utils import parse_user_data
 
@@ -310,8 +309,6 @@ def acting() -> Iterator[Hooks]:
         patch.setattr(AutoScalingBackend, "delete_auto_scaling_group", deleting)
         patch.setattr(AutoScalingBackend, "notify_terminate_instances", losing)
         patch.setattr(InstanceState, "launch_template", property(made_of))
-        # moto shows those of its creation for ever
-        patch.setattr(LaunchTemplate, "tags", property(LaunchTemplate.get_tags, lambda *_: None), raising=False)
         patch.setattr(LaunchTemplates, "create_launch_template_version", create_version)
         patch.setattr(AutoScalingResponse, "describe_scaling_activities", activities)
         patch.setattr(AutoScalingResponse, "complete_lifecycle_action", complete, raising=False)
