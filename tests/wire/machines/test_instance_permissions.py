@@ -7,7 +7,7 @@ import json
 import pytest
 
 from primetime.agents.guard.member import Member
-from primetime.drivers.aws.errors import PermissionMissing
+from primetime.drivers.aws.errors import NotInService, PermissionMissing
 from primetime.drivers.aws.iam import POLICY
 from primetime.drivers.aws.metadata import Metadata
 from primetime.drivers.aws.query_protocol import tagged
@@ -19,6 +19,7 @@ from primetime.topology import Topology, ec2_names
 from tests.support.aws.account import ADMINISTRATOR, TEXT, StrictAccount
 from tests.support.aws.metadata_server import metadata_server
 from tests.support.aws.moto_server import REGION
+from tests.support.simulated_ec2.hooks import CONFIGURE
 
 WEB = "  web: {roles: [app/web], size: m6i.large, cores: 1, memory_mb: 512, count: 1}\n"
 WITH_APP = f"{TEXT}{WEB}app: {{name: page, source: page}}\n"
@@ -73,8 +74,11 @@ def test_a_guard_leaves_every_target_group_of_its_group(name: str, account: Stri
         own = Metadata({"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.url})
         member = Member(own, services.scaling, services.balancing)
         assert member.found()
-    member.protect(True)
     member.heartbeat()
+    with pytest.raises(NotInService):
+        member.protect(True)
+    services.scaling.ex_complete_hook(services.scaling.ex_member(instance)[0], CONFIGURE, instance, proceed=True)
+    member.protect(True)
     assert member.is_balanced()
     member.leave()
     assert not member.is_balanced()
