@@ -80,12 +80,16 @@ def test_a_service_that_cannot_start_is_reported_and_stopped(cluster):
     assert cluster.pids() == []
 
 
-def test_down_takes_the_name_if_the_file_is_broken(cluster):
+def test_down_refuses_a_broken_file_and_takes_the_name_once_the_file_is_gone(cluster):
+    text = cluster.file.read_text()
     cluster.declare(image="none")
-    assert "image" in cluster.run("down", code=2).stderr
+    for words in (("down",), ("down", "-t", NAME)):
+        assert "image" in cluster.run(*words, code=2).stderr
+    assert cluster.pids()
+    cluster.file.unlink()
     cluster.run("down", "-t", NAME)
     assert cluster.pids() == []
-    cluster.declare(image="bookworm")
+    cluster.file.write_text(text)
 
 
 def test_the_processes_end_when_their_folder_is_deleted(cluster):
