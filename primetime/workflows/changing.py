@@ -97,7 +97,9 @@ class Change:
         wanted = GuardRecord.declared_by(topology, stored, is_demo=self._action == "demo")
         if stored and wanted != (tightened := stored.tightened_by(topology)) and not self._may_loosen():
             wanted = tightened
-        return record_update.updating(self._state, stored, wanted, has_saved_plan=has_saved_plan)
+        return record_update.updating(
+            self._state, stored, wanted, has_saved_plan=has_saved_plan, has_failed=lambda: self.exit_code == 1
+        )
 
     def _may_loosen(self) -> bool:
         if self._is_foreign_file or ownership.is_generated(self._topology):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
@@ -15,9 +15,14 @@ from primetime.inventory.guard_record import GuardRecord
 
 @contextmanager
 def updating(
-    state: ClusterState, stored: GuardRecord | None, wanted: GuardRecord, *, has_saved_plan: bool
+    state: ClusterState,
+    stored: GuardRecord | None,
+    wanted: GuardRecord,
+    *,
+    has_saved_plan: bool,
+    has_failed: Callable[[], bool],
 ) -> Iterator[None]:
-    """Add the new shows and protections before the block, and remove the old ones after it has ended without an error.
+    """Add the new shows and protections before the block, and remove the old ones after it, unless it has failed.
 
     `protect_data` is removed first, so that a cluster that is beyond repair can be deleted. Not so with a saved plan,
     which may yet be refused as a whole.
@@ -42,6 +47,8 @@ def updating(
         with suppress(Exception):  # the block's error matters more
             store(during)
         raise
+    if has_failed():  # a converge returns its failed operations
+        wanted = during
     try:
         store(wanted)
     except Exception as error:  # also libcloud's

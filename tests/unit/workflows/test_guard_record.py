@@ -63,6 +63,15 @@ def test_a_failed_command_loosens_nothing_but_protect_data(cluster, has_saved_pl
     assert guard_record.read(cluster.topology) == replace(before, shows=("quiz", "film"), protect_data=has_saved_plan)
 
 
+@pytest.mark.parametrize(("exit_code", "kept"), [(1, 20), (3, 1)])
+def test_failed_operations_keep_the_retention_but_a_host_that_is_down_does_not(cluster, exit_code, kept):
+    cluster.declare(keep_shows=20)
+    cluster.apply()
+    with changing(replace(cluster.topology, keep_shows=1), "converge") as change, change.applying():
+        change.exit_code = exit_code
+    assert guard_record.read(cluster.topology).keep_shows == kept
+
+
 def test_protection_that_was_not_stored_is_an_error(cluster):
     cluster.file.with_name("records").touch()
     cluster.apply()
