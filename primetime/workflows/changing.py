@@ -189,13 +189,15 @@ def changing(
     checks_commit: bool = True,
     take_over: bool = False,
     groups: Collection[str] | None = None,
+    confirm: Callable[[Change], None] = lambda change: None,
     progress: Progress = SILENT.progress,
 ) -> Iterator[Change]:
     """Guard the block as the table of commands says for `action`, for example "app deploy".
 
     A `dry` run only takes the lock, and warns of an old checkout. A block that first has to find out whether it will
     do harm turns off `checks_show` or `checks_commit`, and then calls `recheck` or `check_commit` itself. A block that
-    applies the checkout does so within `applying`, and then calls `record_commit`.
+    applies the checkout does so within `applying`, and then calls `record_commit`. `confirm` is a further guard of
+    the caller, and runs before the groups of `--with` are stored.
     """
     provider = cluster if isinstance(cluster, Provider) else provider_for(cluster)
     change = Change(provider, action, overrides, groups)
@@ -227,6 +229,7 @@ def changing(
             change.check_commit(dry=dry)
         elif policy.effect is Effect.DESTROYS and topology.file:
             Checkout(topology).check(is_allowed=True, harm="its topology may be outdated")
+        confirm(change)
         if topology.with_groups and not dry:
             optional_groups.choose(topology.name, topology.with_groups)
         yield change

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass, field, replace
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from primetime import artifacts
@@ -123,10 +123,16 @@ def start(
     recipe.install(topology, reporter)
     provider_for(topology).require_own_name("demo", options.take_over)
     seed = seed_events.SEED if options.seed is None else options.seed
-    with changing(topology, "demo", overrides, take_over=options.take_over) as change, creating(topology):
+
+    def confirm(change: Change) -> None:
         if options.lifetime_s:
             change.require_unprotected("--expires")
-            _confirm_if_no_demo(change, "--expires deletes it", options)
+            _confirm_if_no_demo("--expires deletes it", options, change)
+
+    with (
+        changing(topology, "demo", overrides, take_over=options.take_over, confirm=confirm) as change,
+        creating(topology),
+    ):
         with ownership.claimed(topology, "demo", options.take_over), change.applying():
             demo = recipe.start(topology, seed, reporter)
         if demo.converged:
@@ -143,7 +149,7 @@ def start(
     return demo
 
 
-def _confirm_if_no_demo(change: Change, harm: str, options: DemoOptions) -> None:
+def _confirm_if_no_demo(harm: str, options: DemoOptions, change: Change) -> None:
     if change.record and not change.record.is_demo:
         topology = change.provider.topology
         problem = f"{topology.name} was not created by demo, and {harm}"
@@ -245,11 +251,11 @@ def reset(
     """Delete all data, end all faults, and seed again, by default with the last seed."""
     plan_reset(topology, options.take_over)
     seed = plant_seed.remembered(topology.name) if options.seed is None else options.seed
+    confirm = partial(_confirm_if_no_demo, "a reset deletes all its events", options)
     with (
-        changing(topology, "demo reset", overrides, take_over=options.take_over) as change,
+        changing(topology, "demo reset", overrides, take_over=options.take_over, confirm=confirm) as change,
         ThreadPoolExecutor(max_workers=1) as pool,
     ):
-        _confirm_if_no_demo(change, "a reset deletes all its events", options)
         seeded = pool.submit(Seeded.of, topology.seeded, seed, _suggestions(topology))
         inventory, result = recipe_for(topology).reset(topology, seeded, reporter)
         with reporter.stage("compare"):

@@ -121,7 +121,10 @@ def test_a_cluster_that_is_no_demo_needs_a_confirmation(cluster, monkeypatch, li
     assert cluster.run(line.split()) == ADMITTED and "was not created by demo" in cluster.stderr
     monkeypatch.setattr(Console, "can_ask", lambda _: True)
     monkeypatch.setattr(Console, "ask", lambda *_: "")
-    assert [cluster.run(f"{line} {yes}".split()) for yes in ("", "--yes")] == ["not_confirmed", ADMITTED]
+    cache = {"roles": ["redis"], "memory_mb": 1024, "count": 1}
+    cluster.declare(groups={"cache": cache, "extra": {**cache, "optional": True}})
+    assert [cluster.run(f"{line} {more}".split()) for more in ("--with extra", "--yes")] == ["not_confirmed", ADMITTED]
+    assert not optional_groups.chosen(NAME)
     cluster_record.write(cluster.topology, "guards", "")
     cluster.apply("demo")
     assert cluster.run(line.split()) == ADMITTED
