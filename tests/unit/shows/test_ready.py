@@ -12,8 +12,10 @@ import pytest
 
 from primetime.backup.drills import DRILL_METRIC
 from primetime.backup.scheduled import SUCCESS
+from primetime.cli import _parser, show
 from primetime.core import paths
 from primetime.core.brand import Brand
+from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.machines.plan_warnings import plan_warnings
@@ -149,6 +151,14 @@ def readiness(shows: str, **checks) -> Readiness:
 def test_a_go_needs_capacity_name_and_burst(shows: str, unchecked: str, headline: str, code: int) -> None:
     result = readiness(shows, **dict.fromkeys(unchecked.split(), skipped("no way")))
     assert (result.headline, result.exit_code) == (headline, code)
+
+
+@pytest.mark.parametrize("protect_data", [False, True])
+def test_protect_data_is_advised_but_not_needed_for_a_go(monkeypatch, capsys, protect_data):
+    monkeypatch.setattr("primetime.cli.show_ready.load", lambda _: replace(demo(WEEKLY), protect_data=protect_data))
+    monkeypatch.setattr("primetime.cli.show_ready.check_readiness", lambda *_, **__: (readiness(WEEKLY), "page.html"))
+    assert show.run(_parser(words := ["show", "ready", "quiz"]).parse_args(words), Console()) == 0
+    assert ("add protect_data" in capsys.readouterr().out) != protect_data
 
 
 def test_the_page_has_no_paths_and_no_checks_that_do_not_apply(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,31 @@
+"""The limits of folders, read from the real templates. tests/wire/machines/test_processes.py has that of Redis."""
+
+from types import SimpleNamespace
+
+import jinja2
+import pytest
+
+from primetime.core.paths import REPO
+from primetime.inventory import lowered_limits
+from primetime.topology import NodeSpec
+
+TEMPLATES = {
+    "collector": "collector/lua/config.lua.j2",
+    "logs_store": "logs/sweep.sh.j2",
+    "monitoring": "monitoring/primetime-prometheus.service.j2",
+}
+
+
+@pytest.mark.parametrize("limit", lowered_limits.LIMITS[1:], ids=lambda limit: limit.group)
+@pytest.mark.parametrize(("declared_mb", "used_mb", "problems"), [(50, 51, 1), (50, 50, 0), (100, 101, 0)])
+def test_a_limit_is_a_problem_only_if_it_falls_below_the_use(limit, declared_mb, used_mb, problems):
+    settings = {"spool_path": "/data", "commit_rest_ms": 1, "commit_deadline_ms": 4, limit.setting: 100}
+    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(REPO))
+    text = templates.get_template(f"templates/{TEMPLATES[limit.group]}").render(
+        {limit.group: settings, **settings}, series={}, kept="/data", data="/data"
+    )
+    answers = {f"cat {limit.file}": text, "du -sk /data/": f"{used_mb * 1024}\t/data/"}
+    host = SimpleNamespace(attempt=lambda command: SimpleNamespace(stdout=answers[command].encode()))
+    declared = {f"{limit.group}_{limit.setting}": declared_mb}
+    inventory = SimpleNamespace(processes=lambda _: None, host=lambda _: host, settings=lambda _: declared)
+    assert len(list(lowered_limits._problems(inventory, NodeSpec("host-1", (limit.group,), 512)))) == problems
