@@ -22,3 +22,12 @@ def report_file(option: str, given: str | None) -> Path | None:
             f"{option} {report}: cannot create folder {report.parent} ({error.strerror})", hint="choose another one"
         ) from None
     return report
+
+
+def junit_file(given: str | None, verb: str) -> Path | None:
+    """The path of --junit. An earlier report becomes an error, which a CI server finds if the command stops."""
+    if (file := report_file("--junit", given)) and file.is_file():
+        from primetime.project.role_matrix import junit  # imported late, because it loads all of validate
+
+        outputs.write(file, junit.document([(verb, verb, [junit.UNFINISHED])], verb))
+    return file

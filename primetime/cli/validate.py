@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 
 from primetime.cli.parser import reading
-from primetime.cli.report_file import report_file
+from primetime.cli.report_file import junit_file, report_file
 from primetime.core import outputs, program
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
@@ -83,13 +83,13 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     given = [name for name in OF_UPGRADES if name in arguments]
     if given := given or (["topology"] if arguments.topology != default_topology() else []):
         raise UsageError(f"--{given[0].replace('_', '-')} needs --upgrade-from", hint="add it, or remove the option")
+    report = None if arguments.list else junit_file(arguments.junit, "validate")
     cases = validation.choose(arguments.role, arguments.on, arguments.changed_since, arguments.removal, arguments.name)
     if arguments.list:
         for case in cases:
             console.print(f"{case.role} {case.release}")
         console.result({"include": [{"role": case.role, "on": case.release} for case in cases]})
         return 0
-    report = report_file("--junit", arguments.junit)
     outcomes = validation.run(cases, arguments.name, arguments.keep, console) if cases else []
     if report:
         outputs.write(report, junit.report(outcomes))

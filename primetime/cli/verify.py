@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
-from pathlib import Path
 
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_selection, selection_of
-from primetime.cli.report_file import report_file
+from primetime.cli.report_file import junit_file
 from primetime.cli.reports import print_checks
 from primetime.core import outputs
 from primetime.core.console import Console
@@ -21,7 +19,6 @@ from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
 from primetime.verify import Finding
 from primetime.verify.drift import exceptions_file
-from primetime.verify.result import Result
 from primetime.workflows.verify import find_drift, verify
 
 
@@ -39,14 +36,15 @@ def add(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.drift and arguments.junit:
         raise UsageError("--drift runs no checks, so it excludes --junit", hint="remove one of them")
-    junit_file = report_file("--junit", arguments.junit)
-    if junit_file and junit_file.is_file():  # if verify stops, a CI server must not find an earlier report
-        _write_junit(junit_file, [Result("", "verify", "runs to its end", False, "see its output", is_error=True)])
+    file = junit_file(arguments.junit, "verify")
     topology, selection = load(arguments.topology), selection_of(arguments, empty_is_all=True)
     if arguments.drift:
         return _drift(topology, selection, console)
     report = verify(topology, selection, reporter=console)
-    _write_junit(junit_file, report.results)
+    if file:
+        from primetime.project.role_matrix import junit  # imported late, because it loads all of validate
+
+        outputs.write(file, junit.of_checks(report.results))
     for result in report.results if console.verbose else ():
         if result.details:
             console.print(masked(f"{result.node}: {result.role}: {result.check}:\n{result.details}"))
@@ -63,13 +61,6 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         }
     )
     return report.verdict.exit_code()
-
-
-def _write_junit(file: Path | None, results: Sequence[Result]) -> None:
-    if file:
-        from primetime.project.role_matrix import junit  # imported late, because it loads all of validate
-
-        outputs.write(file, junit.of_checks(results))
 
 
 def _drift(topology: Topology, selection: Selection, console: Console) -> int:

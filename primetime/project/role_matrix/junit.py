@@ -12,6 +12,7 @@ from primetime.project.role_matrix.case import Outcome
 from primetime.project.role_matrix.steps import ERROR, FAILED, JUNIT_TAGS, OK, SKIPPED, Step, Suite
 from primetime.verify.result import Result
 
+UNFINISHED = Step("runs to its end", ERROR, said=("see its output",))
 _NOT_XML = re.compile("[^\t\n\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 

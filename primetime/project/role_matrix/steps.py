@@ -7,6 +7,7 @@ output. Deleting the network deletes them too, however the test ended.
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 from abc import ABC, abstractmethod
@@ -118,7 +119,7 @@ def converge_again(cluster: Cluster) -> StepResult:
 def verify(cluster: Cluster) -> StepResult:
     done = run_command(cluster, "verify", "--junit", str(cluster.checks_file))  # only the text has the evidence
     if done.returncode == 0:
-        return OK, ()
+        return OK, re.findall(r"(?m)^primetime: warning: (.*roles/.*)", done.stderr)
     head = "failed: "
     broken = [line.removeprefix(head) for line in done.stdout.splitlines() if line.startswith(head)]
     return (FAILED, broken) if done.returncode == 3 and broken else (ERROR, error_lines(done))

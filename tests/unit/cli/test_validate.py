@@ -30,6 +30,7 @@ from primetime.project.role_matrix import (
     junit,
     matrix,
     secret_leaks,
+    steps,
 )
 from primetime.project.role_matrix.changed_roles import OF_A_KIND, depends_on, reached
 from primetime.project.role_matrix.hosts import topology
@@ -162,6 +163,23 @@ def test_junit_reports_distinguish_failures_errors_and_skipped_steps() -> None:
         "verify": [("error", "no luck")],
         "destroy": [("skipped", None)],
     }
+
+
+@pytest.mark.parametrize("words", [["validate", "nothing"], ["verify", "-t", "nothing"]])
+def test_a_command_that_stops_leaves_no_earlier_report(
+    words: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (report := tmp_path / "report.xml").write_text(junit.report([]))
+    monkeypatch.setattr(sys, "argv", ["primetime", *words, "--junit", str(report)])
+    with pytest.raises(SystemExit):
+        main()
+    assert ElementTree.parse(report).getroot().attrib["errors"] == "1"
+
+
+def test_warnings_about_the_checks_of_a_role_are_notes(monkeypatch: pytest.MonkeyPatch) -> None:
+    stderr = "checking 1 host\nprimetime: warning: pytest finds no test in roles/web\n"
+    monkeypatch.setattr(steps, "run_command", lambda *_: subprocess.CompletedProcess([], 0, "", stderr))
+    assert steps.verify(CASE) == (OK, ["pytest finds no test in roles/web"])
 
 
 def test_a_junit_report_with_a_masked_secret_is_valid_xml() -> None:
