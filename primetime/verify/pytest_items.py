@@ -28,6 +28,11 @@ def backend_of(item: pytest.Item) -> ClusterBackend | None:
     return backend if isinstance(backend, ClusterBackend) else None
 
 
+def has_own_host(item: pytest.Item) -> bool:
+    """Whether a project's fixture hides testinfra's `host`, so that the test may never reach the cluster."""
+    return "host" in getattr(item, "fixturenames", ()) and not backend_of(item) and parameter(item, "host") is None
+
+
 def groups_of_test(item: pytest.Item) -> list[str]:
     """The groups to which a test is restricted. Empty outside of a role's verify.py, unless the test has a mark."""
     tops = [(place / "roles").resolve() for place in search_path()]

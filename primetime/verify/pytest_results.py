@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import traceback
 import warnings
@@ -17,7 +18,7 @@ from primetime.core.masking import masked
 from primetime.core.paths import PACKAGE, project
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
-from primetime.verify.pytest_items import backend_of, groups_of_case, limit_of, text_of
+from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, limit_of, text_of
 from primetime.verify.pytest_job import CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
 from primetime.verify.result import Result, evidence
 
@@ -32,6 +33,7 @@ class ResultWriter:
         self._seconds = 0.0
         self._is_in_test = False
         self._has_tests = False
+        self._deselected: list[pytest.Item] = []
 
     def pytest_sessionstart(self) -> None:
         signal.signal(TIMEOUT_SIGNAL, self._time_out)
@@ -55,17 +57,23 @@ class ResultWriter:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        for item in () if items or self._job.only_verify_py else self._deselected:
+            why = "the project's options of pytest deselect all checks of this role"
+            self._send(Event(item.nodeid, self._results(item, is_error=True, why=why)))
         items[:] = filter(self._results, items)
         for item in items:
             self._send(Event(item.nodeid, self._results(item, **UNFINISHED)))
+            if has_own_host(item):
+                self._send(Event(warning=f"{item.nodeid} gets the project's own fixture host, not the cluster's"))
         if not self._has_tests:
             self._send(Event(warning=f"pytest finds no test in roles/{self._job.folder.name}"))
         self._send(Event(is_collected=True))
 
     def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        self._deselected += items
         for item in items:
             self._send(Event(item.nodeid, self._results(item, skipped=True, why="pytest's options deselect it")))
-            self._send(Event(warning=f"the project's options of pytest deselect checks of {self._job.folder.name}"))
+            self._send(Event(warning=f"pytest's options deselect checks of roles/{self._job.folder.name}"))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -153,6 +161,8 @@ def _is_uncollectable(collector: pytest.Class) -> bool:
 def _skipped(report: Any) -> Outcome:
     if hasattr(report, "wasxfail"):
         return {"skipped": True, "why": evidence(f"it is expected to fail: {report.wasxfail}".removesuffix(": "))}
+    if "only from inside molecule" in report.longrepr[2]:  # by the conftest.py that Molecule generates
+        return {"is_error": True, "why": "Molecule's conftest.py skips every test: remove its pytest_runtest_setup"}
     return {"skipped": True, "why": evidence(report.longrepr[2].removeprefix("Skipped: "))}
 
 
@@ -169,9 +179,10 @@ def _cause(error: BaseException) -> str:
         places, text = [(str(item.path), (item.location[1] or 0) + 1)], f"fixture {error.argname!r} not found"
     elif "MOLECULE_" in text:
         text += ": remove Molecule's header, since primetime supplies the hosts"
+    root, places = os.path.normpath(project()), [(os.path.normpath(file), line) for file, line in places]
     own = [
-        f"{Path(file).relative_to(project())}:{line}: "
+        f"{Path(file).relative_to(root)}:{line}: "
         for file, line in places
-        if Path(file).is_relative_to(project()) and not file.startswith(str(PACKAGE)) and "site-packages" not in file
+        if Path(file).is_relative_to(root) and not file.startswith(str(PACKAGE)) and "site-packages" not in file
     ]
     return evidence("".join([*own[-1:], text]))

@@ -86,9 +86,8 @@ def run(job: Job) -> list[Result]:
         # The project's configuration may be for its other tests, and need packages that primetime does not have.
         results = run(replace(job, is_isolated=True))
         if all(result.check != SESSION_CHECK for result in results):
-            notices.send(
-                f"warning: verify.py is read without the project's configuration of pytest, which fails: {why}"
-            )
+            file = f"roles/{job.folder.name}/{check_files.VERIFY}"
+            notices.send(f"warning: {file} is read without the project's configuration of pytest, which fails: {why}")
         return results
     session = Result(job.nodes[0].name, job.folder.name, SESSION_CHECK, False, why, is_error=True, details=output)
     return [*results, session]

@@ -9,6 +9,7 @@ import signal
 import sys
 from collections.abc import Generator
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 
@@ -18,6 +19,7 @@ from primetime.artifacts import role_packages
 from primetime.core import connections
 from primetime.core.paths import REPO, project
 from primetime.pytest_plugin import SCHEME
+from primetime.rolespec.settings import settings_classes
 from primetime.topology import handover
 from primetime.verify import cluster_backend
 from primetime.verify.check_files import TEST_FOLDERS, VERIFY, is_built_in
@@ -67,6 +69,16 @@ class RoleFolder:
         """Collect plain folders, or pytest would import a role's __init__.py again as a top-level package."""
         return pytest.Dir.from_parent(parent, path=path) if self._job.folder.is_relative_to(path) else None
 
+    def pytest_collectstart(self, collector: pytest.Collector) -> None:
+        """Molecule runs each scenario alone, so their modules may have the same names: forget those of another."""
+        path, folder = collector.path, self._job.folder
+        if isinstance(collector, pytest.Directory) and path.parent in (folder, folder / "molecule"):
+            names = {file.parent.name if file.stem == "__init__" else file.stem for file in path.rglob("*.py")}
+            for name in [name for name in sys.modules if name.partition(".")[0] in names]:
+                file = Path(getattr(sys.modules[name], "__file__", None) or "")
+                if file.is_relative_to(folder) and not file.is_relative_to(path):
+                    del sys.modules[name]
+
     def pytest_pycollect_makemodule(self, module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
         is_name_taken = is_built_in(REPO / "roles" / self._job.folder.name / VERIFY)
         is_ours = module_path == self._verify and not is_name_taken
@@ -99,12 +111,14 @@ def main(scratch: Path) -> int:
     signal.signal(signal.SIGTERM, _interrupt)
     role_packages.activate()
     job: Job = pickle.loads((scratch / JOB_FILE).read_bytes())
+    job = replace(job, folder=Path(os.path.normpath(job.folder)))  # pytest's paths have no ".."
     for address, route in job.routes.items():
         connections.set_route(address, route)
     with ExitStack() as stack:
         topology = stack.enter_context(handover.pinned(handover.decode(job.topology))) if job.topology else None
         cluster_backend.CLUSTERS[""] = cluster_backend.Cluster(topology, job.nodes, job.network)
         writer = ResultWriter(job, stack.enter_context((scratch / EVENTS_FILE).open("a")))
+        settings_classes()  # imports `roles` before pytest lets a project's roles/__init__.py hide the built-in ones
         return pytest.main(_arguments(job, scratch), [RoleFolder(job), writer])
 
 

@@ -36,7 +36,8 @@ def verify(topology: Topology, selection: Selection | None = None, *, reporter: 
         report = run_checks(inventory, topology.given, reporter.progress, nodes=nodes, roles=roles)
     if not report.checked:  # an empty report is no proof
         where = ", ".join(nodes) or f"no host of {topology.name}"
-        raise NotAsDeclared(f"no checks: {where} has no role {', '.join(roles)}", "choose other hosts or roles")
+        problem = f"no checks: {where} has no role {', '.join(roles)}, or the role has no checks"
+        raise NotAsDeclared(problem, "choose other hosts or roles, or add a verify.py")
     return report
 
 

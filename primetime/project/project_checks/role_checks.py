@@ -13,7 +13,7 @@ from primetime.core.paths import REPO, project
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import role_folders
 from primetime.verify import check_files, collect, pytest_runner
-from primetime.verify.check_files import BUILT_IN, VERIFY
+from primetime.verify.check_files import BUILT_IN, TEST_FOLDERS, VERIFY
 
 AT_ONCE = 4
 
@@ -38,6 +38,11 @@ def warnings() -> Iterator[str]:
     for folder in check_files.for_pytest():
         if role_folders.is_library(folder.name):
             yield f"{folder}: its checks run only on hosts that list {folder.name} in their roles"
+        elif not check_files.role_groups(folder.name) and not _is_imported(folder.name):
+            yield f"{folder}: no role has this name, so its checks never run"
+    for folder in sorted(project().glob("roles/*/*/")):
+        if folder.name not in (*TEST_FOLDERS, "files", "templates") and any(folder.rglob("test_*.py")):
+            yield f"{folder}: verify does not run these tests: move checks of hosts to tests/"
     for role in BUILT_IN if project() != REPO else ():
         folder = project() / "roles" / role
         for name, hint in (("templates", f"use templates/{role}/"), ("alerts.py", "move it to a role of your own")):

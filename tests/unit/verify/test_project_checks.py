@@ -1,5 +1,6 @@
 """A project's checks run in real pytest. This machine's shell stands in for the hosts."""
 
+from pathlib import Path
 from types import ModuleType
 
 import pytest
@@ -28,6 +29,9 @@ def test():
     while True:
         try: signal.pause()
         except: pass
+"""
+ONLY_IN_MOLECULE = """import pytest
+def pytest_runtest_setup(item): pytest.skip("Test should run only from inside molecule.", allow_module_level=True)
 """
 
 
@@ -102,6 +106,34 @@ def test_a_released_file_runs_although_the_configuration_of_other_tests_is_broke
     assert "conftest.py:1: ModuleNotFoundError" in warnings[0]
 
 
+def test_a_project_may_be_a_package_and_have_dots_in_its_path(project, monkeypatch):
+    monkeypatch.setenv(PROJECT_VARIABLE, f"{project.folder}/roles/..")  # as with -t ../show/inventories/a.yml
+    for name in ("conftest.py", "roles/__init__.py", "roles/trial/words.py"):
+        project.write(name, "")
+    project.write(VERIFY, "from . import words\ndef test_it_runs(node): pass")
+    project.write("roles/trial/files/test_for_the_host.py", "1 / 0")
+    project.write("roles/trial/test_a.py", "1 / 0")
+    [error, passed] = run()
+    assert (error.why.partition(": ")[0], passed.check, passed.passed) == ("roles/trial/test_a.py:1", "it runs", True)
+
+
+@pytest.mark.parametrize("extra", ["conftest.py", "__init__.py"])
+def test_scenarios_of_molecule_may_use_the_same_file_names(project, extra):
+    for folder in ("molecule/default/tests", "molecule/other/tests", "tests"):
+        project.write(f"roles/trial/{folder}/{extra}", "")
+        project.write(f"roles/trial/{folder}/test_default.py", "def test_a(host): pass")
+    assert [result.passed for result in run()] == [True] * 3
+
+
+def test_a_check_that_gets_another_host_has_a_warning(project, monkeypatch):
+    project.write("conftest.py", "import pytest\n@pytest.fixture\ndef host(): return 'a container'")
+    text = "import pytest\ndef test_a(host): pass\n@pytest.mark.parametrize('host', ['a'])\ndef test_b(host): pass"
+    project.write(VERIFY, text)
+    monkeypatch.setattr(notices, "send", (warnings := []).append)
+    run()
+    assert warnings == ["warning: roles/trial/verify.py::test_a gets the project's own fixture host, not the cluster's"]
+
+
 def test_check_names_what_would_not_run(project):
     mistakes = {
         "header": ("import os\nos.environ['MOLECULE_INVENTORY_FILE']", "header.py:2: KeyError"),
@@ -120,7 +152,12 @@ def test_check_names_what_would_not_run(project):
     wanted = [*(message for _, message in mistakes.values()), "GROUP names www-data", "did you mean redis?"]
     problems = list(role_checks.problems())
     assert ([text for text in wanted if text not in "\n".join(problems)], len(problems)) == ([], len(wanted)), problems
-    assert "the built-in role base does not read it" in next(role_checks.warnings())
+    project.write("roles/trial/integration/test_a.py", "")
+    project.write("roles/trial/files/test_for_the_host.py", "")
+    project.write("roles/bas/tests/test_a.py", "")
+    warned = [Path(text.partition(": ")[0]).relative_to(project.folder / "roles") for text in role_checks.warnings()]
+    assert sorted(map(str, warned)) == ["bas", "base/alerts.py", "reddis", "trial/integration"]
+    assert "the built-in role base does not read it" in "".join(role_checks.warnings())
 
 
 @pytest.mark.long
@@ -138,6 +175,8 @@ def test_check_names_what_would_not_run(project):
         {"roles/trial/tests/test_a.py": "def test(): pass", "conftest.py": "1 / 0"},
         {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = --collect-only"},
         {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = --setup-only"},
+        {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = -m unit"},
+        {VERIFY: "def test(): pass", "roles/trial/conftest.py": ONLY_IN_MOLECULE},
         {
             VERIFY: "def test_a(): assert 0",
             "pytest.ini": "[pytest]\naddopts = --ignore=roles -n2\npython_functions = x",
