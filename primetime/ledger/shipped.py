@@ -153,6 +153,8 @@ class _Period:
                 return True
             if file.kind != "open" and file.modified_ms and file.modified_ms + FILE_CLOCK_MS < self.since_ms:
                 return True
+            if any(self.since_ms // 1000 <= at_ms // 1000 for at_ms, _ in file.seconds):
+                return False  # the old rows are those of an earlier segment with this name
         if self._state_before_period(SegmentId(first.source, last + 1)):  # a worker writes one segment at a time
             return True
         state = self._state_before_period(first)

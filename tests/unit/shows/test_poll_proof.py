@@ -17,7 +17,7 @@ from primetime.shows.polls.stores import Conflict
 from primetime.storage.polls import erased_votes, in_hbase
 from primetime.storage.tables import ledger_merge
 from tests.support.ledger_checks import checked, kinds, ship, surveying
-from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, order, recount
+from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero, order, recount
 from tests.support.shipping import SHOW, Writer
 
 
@@ -91,6 +91,18 @@ def test_a_corrupt_segment_concerns_only_its_time_and_can_be_given_up(operator, 
     assert bool(operator.result().poll.result.reservations) == matters
     path.unlink()
     assert checked(hbase, tmp_path).verdict.is_proved and checked(hbase, tmp_path).has_accepted_losses
+
+
+def test_votes_in_a_segment_with_the_name_of_an_old_one_are_not_skipped(operator, tmp_path):
+    for number in (1, 2):
+        Writer(tmp_path, number).write(ballot("ann", "a"), ballot("bob", "a")).seal()
+    ship(tmp_path, hbase := operator.hbase)
+    for row in hbase.tables["ledger"].values():
+        row[b"state"] = b"done", OPENED_MS - 1
+    Writer(tmp_path, 1).write(ballot("cyd", "b"), received_ms=OPENED_MS).seal()  # the spool's disk was set back
+    assert not operator.result().is_final
+    ship(tmp_path, hbase)
+    assert nonzero(operator.result().tally.votes) == {"b": 1}
 
 
 def test_accepting_an_old_loss_does_not_make_it_a_new_one(operator, tmp_path):
