@@ -152,6 +152,7 @@ def _account(segment: SegmentId, row: Row, node: str, file: SurveyedSegment | No
 
 def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str, int]) -> Iterator[Discrepancy]:
     row, name = account.row, str(account.segment)
+    is_removed = not file and not is_merged(account.segment)  # so its damaged row can only be given up
     if row.state == LOST:
         if ACCEPTED not in row.notes:
             why = f"disappeared from the spool when {row.read} of its events were stored"
@@ -159,7 +160,7 @@ def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str,
     elif row.state == CORRUPT:
         at = f" at byte {row.notes['offset']}" if "offset" in row.notes else ""
         why = f"{row.notes.get('reason', 'unreadable')}{at}; everything before it is stored"
-        if "unreadable" in row.notes:  # only the row is damaged, so there is nothing to give up
+        if "unreadable" in row.notes and not is_removed:
             yield Discrepancy(CORRUPT, name, why)
         elif not row.is_given_up:
             yield Discrepancy.of_range(CORRUPT, account.segment, account.last, why)
@@ -179,10 +180,9 @@ def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str,
             )
     elif file and row.state != CORRUPT and (why := _position_error(row, file)):
         yield Discrepancy(BAD_POSITION, name, why)
-    if row.state != LOST and not row.is_balanced:
-        yield Discrepancy(
-            BAD_POSITION, name, f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
-        )
+    if row.state != LOST and not (row.is_balanced or row.is_given_up):
+        why = f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
+        yield Discrepancy(BAD_POSITION, name, why, account.segment if is_removed else None, account.last)
 
 
 def _missing_file_problems(account: Account, last: Mapping[str, int]) -> Iterator[Discrepancy]:

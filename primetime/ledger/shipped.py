@@ -159,7 +159,7 @@ class _Period:
             return True
         state = self._state_before_period(first)
         # Damage is judged after a segment's end, but a file that cannot be read may still have grown.
-        return state == LOST or (
+        return state in (DONE, LOST) or (
             state == CORRUPT and not self._cells(first).get("reason", ("",))[0].startswith("cannot")
         )
 

@@ -117,7 +117,8 @@ def readable(texts: Mapping[str, str]) -> Row:
     except ValueError:
         numbers = {name: text for name, text in texts.items() if name in _COUNTERS or ":" in name}
         bad = next(f"{name} = {text!r}" for name, text in numbers.items() if not text.isdecimal())
-        return Row(state=CORRUPT, notes={"reason": f"its position in the ledger says {bad}", "unreadable": bad})
+        row = Row(state=CORRUPT, notes={"reason": f"its position in the ledger says {bad}", "unreadable": bad})
+        return row.noted(accepted=texts[ACCEPTED]) if ACCEPTED in texts else row
 
 
 def rows_of(cells: Iterable[tuple[bytes, bytes, bytes, int]]) -> Iterator[tuple[SegmentId, Row, int]]:

@@ -93,6 +93,17 @@ def test_a_corrupt_segment_concerns_only_its_time_and_can_be_given_up(operator, 
     assert checked(hbase, tmp_path).verdict.is_proved and checked(hbase, tmp_path).has_accepted_losses
 
 
+@pytest.mark.parametrize("read", [b"many", b"7"])
+@pytest.mark.parametrize("done_ms", [OPENED_MS - 1, OPENED_MS])
+def test_a_damaged_row_without_a_file_concerns_only_its_time_and_can_be_given_up(operator, tmp_path, read, done_ms):
+    Writer(tmp_path).write(ballot("ann", "a")).seal()
+    ship(tmp_path, hbase := operator.hbase)
+    hbase.tables["ledger"][min(hbase.tables["ledger"])] |= {b"state": (b"done", done_ms), b"read": (read, done_ms)}
+    assert operator.result().verdict.is_failed == (matters := done_ms == OPENED_MS)
+    accept_losses(hbase, tmp_path)
+    assert bool(operator.result().poll.result.reservations) == matters and not checked(hbase, tmp_path).problems
+
+
 def test_votes_in_a_segment_with_the_name_of_an_old_one_are_not_skipped(operator, tmp_path):
     for number in (1, 2):
         Writer(tmp_path, number).write(ballot("ann", "a"), ballot("bob", "a")).seal()
