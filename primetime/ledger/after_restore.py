@@ -61,6 +61,8 @@ def record_digests(hbase: Hbase, vault: Vault, backup: Backup) -> None:
     for show, part in backup.shows.items():
         cells = snapshot.cells_of(vault, part)
         kept = _write_off_erased(hbase, backup, show, cells) if backup.erased else cells
+        if backup.erased and (receipts := backup.tables.get(f"receipts:{show}")):  # the first receipt may be in time
+            _note_erased_votes(hbase, backup, show, snapshot.cells_of(vault, receipts))
         digests.add_cells(hbase, f"backup/{part.digest[:16]}", show, kept)
         # HBase hides a restored cell that was deleted before, so the next check must read the show.
         digests.write_notes(hbase, show, {"listed": max(stored[show], notes[show].listed), "compared": -1})
@@ -70,10 +72,14 @@ def _write_off_erased(hbase: Hbase, backup: Backup, show: str, cells: Iterable[S
     """Yield the cells that are not erased."""
     for some in batches(cells, digests.PUT_EVENTS):
         erased = {cell[1] for cell in some if backup.erased.has_event(show, *cell[2:])}
-        deleted_ms = backup.erased.shows.get(show, -1)
-        erased_votes.record(hbase, (cell for cell in some if cell[1] in erased and cell[3] > deleted_ms))
+        _note_erased_votes(hbase, backup, show, (cell for cell in some if cell[1] in erased))
         digests.write_off(hbase, show, sorted(erased))
         yield from (cell for cell in some if cell[1] not in erased)
+
+
+def _note_erased_votes(hbase: Hbase, backup: Backup, show: str, cells: Iterable[StoredCell]) -> None:
+    undeleted = (cell for cell in cells if cell[3] > backup.erased.shows.get(show, -1))
+    erased_votes.record(hbase, (cell for cell in undeleted if backup.erased.has_event(show, *cell[2:])))
 
 
 def unreadable_events(hbase: Hbase, backup: Backup, progress: Progress) -> list[str]:

@@ -4,6 +4,8 @@ import os
 
 import pytest
 
+from primetime.archive.places import Folder
+from primetime.backup.vault import Vault
 from primetime.core.brand import Brand
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
@@ -15,10 +17,11 @@ from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.shows.polls.stores import Conflict
 from primetime.storage.polls import erased_votes, in_hbase
-from primetime.storage.tables import ledger_merge
-from tests.support.ledger_checks import checked, kinds, ship, surveying
+from primetime.storage.tables import forgotten, ledger_merge
+from tests.support import backups
+from tests.support.ledger_checks import checked, kinds, restore, ship, surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero, order, recount
-from tests.support.shipping import SHOW, Writer
+from tests.support.shipping import SHOW, MemoryHbase, Writer
 
 
 @pytest.fixture
@@ -132,6 +135,15 @@ def test_an_interrupted_erasure_counts_no_vote_twice(operator, tmp_path):
     erased_votes.record(hbase, hbase.scan("events", b"", b""))
     forget_viewer.from_hbase(hbase, forget_viewer.find_events(hbase, {"ann"}, len))
     assert (operator.result().tally.votes["a"], operator.result().tally.erased) == (1, 1)
+
+
+def test_a_vote_that_a_restore_leaves_out_is_erased_although_its_repeat_was_late(operator, tmp_path):
+    Writer(tmp_path).write(vote := ballot("ann", "a"), received_ms=OPENED_MS).write(vote, received_ms=CLOSED_MS).seal()
+    ship(tmp_path, operator.hbase)
+    backups.back_up(operator.hbase, vault := Vault(Folder(tmp_path / "backups"), backups.KEY))
+    forgotten.add(restored := MemoryHbase(), backups.TOPOLOGY, "ann")
+    operator.hbase = restore(restored, vault)
+    assert nonzero(operator.result().tally.uncounted) == {"erased": 1}
 
 
 def test_a_correction_during_the_count_prevents_the_result(operator):
