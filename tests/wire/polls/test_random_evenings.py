@@ -17,7 +17,7 @@ from primetime.shows.polls.lifecycle import utc
 from primetime.storage.polls.records import KINDS
 from primetime.storage.tables import forgotten
 from tests.support import backups
-from tests.support.ledger_checks import drop_events, restore
+from tests.support.ledger_checks import checked, drop_events, kinds, restore
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount
 
@@ -66,15 +66,17 @@ class Evening:
         if times["open"] < times.get("close", float("inf")) and times != self.times:
             with self.outage() as away:
                 done = self.studio.poll(action, "--at", utc(times[action]))
-            assert done.code == (1 if away == "hbase" else 2 if self.final else 0) or away == "redis", done.text
+            codes = [1 if away == "hbase" else 2 if self.final else 0]
+            assert done.code in codes + [2] * (away == "redis"), done.text  # Redis may have the other time alone
             self.times = self.times if done.code else times
 
     def wrong_name(self):
         show = self.random.choice([self.studio.last_week, "quiz"])
         self.misnamed.append(instant())
         self.studio.send([ballot("stray", "a", show=show)])
-        assert self.studio.show in self.studio.poll("close", show=show).text
-        assert "warning" in self.studio.poll("close", name="semi").text
+        with self.outage():
+            assert self.studio.show in self.studio.poll("close", show=show).text
+            assert "warning: poll semi" in self.studio.poll("close", name="semi").text
 
     def forget(self):
         hbase, viewers = self.studio.hbase, set(self.random.sample(USERS, 2))
@@ -85,6 +87,8 @@ class Evening:
     def restore(self):
         hbase, vault = self.studio.hbase, Vault(Folder(self.studio.folder / f"backup-{instant()}"), backups.KEY)
         backups.back_up(hbase, vault)
+        if self.random.random() < 0.5:  # the backup has what was erased since
+            self.forget()
         drop_events(hbase)
         if any(row.startswith(f"poll:{self.studio.show}:final".encode()) for row in hbase.tables.get("polls", ())):
             del hbase.tables["polls"]
@@ -101,15 +105,19 @@ class Evening:
             path.write_bytes(path.read_bytes().replace(b"long-ago", b"long-ego"))
         nginx.start()
         self.studio.ship()
+        assert "corrupt" in kinds(checked(self.studio.hbase, nginx.spool))
 
     def rehearse(self):
-        self.studio.poll("open")
-        self.traffic()
-        for action in ("close", "result")[: self.random.randrange(3)]:
-            self.studio.poll(action)
+        for action in ("open", "close", "result")[: self.random.randint(1, 3)]:
+            with self.outage():
+                self.studio.poll(action)
+            self.traffic()
         self.studio.declare("[a, b, c]")
         self.choices, self.times["open"] = "abc", instant()
-        assert self.studio.poll("open", "--again").data["round"] == 2
+        with self.outage() as away:
+            assert self.studio.poll("open", "--again").code == (away == "hbase")
+        if away:  # as the manual says
+            assert self.studio.poll("open", *["--again", "--at", utc(self.times["open"])] * (away == "hbase")).code == 0
 
     def ask(self):
         with self.outage():
@@ -119,9 +127,9 @@ class Evening:
         """Votes after the closing may still be on their way, unless the cluster is settled."""
         if result["final"] and not self.final:
             self.final, (votes, uncounted) = result, self.expected()
-            kinds = set(KINDS) - (set() if is_settled else {"early", "late", "invalid"})
+            known = set(KINDS) - (set() if is_settled else {"early", "late", "invalid"})
             assert nonzero(result["votes"]) == votes and result["authenticated"]
-            assert {kind: result[kind] for kind in kinds} == {kind: uncounted[kind] for kind in kinds}
+            assert {kind: result[kind] for kind in known} == {kind: uncounted[kind] for kind in known}
             assert len(result["verdict"]["compared"]) == 1  # without a reservation
         assert not result["final"] or result["votes"] == self.final["votes"]
 
