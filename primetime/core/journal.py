@@ -1,6 +1,7 @@
 """Gives the output of programs on hosts its severity, with the prefix `<N>` that systemd's journal reads.
 
-Their units have `SyslogLevel=err`, which applies to lines without a prefix, such as an uncaught exception.
+Their units have `SyslogLevel=err`, which applies to lines without a prefix, such as an error of an import. The
+worker's unit does not, because the app's jobs write to the same stream.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import logging
 import os
 import sys
+import threading
 from typing import TextIO
 
 STREAM_VARIABLE = "JOURNAL_STREAM"
@@ -20,6 +22,9 @@ def log_to(stream: TextIO, line_format: str = "%(message)s") -> None:
     handler.setFormatter((_Formatter if _is_journal(stream) else logging.Formatter)(line_format))
     logging.basicConfig(level=logging.INFO, handlers=[handler])
     logging.captureWarnings(True)
+    if _is_journal(stream):
+        sys.excepthook = lambda _kind, error, _traceback: logging.error("uncaught exception", exc_info=error)
+        threading.excepthook = lambda failure: logging.error("a thread has failed", exc_info=failure.exc_value)
 
 
 def write(text: str, level: int = logging.INFO, stream: TextIO | None = None) -> None:

@@ -38,7 +38,7 @@ def mount(device: Path) -> None:
     else:
         if is_blank(device):
             run("mkfs.ext4", "-q", "-m", "0", "-L", "primetime-data", device)
-            print(f"file system made on {device}", flush=True)
+            print(f"<6>file system made on {device}", flush=True)
         PLACE.mkdir(mode=0o755, parents=True, exist_ok=True)
         run("mount", "-t", "ext4", "-o", "noatime,nodev,nosuid,errors=remount-ro", device, PLACE)
     run("resize2fs", device)  # nothing to do unless the volume has grown
@@ -66,7 +66,7 @@ def keep(folder: Path) -> None:
     if holds and inner.exists() and not copied.exists():
         sys.exit(f"{folder} holds files, and the disk has others that would hide them: move those that are wrong")
     if holds and is_used(folder):
-        print(f"{folder} is in use: it moves to the disk when this machine starts anew: reboot it", flush=True)
+        print(f"<4>{folder} is in use: it moves to the disk when this machine starts anew: reboot it", flush=True)
         return
     if holds:
         run("rm", "-rf", inner)  # a copy that was cut short, which is not this folder's place yet
@@ -78,7 +78,7 @@ def keep(folder: Path) -> None:
         run("sync", folder.parent)  # another disk than that of `copied`: nothing else orders the two
         copied.unlink()
         run("sync", PLACE)
-        print(f"{folder} was copied onto the disk; what it was is in {folder.name}{BEFORE}: remove that", flush=True)
+        print(f"<5>{folder} was copied onto the disk; what it was is in {folder.name}{BEFORE}: remove that", flush=True)
     elif not inner.exists():
         inner.mkdir()
     folder.mkdir(parents=True, exist_ok=True)

@@ -29,7 +29,7 @@ def main() -> int:
     try:
         run(config.load(options.config), stop)
     except PrimetimeError as error:
-        print(error, file=sys.stderr)
+        journal.write(str(error), logging.ERROR, sys.stderr)
         return error.exit_code
     return 0
 

@@ -1,8 +1,10 @@
 """Each line reaches a journal with its severity."""
 
+import os
 import subprocess
 import sys
 
+from primetime.core import journal
 from primetime.core.paths import REPO
 from primetime.drivers.processes.node import ProcessNode, Service
 from primetime.drivers.processes.supervisor import Supervised
@@ -10,13 +12,14 @@ from primetime.logs.files import last_lines
 from tests.support.waiting import wait_for
 
 PROGRAM = f"""
-import logging, sys
+import logging, sys, threading
 sys.path.insert(0, {str(REPO)!r})
 from primetime.core import journal
 journal.log_to(sys.stdout)
 logging.warning("first\\nsecond")
 journal.write("fine")
 print("WARN Client: slow\\njava.io.IOException: reset\\n\\tat a.B.c\\nplain", flush=True)
+(thread := threading.Thread(target=lambda: [][0])).start(), thread.join()
 raise KeyError(1)
 """
 
@@ -35,6 +38,13 @@ def test_each_line_of_a_record_and_of_a_stack_trace_has_its_severity(tmp_path, m
     assert severities().items() >= (expected | {"KeyError: 1": "err"}).items()
 
 
+def test_uncaught_exceptions_do_not_depend_on_the_level_of_a_unit(tmp_path):
+    with (tmp_path / "journal").open("w") as stream:
+        environment = os.environ | {journal.STREAM_VARIABLE: journal.stream_id(stream.fileno())}
+        subprocess.run([sys.executable, "-c", PROGRAM], stdout=stream, env=environment)
+    assert all(f"\n<3>{name}Error" in (tmp_path / "journal").read_text() for name in ("Index", "Key"))
+
+
 def test_other_readers_get_no_prefix(monkeypatch):
     monkeypatch.setenv("JOURNAL_STREAM", "1:2")  # inherited from a service
     output = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True).stdout
@@ -45,4 +55,6 @@ def test_every_agent_logs_with_severities():
     for main in REPO.glob("primetime/agents/*/__main__.py"):
         assert "journal.log_to(" in main.read_text(), main
     for unit in REPO.glob("templates/*/*.service.j2"):
-        assert "-m primetime." not in unit.read_text() or "SyslogLevel=err" in unit.read_text(), unit
+        text = unit.read_text()
+        if "-m primetime." in text or unit.name.startswith(("primetime-disk", "primetime-warehouse-tidy")):
+            assert ("SyslogLevel=err" in text) != ("agents.worker" in text), unit  # the app's jobs share its output
