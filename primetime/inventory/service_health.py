@@ -34,6 +34,7 @@ def _host_problems(inventory: Inventory, node: NodeSpec) -> list[str]:
     group_of = {
         unit: group for group, cls in settings_classes().items() if group in node.groups for unit in cls.services
     }
+    group_of.pop("ssh", None)  # it answers, and a server's owner may start it by a socket
     script = f'for unit in {shlex.join(group_of)}; do echo "$unit is $(systemctl is-active "$unit")"; done; ss -Hltun'
     output = inventory.host(node.name).run(script, ssh.login_limit(LOGIN_S))
     states, sockets = dict(re.findall(r"(?m)^(\S+) is (\S+)$", output)), set(_SOCKET.findall(output))

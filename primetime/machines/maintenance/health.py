@@ -82,6 +82,7 @@ def _services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
         for group in node.groups
         if group in settings_classes()
         for service in settings_classes()[group].services
+        if service != "ssh"  # it answers, and a server's owner may start it by a socket
     ]
     try:
         ask = f"systemctl is-active {' '.join(services)} || true"

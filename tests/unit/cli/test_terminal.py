@@ -70,7 +70,8 @@ def test_status_names_broken_services_without_waiting_for_a_slow_host(run, monke
     def answer(host, script, within_s):
         assert host.name != "store-1" or is_printed.wait(60)
         units = script.removeprefix("for unit in ").partition(";")[0].split()
-        lines = [f"{unit} is {'failed' if unit == 'primetime-redis' else 'active'}" for unit in units]
+        states = {"primetime-redis": "failed", "ssh": "inactive"}  # a server's owner may start sshd by a socket
+        lines = [f"{unit} is {states.get(unit, 'active')}" for unit in units]
         return "\n".join(lines + [f"tcp LISTEN 0  511  127.0.0.9:{port} 0.0.0.0:*" for port in ports - {6379, 8080}])
 
     monkeypatch.setattr(ssh.Host, "run", answer)

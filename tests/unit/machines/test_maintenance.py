@@ -213,5 +213,15 @@ def test_a_store_that_lacks_one_of_anything_is_not_healthy(monkeypatch, hdfs, ma
     assert {trouble in text for text in health.troubles(CLUSTER)} == ({True} if trouble else set())
 
 
+def test_sshd_that_a_socket_starts_is_no_stopped_service(monkeypatch):
+    def states(_, command):
+        return " ".join(
+            "inactive" if unit in ("ssh", "primetime-firewall") else "active" for unit in command.split()[2:]
+        )
+
+    monkeypatch.setattr("primetime.core.ssh.Host.run", states)
+    assert list(health._services(CLUSTER, NODES["store-1"])) == ["store-1: primetime-firewall is inactive"]
+
+
 def test_a_host_can_be_spared_while_exactly_enough_others_remain():
     maintain.require_spare(CLUSTER, replace(NODES["store-2"], groups=("hdfs_datanode",)), {"store-1": "is down"})
