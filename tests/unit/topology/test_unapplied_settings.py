@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
+from primetime.machines.plan_warnings import plan_warnings
 from primetime.machines.processes.provider import ProcessesProvider
 from primetime.machines.provider import PlanOptions
 from primetime.topology import as_processes, load, unapplied_settings
@@ -20,6 +21,7 @@ def test_a_value_that_the_store_limits_is_named(key, limit):
         list(unapplied_settings.on_hosts(replace(load("ha"), settings={key: value}))) for value in (limit, limit + 1)
     )
     assert fitting == [] and f"{key} is {limit + 1}, but limited to {limit}," in warning
+    assert warning in plan_warnings(replace(load("ha"), settings={key: limit + 1}))  # on EC2, no converge need follow
 
 
 def test_the_plan_of_processes_names_what_they_replace(tmp_path, monkeypatch):
