@@ -38,6 +38,7 @@ MAX_AGE_S = 12 * 3600  # certificates and secrets expire
 RESPONSE_TIMEOUT_S = 20.0
 THRIFT_TIMEOUT_S = 5.0
 SSH_PORT = 22
+VARIABLES = ("PRIMETIME_", "AWS_ENDPOINT_URL")  # prefixes of those that built-in roles depend on
 # HBase's Thrift2 call getTableNamesByPattern(regex=".*", includeSysTables=false), in the binary protocol.
 LIST_TABLES = b"".join(
     (
@@ -108,13 +109,13 @@ def has_only_built_in_roles(topology: Topology) -> bool:
 
 
 def stamp_sources(topology: Topology) -> str:
-    """A hash of the source, the topology, primetime's environment variables, and what group_data has computed."""
+    """A hash of the source, the topology, the environment variables of roles, and what group_data has computed."""
     stamps = sorted(each for top in (topology.file, *saved_plan.folders()) for each in _stamps(str(top)))
     inherited = inheritance.text_of(Path(topology.file))
     settings = sorted(
         (name, value)
         for name, value in os.environ.items()
-        if name.startswith("PRIMETIME_") and name != program.NAME_VARIABLE
+        if name.startswith(VARIABLES) and name != program.NAME_VARIABLE
     )
     return sha256(
         repr((sys.version, settings, stamps, inherited, replace(topology, given=""), group_data())).encode()

@@ -216,12 +216,13 @@ def test_no_converge_with_code_of_the_project_is_skipped(project):
     assert not knows_inputs("base")
 
 
-def test_a_value_that_group_data_computes_outdates_the_last_converge(project, monkeypatch):
-    project.write("trial_names.py", "import os\ndef size(): return int(os.environ['SIZE'])")
+@pytest.mark.parametrize("variable", ["SIZE", "AWS_ENDPOINT_URL_S3"])
+def test_a_variable_that_group_data_or_a_role_reads_outdates_the_last_converge(project, monkeypatch, variable):
+    project.write("trial_names.py", "import os\ndef size(): return int(os.getenv('SIZE', 32))")
     project.write("group_data/redis.py", "import trial_names\nredis_maxmemory_mb = trial_names.size()")
     stamps = []
     for size in ("32", "32", "48"):
-        monkeypatch.setenv("SIZE", size)
+        monkeypatch.setenv(variable, size)
         group_data._variables.cache_clear()
         group_data._group_data.cache_clear()
         stamps.append(unchanged.stamp_sources(load("demo")))
