@@ -124,13 +124,13 @@ def _declared(state: State, host: Host) -> dict[str, list[str]]:
             found["units"].append(given["service"])
         elif function == "packages":
             names = [given["packages"]] if isinstance(given.get("packages"), str) else given.get("packages") or ()
-            found["packages"] += [name.partition("=")[0] for name in names]
+            found["packages"] += [name.partition("=")[0] for name in names if isinstance(name, str)]
         elif function in ("system_user", "user") and "user" in given:
             found["users"].append(given["user"])
         elif function in ("system_group", "group") and "group" in given:
             found["groups"].append(given["group"])
         elif function == "kernel_settings":
-            found["sysctls"] += given["wanted"]
+            found["sysctls"] += given.get("wanted", ())
     found["paths"] = [
         path for path in found["paths"] if path != str(on_server.HOSTS) and not any(is_within(path, of) for of in data)
     ]

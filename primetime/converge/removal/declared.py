@@ -75,7 +75,7 @@ def _placed(function: str, arguments: Mapping[str, Any], is_content: bool = Fals
 
     With `is_content`, a file is the role's in any folder. Otherwise it may be the data of a service there.
     """
-    if function == "system_user":
+    if function == "system_user" and "user" in arguments:
         return Resources(users=(arguments["user"],))
     given = arguments.get(_PATH_ARGUMENT.get(function, "dest"))
     # A mask stays, as the package does whose service it keeps from starting.

@@ -14,7 +14,7 @@ from pyinfra.api.state import StateStage
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 import roles
-from primetime.converge import pyinfra_patches
+from primetime.converge import guest, pyinfra_patches
 from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
 from primetime.converge.facts import unchanged
@@ -22,6 +22,8 @@ from primetime.converge.facts.fast_ssh import NamedLocalConnector
 from primetime.converge.project_code import loading, running
 from primetime.converge.project_code.prediction import ProjectPredictor
 from primetime.converge.project_code.state import Hosts, ProjectState
+from primetime.converge.removal.declared import declared
+from primetime.converge.removal.record import Record
 from primetime.core import paths, project_modules
 from primetime.core.errors import PrimetimeError
 from primetime.machines.ec2 import config_bundle
@@ -189,6 +191,15 @@ def test_a_dry_run_names_the_line_of_a_mistake(project, line):
 def test_a_converge_names_the_line_of_a_mistake_for_each_host(project, line):
     failures, _ = run(prepared(project, line))
     assert sorted(each["host"] for each in failures if "roles/trial/deploy.py:2: " in each["said"]) == ["a", "b"]
+
+
+@pytest.mark.parametrize("name", ["system_user", "kernel_settings", "packages"])
+def test_an_own_operation_may_have_the_name_of_a_known_one(project, name):
+    own = "from pyinfra.api import operation", "@operation()", f"def {name}(packages): yield 'true'"
+    state = prepared(project, *own, f"{name}([dict(a=1)])")
+    host = state.inventory.get_host("a")
+    assert not declared(state, host, Record(), lambda command: "").everything
+    assert guest._declared(state, host)["sysctls"] == []
 
 
 def test_any_output_becomes_messages_without_secrets():
