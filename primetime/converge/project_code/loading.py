@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import re
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from operator import call
@@ -10,6 +11,7 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
+from pyinfra import logger
 from pyinfra.context import ctx_host
 
 from primetime.converge.project_code.mistakes import cause_of, describe
@@ -55,8 +57,13 @@ def load_config(state: ProjectState) -> None:
 
 def remaining_roles(state: ProjectState) -> Iterator[Callable[[], None]]:
     """A function for each role that deploy.py leaves out, to call for every host. Sorted by `needs`, then by name."""
-    groups = {group for host in state.active_hosts for group in host.groups} - role_folders.named_in_deploy()
-    roles = sorted(filter(needs_no_line, groups))
+    groups = set(filter(needs_no_line, {group for host in state.active_hosts for group in host.groups}))
+    named = groups & role_folders.named_in_deploy()
+    for role in sorted(named.difference(*(applied.values() for applied in state.role_of.values()))):
+        if not re.search(rf"""["']{role}["'] in """, (project() / "deploy.py").read_text(errors="replace")):
+            remedy = "apply the role there, or move that text out of the file"
+            logger.warning(f'warning: the role {role} is not applied, because deploy.py has "{role}": {remedy}')
+    roles = sorted(groups - named)
     for number, role in enumerate(sorted(roles, key=lambda role: -len(needing(role, roles))), DEPLOY_NUMBER + 1):
         file = role_folders.deploy_file(role)
         state.folders[number] = file.parent

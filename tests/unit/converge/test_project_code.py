@@ -202,6 +202,13 @@ def test_an_own_operation_may_have_the_name_of_a_known_one(project, name):
     assert guest._declared(state, host)["sysctls"] == []
 
 
+@pytest.mark.parametrize("line", ["PACKAGES = ['trial']", "if 'trial' in host.groups: pass"])
+def test_a_role_that_deploy_py_names_by_chance_is_not_left_out_silently(project, caplog, line):
+    project.write("deploy.py", HEAD + line)
+    assert not prepared(project, 'server.shell("true")').project_order
+    assert ("the role trial is not applied" in caplog.text) == ("PACKAGES" in line)
+
+
 def test_any_output_becomes_messages_without_secrets():
     program = """import os
 from primetime.converge.engine.messages import Messages
