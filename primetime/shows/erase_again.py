@@ -124,10 +124,11 @@ def from_hbase(hbase: Hbase, erased: Erasures, declared: Collection[str] = ()) -
         show, cells = split_row_key(row)[1].decode(), list(group)
         if show not in declared and max(at_ms for *_, at_ms in cells) <= erased.shows.get(show, -1):
             whole_rows.append(row)
-        else:
-            cells = [cell for cell in cells if erased.has_event(show, *cell[2:])]
-            erased_votes.record(hbase, (cell for cell in cells if cell[3] > erased.shows.get(show, -1)))
-            qualifiers = [cell[1] for cell in cells]
+        elif qualifiers := [cell[1] for cell in cells if erased.has_event(show, *cell[2:])]:
+            wanted, deleted_ms = set(qualifiers), erased.shows.get(show, -1)
+            # The scan has only the newest receipt of a vote, and an earlier one may have come in time.
+            receipts = [cell for page in hbase.versions("events", row, row + b"\0") for cell in page.cells()]
+            erased_votes.record(hbase, (cell for cell in receipts if cell[1] in wanted and cell[3] > deleted_ms))
             digests.write_off(hbase, show, qualifiers)
             for qualifier in qualifiers:
                 hbase.delete("events", row, qualifier)

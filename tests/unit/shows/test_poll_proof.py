@@ -11,13 +11,13 @@ from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
 from primetime.ledger import accepted_losses
 from primetime.ledger.shipped import FILE_CLOCK_MS, check_shipped
-from primetime.shows import forget_viewer
+from primetime.shows import erase_again, forget_viewer
 from primetime.shows.polls import lifecycle, notary
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.shows.polls.stores import Conflict
 from primetime.storage.polls import erased_votes, in_hbase
-from primetime.storage.tables import forgotten, ledger_merge
+from primetime.storage.tables import erasures, forgotten, ledger_merge
 from tests.support import backups
 from tests.support.ledger_checks import checked, kinds, restore, ship, surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero, order, recount
@@ -137,12 +137,16 @@ def test_an_interrupted_erasure_counts_no_vote_twice(operator, tmp_path):
     assert (operator.result().tally.votes["a"], operator.result().tally.erased) == (1, 1)
 
 
-def test_a_vote_that_a_restore_leaves_out_is_erased_although_its_repeat_was_late(operator, tmp_path):
+@pytest.mark.parametrize("source", ["backup", "snapshot"])
+def test_a_vote_that_a_restore_leaves_out_is_erased_although_its_repeat_was_late(operator, tmp_path, source):
     Writer(tmp_path).write(vote := ballot("ann", "a"), received_ms=OPENED_MS).write(vote, received_ms=CLOSED_MS).seal()
     ship(tmp_path, operator.hbase)
     backups.back_up(operator.hbase, vault := Vault(Folder(tmp_path / "backups"), backups.KEY))
     forgotten.add(restored := MemoryHbase(), backups.TOPOLOGY, "ann")
-    operator.hbase = restore(restored, vault)
+    if source == "backup":
+        operator.hbase = restore(restored, vault)
+    else:
+        erase_again.from_hbase(operator.hbase, erasures.read(restored), [SHOW])
     assert nonzero(operator.result().tally.uncounted) == {"erased": 1}
 
 
