@@ -35,8 +35,10 @@ class LocalState(ClusterState):
         return self._folder / "history"
 
     def read(self, name: str) -> str:
-        path = self._folder / "records" / name
-        return path.read_text(errors="replace").strip() if path.exists() else ""
+        try:  # a converge notes each file that it tries to open as an input
+            return (self._folder / "records" / name).read_text(errors="replace").strip()
+        except FileNotFoundError:
+            return ""
 
     def exists(self) -> bool:
         return self._folder.is_dir()

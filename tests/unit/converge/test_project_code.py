@@ -253,3 +253,15 @@ def test_instances_get_the_modules_that_roles_import(project):
         project.write(name, text)
     assert project_modules.used() == ["config.py", "lib", "names.py"]
     assert "project/lib" in config_bundle._tops()
+
+
+def test_a_missing_record_of_the_cluster_is_an_input_of_the_converge():
+    program = """from primetime.converge.facts.unchanged import Reads
+from primetime.inventory.local_state import LocalState
+from primetime.topology import load
+state, reads = LocalState(load("demo")), Reads()
+reads.begin()
+assert state.read("app") == ""
+assert [stamp for path, stamp in reads.files.items() if path.endswith("records/app")] == [None]
+"""
+    subprocess.run([sys.executable, "-c", program], env=paths.child_environment(), check=True)
