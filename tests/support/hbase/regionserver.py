@@ -63,13 +63,15 @@ class RegionServer:
                 threading.Thread(target=self._talk, args=(sock,), daemon=True).start()
 
     def _talk(self, sock: socket.socket) -> None:
+        def read(size: int) -> bytes:
+            if len(data := stream.read(size)) < size:
+                raise ConnectionAbortedError  # a client that is killed ends anywhere
+            return data
+
         with suppress(OSError), sock, sock.makefile("rb") as stream:
-            assert stream.read(len(PREAMBLE)) == PREAMBLE
-            self.headers.append(stream.read(*unpack_from(">I", stream.read(4))))
-            while length := stream.read(4):
-                answer = self._answer(stream.read(*unpack_from(">I", length)))
-                if answer is None:
-                    return
+            assert read(len(PREAMBLE)) == PREAMBLE
+            self.headers.append(read(*unpack_from(">I", read(4))))
+            while (answer := self._answer(read(*unpack_from(">I", read(4))))) is not None:
                 sock.sendall(answer)
 
     def _answer(self, call: bytes) -> bytes | None:
