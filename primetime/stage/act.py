@@ -215,8 +215,9 @@ class ActionContext:
         self.print_step("waiting for the burst")
         until, first = deadline(START_TIMEOUT_S), None
         while self._director.sends() and time.monotonic() < until:
-            now = self.snapshot().counter.total  # the rate may still be that of the last burst
-            first = now if first is None else first
-            if now >= first + BURST_UPDATES:
+            counter = self.snapshot().counter  # its rate may still be that of the last burst
+            if first is None:
+                first = None if counter.behind_s else counter.total  # an old reading lacks earlier bursts
+            elif counter.total >= first + BURST_UPDATES:
                 return
             self.sleep(POLL_S)

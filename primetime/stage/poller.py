@@ -258,8 +258,8 @@ class Watch:
             self._counts_trouble, self._answered = str(error), frozenset()
             self._pause()
             return
-        self._counted_s = time.monotonic()
-        self._window.add(self._counted_s, counted.total)
+        self._window.add(now := time.monotonic(), counted.total)
+        self._counted_s = now  # afterwards, so that no snapshot calls an old total current
         self._first = counted.total if self._first is None else min(self._first, counted.total)
         self._best = max(self._best, self._window.within(self._counted_s))
         each = {address: self._each.get(address, Window()) for address in {*self._each, *counted.each}}

@@ -15,7 +15,7 @@ from primetime.stage import act, actions, scale_actions
 from primetime.stage.director import Director
 from primetime.stage.poller import Billing, Watch
 from primetime.workflows.control.session_state import StateFile, session_lock
-from primetime.workflows.control.snapshot import ActionState, Proof, Queue, Snapshot
+from primetime.workflows.control.snapshot import ActionState, Counter, Proof, Queue, Snapshot
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.waiting import wait_for
 
@@ -367,6 +367,14 @@ def test_a_fault_that_is_pressed_right_after_a_burst_waits_until_phones_send(
         wait_for(kills_while_they_send, "it breaks what it is to break", act.START_TIMEOUT_S / 2)
     director.cluster.hold.clear()
     assert ended(director, "burst").state == "done"
+
+
+def test_a_fault_does_not_take_updates_since_an_old_reading_for_its_burst(director):
+    readings = [Counter(total=0, behind_s=60), Counter(total=5000), Counter(total=5001), Counter(total=6000)]
+    snapshot = director.snapshot()
+    director.sends, director.snapshot = lambda: True, lambda: replace(snapshot, counter=readings.pop(0))
+    act.ActionContext(director, director._moments["kill"]).wait_for_burst()
+    assert readings == []
 
 
 def test_a_reset_beside_which_somebody_sent_is_a_failure(director: Director) -> None:
