@@ -37,7 +37,7 @@ class LocalState(ClusterState):
     def read(self, name: str) -> str:
         try:  # a converge notes each file that it tries to open as an input
             return (self._folder / "records" / name).read_text(errors="replace").strip()
-        except FileNotFoundError:
+        except (FileNotFoundError, NotADirectoryError):
             return ""
 
     def exists(self) -> bool:
