@@ -61,12 +61,10 @@ TEST = {
     "isql": "unixodbc",
     "strace": "strace",
 }
-BROWSER = {"chromium": "chromium", "chromedriver": "chromium-driver"}
+TEST_RELEASE = {**TEST, "chromium": "chromium", "chromedriver": "chromium-driver", "shellcheck": "shellcheck"}
 TEST_ALL = {
-    **TEST,
-    **BROWSER,
+    **TEST_RELEASE,
     "pipx": "pipx",
-    "shellcheck": "shellcheck",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
     "certutil": "libnss3-tools",
