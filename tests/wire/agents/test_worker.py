@@ -212,7 +212,7 @@ def test_a_process_that_fails_or_is_stopped_keeps_its_message(queues: QueuesDriv
         began = tmp_path / "began"
         wait_for(lambda: began.exists() and len(began.read_text().split()) == 2, "the second try")
         assert not consumer.end(within_s=0)
-        assert left(queues, queue) == (1, 0)
+        wait_for(lambda: left(queues, queue) == (1, 0), "the returned message")  # SQS' counts are approximate
     assert not Path(f"/proc/{began.read_text().split()[1]}").exists()
 
 
