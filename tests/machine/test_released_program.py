@@ -11,7 +11,7 @@ from primetime.core.paths import REPO
 pytestmark = pytest.mark.gate
 
 TOPOLOGY = """\
-name: test-released
+name: test-program
 provider: nspawn
 image: bookworm
 shows: [rehearsal]
