@@ -45,6 +45,25 @@ def test_a_viewer_is_found_by_a_number_and_on_both_sides_of_a_friendship():
     assert list(without(erased, "ledger", "", cells := [(b"\xff", b"", b"", 0)])) == cells
 
 
+def test_only_a_later_deletion_is_new_and_it_leaves_the_salt_unset():
+    first, store = Erasures(shows={SHOW: 5}), Store()
+    assert [Erasures(shows={SHOW: ms}).since(first).shows for ms in (5, 6)] == [{}, {SHOW: 6}]
+    erasures.record(store, first)
+    assert erasures.SALT not in store.tables[erasures.TABLE]
+
+
+@pytest.mark.parametrize(("watch_s", "seen"), [(1, {SHOW: 5}), (100, {})])
+def test_a_writer_reads_the_erasures_again_after_its_interval(monkeypatch, watch_s, seen):
+    monkeypatch.setattr(erasures, "WATCH_S", watch_s)
+    monkeypatch.setattr(erasures.time, "monotonic", lambda: 1000)
+    store = Store()
+    erasures.record(store, Erasures(shows={"earlier": 1}))
+    watch = erasures.Watch(store)
+    erasures.record(store, Erasures(shows={SHOW: 5}))
+    monkeypatch.setattr(erasures.time, "monotonic", lambda: 1001)
+    assert watch.cached_new().shows == seen
+
+
 def test_a_set_of_backups_is_recorded_after_one_from_a_later_clock():
     store = Store()
     erasures.add_place(store, "/nas", "")

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import json
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
-from primetime.shows.retention import old, received
+from primetime.shows.retention import may_receive, old, received
 from primetime.storage.tables.ledger import TABLE
 from primetime.topology import Topology
+from primetime.topology.series import broadcast_named
 from primetime.topology.shows import Show
 from tests.support.hbase.memory_hbase import ReadHbase
 
@@ -39,6 +40,13 @@ def test_broadcasts_are_old_by_their_date_and_neither_a_coming_one_nor_the_bare_
     assert names(hbase, 2) == ["quiz-20261128"]
     assert names(hbase, 1) == ["quiz-20261205", "quiz-20261128"]
     assert [len(names(hbase, 2, now=NOW.replace(hour=20, minute=minute))) for minute in (34, 35)] == [0, 1]
+
+
+def test_a_broadcast_may_receive_events_until_its_end():
+    topology = Topology("t", "nspawn", "bookworm", ("quiz",), (), timed=(WEEKLY,))
+    end = broadcast_named(topology, "quiz-20261128").until
+    ends = [end - timedelta(seconds=1), end]
+    assert [may_receive(topology, "quiz-20261128", now) for now in ends] == [True, False]
 
 
 def test_the_latest_shows_are_kept() -> None:

@@ -4,17 +4,19 @@ import json
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from primetime import cli
 from primetime.backup.pruning import Retention
-from primetime.core import notices, paths
+from primetime.core import confirmation, notices, paths
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, UsageError
-from primetime.core.refusals import CheckoutBehind, DataProtected, OtherCluster, ShowOnAir
-from primetime.inventory import cluster_record, guard_record, history
+from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed, OtherCluster, ShowOnAir
+from primetime.inventory import cluster_record, guard_record, history, protection
 from primetime.inventory.cluster_identity import ClusterIdentity
+from primetime.inventory.local_state import LocalState
 from primetime.inventory.model import Inventory
 from primetime.machines.local import expiry, ownership
 from primetime.machines.provider import Deleted
@@ -101,6 +103,26 @@ def test_an_unreadable_record_is_not_taken_for_none(cluster, text, is_replaced):
     assert backup._retention(cluster.topology, "/backups", 1, 0).count > 1e9
     cluster.apply()
     assert (cluster.run(["down"]) == ADMITTED) == is_replaced
+
+
+def test_a_refused_read_of_the_record_warns_and_keeps_the_files_protection(cluster, monkeypatch):
+    cluster.declare(protect_shows=True)
+    cluster.apply()
+    monkeypatch.setattr(LocalState, "read", Mock(side_effect=PermissionError("denied")))
+    notices.listen((warnings := []).append)
+    assert guard_record.strictest(cluster.topology).protect_shows
+    assert warnings == [f"warning: the guard record of {NAME} cannot be read: denied"]
+
+
+def test_a_refusal_names_the_steps_that_remain_to_lift_the_protection(cluster):
+    for change, step in (({"protect_data": True}, "remove the key"), ({}, "that, run"), ({"file": ""}, "restore")):
+        assert step in protection.deletion_refusal(replace(cluster.topology, **change), "down").hint
+
+
+def test_a_risk_is_a_question_on_a_terminal(cluster, monkeypatch):
+    monkeypatch.setattr(confirmation, "_ask", lambda _: "no")
+    with pytest.raises(NotConfirmed):
+        protection.confirm_risk(cluster.topology, "a problem", "a hint")
 
 
 @pytest.mark.parametrize("line", ["demo --expires 1h", "down --node cache-2 --purge", "spool delete vol-1 --yes"])
