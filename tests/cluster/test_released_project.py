@@ -1,4 +1,4 @@
-"""A project folder of version 0.3.0 works unchanged with this revision, installed from a git URL."""
+"""A project folder of an earlier release works unchanged with this revision, installed from a git URL."""
 
 import subprocess
 
@@ -19,9 +19,10 @@ def run(installation, *words):
     return done.stdout
 
 
-def test_its_topology_role_and_drills_work(tmp_path, monkeypatch):
+@pytest.mark.parametrize("release", ["0.3.0", "0.4.0"])
+def test_its_topology_role_and_drills_work(tmp_path, monkeypatch, release):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    then = checkout(tmp_path / "release", RELEASES["0.3.0"])
+    then = checkout(tmp_path / "release", RELEASES[release])
     now = install(tmp_path, f"git+{REPO.as_uri()}@{git('rev-parse', 'HEAD')}")
     project = tmp_path / "test-old"
     with outside(tmp_path):

@@ -216,7 +216,7 @@ def validate_deploy(folder, text, code):
     project.write("primetime.toml", "")
     project.write("roles/plain/deploy.py", text)
     project.write("roles/plain/tests/test_a.py", "def test_it_is_root(host): assert host.user().name == 'root'")
-    return project.shell("primetime validate plain --on bookworm --name test-own --junit report.xml", code).stdout
+    return project.shell("primetime validate plain --on bookworm --name test-mine --junit report.xml", code).stdout
 
 
 @pytest.mark.gate
