@@ -12,6 +12,7 @@ from primetime.verify.port_matrix import Network
 from primetime.verify.result import Result
 
 CHECK_TIMEOUT_S = 300.0  # for a check with its fixtures, and for collecting them all, on an idle machine
+ALL_DESELECTED = "options of pytest deselect all checks of this role"
 TIMEOUT_SIGNAL = signal.SIGUSR1  # a check may use SIGALRM itself
 JOB_FILE, EVENTS_FILE = "job", "events"  # in the process's private folder
 

@@ -19,7 +19,7 @@ from primetime.core.paths import PACKAGE, project
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
 from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, limit_of, text_of
-from primetime.verify.pytest_job import CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
+from primetime.verify.pytest_job import ALL_DESELECTED, CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
 from primetime.verify.result import Result, evidence
 
 Outcome = dict[str, Any]  # fields of a Result
@@ -57,9 +57,8 @@ class ResultWriter:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        for item in () if items or self._job.only_verify_py else self._deselected:
-            why = "the project's options of pytest deselect all checks of this role"
-            self._send(Event(item.nodeid, self._results(item, is_error=True, why=why)))
+        for item in () if items else self._deselected:
+            self._send(Event(item.nodeid, self._results(item, is_error=True, why=ALL_DESELECTED)))
         items[:] = filter(self._results, items)
         for item in items:
             self._send(Event(item.nodeid, self._results(item, **UNFINISHED)))

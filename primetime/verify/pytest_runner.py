@@ -32,7 +32,15 @@ from primetime.topology import handover, load
 from primetime.verify import check_files
 from primetime.verify.live_node import LiveNode
 from primetime.verify.port_matrix import Network
-from primetime.verify.pytest_job import CHECK_TIMEOUT_S, EVENTS_FILE, JOB_FILE, TIMEOUT_SIGNAL, Event, Job
+from primetime.verify.pytest_job import (
+    ALL_DESELECTED,
+    CHECK_TIMEOUT_S,
+    EVENTS_FILE,
+    JOB_FILE,
+    TIMEOUT_SIGNAL,
+    Event,
+    Job,
+)
 from primetime.verify.result import Result, evidence
 
 TEARDOWN_S = 30.0  # for the fixtures of a check that has timed out
@@ -78,19 +86,29 @@ def run(job: Job) -> list[Result]:
         has_begun = bool((scratch / EVENTS_FILE).stat().st_size)
         output = masked((scratch / "output").read_text(errors="replace"))
     has_failure = any(not (result.passed or result.skipped) for result in results)
+    if any(result.why == ALL_DESELECTED for result in results) and _can_isolate(job):
+        return _run_isolated(job, ALL_DESELECTED)
     if is_collected and (process.returncode in (OK, NO_TESTS) or (process.returncode == TESTS_FAILED and has_failure)):
         return results
     why = "it timed out" if is_late else _failure_cause(output) or f"it ended with exit code {process.returncode}"
-    has_only_verify = job.only_verify_py or check_files.for_pytest()[job.folder] == [job.folder / check_files.VERIFY]
-    if has_only_verify and not (has_begun or is_late or job.is_isolated):
-        # The project's configuration may be for its other tests, and need packages that primetime does not have.
-        results = run(replace(job, is_isolated=True))
-        if all(result.check != SESSION_CHECK for result in results):
-            file = f"roles/{job.folder.name}/{check_files.VERIFY}"
-            notices.send(f"warning: {file} is read without the project's configuration of pytest, which fails: {why}")
-        return results
+    if not (has_begun or is_late) and _can_isolate(job):
+        return _run_isolated(job, why)
     session = Result(job.nodes[0].name, job.folder.name, SESSION_CHECK, False, why, is_error=True, details=output)
     return [*results, session]
+
+
+def _can_isolate(job: Job) -> bool:
+    has_only_verify = job.only_verify_py or check_files.for_pytest()[job.folder] == [job.folder / check_files.VERIFY]
+    return has_only_verify and not job.is_isolated
+
+
+def _run_isolated(job: Job, why: str) -> list[Result]:
+    """Run verify.py without the project's configuration of pytest, which may be meant for its other tests."""
+    results = run(replace(job, is_isolated=True))
+    if all(result.check != SESSION_CHECK for result in results):
+        file = f"roles/{job.folder.name}/{check_files.VERIFY}"
+        notices.send(f"warning: {file} is read without the project's configuration of pytest, which fails: {why}")
+    return results
 
 
 @contextmanager

@@ -106,6 +106,16 @@ def test_a_released_file_runs_although_the_configuration_of_other_tests_is_broke
     assert "conftest.py:1: ModuleNotFoundError" in warnings[0]
 
 
+@pytest.mark.parametrize("only_verify_py", [False, True])
+def test_a_released_file_runs_although_options_for_other_tests_deselect_it(project, monkeypatch, only_verify_py):
+    project.write("pytest.ini", "[pytest]\naddopts = -m unit")
+    project.write(VERIFY, "def test_a(node): pass\ndef test_b(node): assert 0")
+    monkeypatch.setattr(notices, "send", (warnings := []).append)
+    results = run(only_verify_py=only_verify_py)
+    assert [(result.passed, result.is_error) for result in results] == [(True, False), (False, False)]
+    assert "is read without the project's configuration" in warnings[-1]
+
+
 def test_a_project_may_be_a_package_and_have_dots_in_its_path(project, monkeypatch):
     monkeypatch.setenv(PROJECT_VARIABLE, f"{project.folder}/roles/..")  # as with -t ../show/inventories/a.yml
     for name in ("conftest.py", "roles/__init__.py", "roles/trial/words.py"):
@@ -175,7 +185,7 @@ def test_check_names_what_would_not_run(project):
         {"roles/trial/tests/test_a.py": "def test(): pass", "conftest.py": "1 / 0"},
         {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = --collect-only"},
         {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = --setup-only"},
-        {VERIFY: "def test(): pass", "pytest.ini": "[pytest]\naddopts = -m unit"},
+        {"roles/trial/tests/test_a.py": "def test(): pass", "pytest.ini": "[pytest]\naddopts = -m unit"},
         {VERIFY: "def test(): pass", "roles/trial/conftest.py": ONLY_IN_MOLECULE},
         {
             VERIFY: "def test_a(): assert 0",
