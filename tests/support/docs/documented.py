@@ -52,6 +52,13 @@ def typed(page: str) -> list[Block]:
     return [block for block in blocks(REPO / page) if not block.example]
 
 
+def block_with(page: str, part: str) -> tuple[str, ...]:
+    """The commands of the page's first block that contains `part`, also if it is an example."""
+    found = [block.commands for block in blocks(REPO / page) if any(part in line for line in block.commands)]
+    assert found, f"{page} has no command with {part}"
+    return found[0]
+
+
 def texts(page: str, kind: str) -> list[str]:
     """The blocks of a page that a reader saves as files, such as `yaml`."""
     return [text for words, text in fenced(REPO / page) if words == kind]

@@ -1,0 +1,31 @@
+"""The topologies and commands of docs/run/first-show.md."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import yaml
+
+from primetime.core.paths import REPO
+from tests.support.docs.documented import blocks, texts
+
+PAGE = "docs/run/first-show.md"
+NAME, KEY = "tv-production", "ssh-ed25519 AAAAC3Nz..."  # as they stand on the page
+EC2, SERVERS = texts(PAGE, "yaml")
+# The lines of "Apply and check it" after its `export`.
+[APPLY] = [block.commands[1:] for block in blocks(REPO / PAGE) if block.commands[0].startswith("export ")]
+
+
+def filled_in(text: str, own: Mapping[str, str]) -> dict[str, Any]:
+    """One of the topologies, in which a reader has replaced each key of `own`. Each must be on the page."""
+    for written, replacement in own.items():
+        assert written in text, f"{PAGE} no longer has {written}"
+        text = text.replace(written, replacement)
+    return yaml.safe_load(text)
+
+
+def input_for(line: str, secrets: Mapping[str, str]) -> str:
+    """The value that a reader types after a line of APPLY, if it sets a secret."""
+    words = line.split()
+    return secrets[words[3]] if words[1:3] == ["secret", "set"] else ""
