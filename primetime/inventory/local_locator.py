@@ -37,6 +37,10 @@ class LocalLocator(Locator):
         network = (Network(topology.name).cidr() if is_nspawn else None) or _network(topology)
         return Inventory(topology, located, str(network), (str(network[1]),), down=down)
 
+    def host_data(self, inventory: Inventory) -> dict[str, Any]:
+        kind, _, hypervisor = provider_of(self.topology).partition(":")
+        return super().host_data(inventory) | {"is_vagrant_vm": kind == "vagrant" and hypervisor != "lxc"}
+
 
 def record_addresses(topology: Topology, addresses: Mapping[str, str]) -> None:
     """Record the addresses of the existing local hosts. The others keep their configuration while one is destroyed."""

@@ -141,6 +141,9 @@ def _firewall(settings: Base) -> None:
         public=sorted({flow["port"] for flow in public}),
         out_of=host.data.flows_out,
     )
+    if host.data.get("is_vagrant_vm"):
+        # Vagrant logs in at each start, through the VM's other interface. Only the hypervisor's machine routes there.
+        values["vagrant"] = {"network": this_host.network(), "port": settings.ssh_port}
     source = "templates/base/firewall.nft.j2"
     was_active = is_active(FIREWALL)
     has_drifted = was_active and bool(

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import sys
 from pathlib import Path
 
 import pytest
@@ -34,6 +36,11 @@ BOX = image.Contents(
     control_machine.FILES,
     f"{control_machine.ACCOUNT}; systemctl disable nginx redis-server haproxy systemd-networkd-wait-online",
 )
+HALT = """
+from primetime.drivers.vagrant.driver import VagrantNodeDriver
+driver = VagrantNodeDriver("one", ex_provider="libvirt")
+driver.stop_node(*driver.list_nodes())
+"""
 
 
 def test_vagrant_up_ends_in_verified_machines_and_destroy_removes_them(tmp_path: Path) -> None:
@@ -52,3 +59,28 @@ def test_vagrant_up_ends_in_verified_machines_and_destroy_removes_them(tmp_path:
         host.run(["vagrant", "destroy", "-f"], REPO / "vagrant", **variables)
         assert host.attempt(["pgrep", "qemu"], folder).returncode == 1
         assert host.run(["ls", "/var/lib/libvirt/images"], folder).count(".img") == 1  # the box
+
+
+def test_a_converged_machine_survives_a_halt(tmp_path: Path) -> None:
+    (folder := tmp_path / "libvirt").mkdir()
+    disk = image.changed(image.ensure(BOX), folder / "image", login_script())
+    topology = {"name": "one", "provider": "vagrant:libvirt", "image": "bookworm", "network": small_demo.NETWORK}
+    topology |= {"shows": ["quiz"], "groups": {"cache": {"roles": ["redis"], "count": 1, "memory_mb": 384}}}
+    (file := tmp_path / "one.yml").write_text(json.dumps(topology | {"settings": {"base_time_servers": [GATEWAY]}}))
+    variables = {"PRIMETIME_TOPOLOGY": str(file), "PRIMETIME_BOX": "debian"}
+    variables |= {"PRIMETIME_CACHE": str(cache()), "PRIMETIME_TIME_FACTOR": "10"}
+    with libvirt(folder, disk) as host:
+
+        def primetime(*words: str) -> str:
+            return host.run([str(REPO / "bin" / "primetime"), *words], tmp_path, **variables)
+
+        host.run(["setsid", "--fork", "python3", time_server.__file__, "0.0.0.0"], folder)
+        primetime("up", "--yes")
+        primetime("converge")
+        host.run([sys.executable, "-c", HALT], REPO, **variables)
+        assert host.attempt(["pgrep", "qemu"], folder).returncode == 1
+
+        primetime("up", "--yes")
+
+        assert "policy drop" in primetime("ssh", "cache-1", "--", "nft list chain inet primetime input")
+        assert '"changes": []' in primetime("converge", "--json")
