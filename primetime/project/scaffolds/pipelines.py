@@ -9,7 +9,7 @@ from pathlib import Path
 
 from primetime.core import distributions, version
 from primetime.core.errors import UsageError
-from primetime.core.paths import INSTALLED, REPO, project, search_path
+from primetime.core.paths import INSTALLED, REPO, page, project, search_path
 from primetime.core.program import command_line
 from primetime.core.project_file import default_topology
 from primetime.drivers.nspawn.images import RELEASES
@@ -69,6 +69,8 @@ def warnings(system: str, topology: Topology) -> Iterator[str]:
         yield f"{topology.name} has local hosts: plan, apply and drift need a runner that keeps them"
     elif system == "github":
         yield "GitHub's runners have changing addresses outside controllers: set PRIMETIME_RUNNER, or use a jump host"
+    if not is_local(topology) and (topology.operators or topology.servers):
+        yield f"plan, apply and drift log in to the hosts: give the pipeline an ssh key, as {page('test/ci.md')} says"
     if system == "github" and (needed_mb := _memory_of_copy(topology)) > RUNNER_MB:
         yield (
             f"the local copy of {topology.name} needs {needed_mb / 1024:.0f} GiB, more than GitHub's runners for "
@@ -76,7 +78,7 @@ def warnings(system: str, topology: Topology) -> Iterator[str]:
         )
     if "git+file:" in (project() / REQUIREMENTS).read_text():
         yield f"{REQUIREMENTS} names a folder of this machine: write a URL of primetime"
-    if "step_checkout" not in (project() / SCRIPT).read_text():
+    if "step_restore" not in (project() / SCRIPT).read_text():
         yield f"{SCRIPT} is from an earlier version and lacks steps: delete it, and run this again"
     yield from missing_approval()
 

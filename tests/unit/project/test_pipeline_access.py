@@ -1,6 +1,7 @@
 """Which events start the jobs that reach hosts, by the conditions in the files. No plan's protections are assumed."""
 
 import re
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +11,7 @@ from primetime.core.paths import REPO
 from primetime.project.scaffolds import pipelines
 from primetime.topology import load
 from tests.support.projects import Project
+from tests.support.waiting import wait_for
 
 MAIN, HASH = "refs/heads/main", "a" * 40
 FIRST_WITH_NODE_24 = {"checkout": 5, "upload-artifact": 6, "download-artifact": 7, "configure-aws-credentials": 6}
@@ -101,3 +103,42 @@ def test_no_action_needs_node_20():
     texts = [text_of("github"), *(file.read_text() for file in REPO.glob(".github/workflows/*"))]
     used = set(re.findall(r"uses: \S+/(\S+)@v(\d+)", "".join(texts)))
     assert used and [name for name, version in used if int(version) < FIRST_WITH_NODE_24[name]] == []
+
+
+@pytest.mark.parametrize("job", ["plan", "apply", "drift"])
+def test_a_github_job_that_reaches_hosts_has_the_history_and_the_key(job):
+    checkout, *steps = yaml.safe_load(text_of("github"))["jobs"][job]["steps"]
+    assert checkout["with"]["fetch-depth"] == 0
+    assert [step["run"] for step in steps if "CI_SSH_KEY" in step.get("env", {})] == [f"ci/run {job}"]
+
+
+@pytest.mark.needs("ssh-agent")
+@pytest.mark.parametrize(
+    ("step", "value"),
+    [("plan", "$(cat key)"), ("apply", "$PWD/key"), ("drift", r"$(sed 's/$/\r/' key)"), ("restore", "$(cat key)")],
+)
+def test_a_step_has_the_key_in_an_agent_that_ends_with_it(project, step, value):
+    project.write("primetime", '#!/bin/sh\nssh-add -L >held; printf %s "$SSH_AUTH_SOCK" >socket; exit 9')
+    project.write("sudo", '#!/bin/sh\n[ "$1" = -EH ] && shift && "$@"')
+    project.git("init", "-q")
+    project.commit()
+    project.write("ci/out/plan/commit", project.git("rev-parse", "HEAD"))
+    project.shell("chmod +x primetime sudo; ssh-keygen -qt ed25519 -N '' -f key; chmod 666 key")
+
+    assert project.shell(f'CI_SSH_KEY="{value}" ci/run {step}', None).returncode
+
+    held, public, socket = ((project.folder / name).read_text() for name in ("held", "key.pub", "socket"))
+    assert held == public
+    wait_for(lambda: not Path(socket).exists(), "the agent's end")
+
+
+@pytest.mark.needs("ssh-agent")
+def test_a_key_with_a_passphrase_is_refused(project):
+    done = project.shell("ssh-keygen -qt ed25519 -a 1 -N password -f key; CI_SSH_KEY=key ci/run plan", 2)
+    assert "without a passphrase" in done.stderr
+
+
+def test_no_empty_array_is_expanded_in_a_way_that_fails_on_macos():
+    script = text_of("github", pipelines.SCRIPT)
+    empty = re.findall(r"(\w+)=\(\)", script)
+    assert empty and not re.findall(rf'(?<!\+)"\${{({"|".join(empty)})\[@\]}}"', script)
