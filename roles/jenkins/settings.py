@@ -23,6 +23,7 @@ class Jenkins(RoleSettings):
         "default-jre-headless",  # 17 on bookworm, 21 on trixie and noble
         "fontconfig",  # Jenkins does not start without a font
         "git",
+        "gpg",  # an instance that configures itself checks the repository's key
         "nginx",
         "openssl",
         *PACKAGE_NEEDS,
@@ -32,6 +33,7 @@ class Jenkins(RoleSettings):
             "openjdk-17-jre-headless",
             "fontconfig",
             "git",
+            "gpg",
             "nginx",
             "openssl",
             *PACKAGE_NEEDS,
