@@ -34,6 +34,8 @@ REPLACED: dict[str, Any] = {
     "base_time_servers": [],
     "balancer_certificate": "own",
     "collector_certificate": "own",
+    "collector_names": [],  # the own authority signs no public name, and such a name leads to the real cluster
+    "collector_public_port": 0,
     "collector_renewal": "manual",
     "monitoring_notify": {},
     "monitoring_webhook": "",
