@@ -6,7 +6,11 @@ from typing import ClassVar, Literal
 
 from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
 
-ORIGIN = {"pattern": r"\*|https?://[a-z0-9.-]+(:[0-9]+)?", "like": "an origin like https://vote.example.org, or *"}
+# The web view of an app has a scheme of its own, such as capacitor://localhost. "htps" is a typo.
+ORIGIN = {
+    "pattern": r"\*|(https?|(?!ht|file:)[a-z][a-z0-9+.-]*)://([a-z0-9._-]+|\[[0-9a-f:]+\])(:[0-9]+)?",
+    "like": "an origin like https://vote.example.org, or *",
+}
 
 NAME = {"pattern": r"[a-z0-9*][a-z0-9.-]*", "like": "a name or an IPv4 address, like vote.example.test"}
 

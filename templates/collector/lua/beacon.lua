@@ -56,7 +56,7 @@ local function read()
     if refused then return nil, refused, why end
     local values, problem = parse(ngx.var.args or "")
     if not values then return nil, 400, problem end
-    return intake.accept("[" .. encode(values) .. "]", claim)
+    return intake.accept("[" .. encode(values) .. "]", claim, why)
 end
 
 function M.get()

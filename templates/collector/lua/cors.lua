@@ -6,15 +6,19 @@ local answer = require "collector.answer"
 local config = require "collector.config"
 
 local KEEP_S = 7200 -- how long a browser may cache a preflight; this is Chromium's maximum
+local USUAL_HEADERS = "Content-Type, Content-Encoding, Authorization"
 
 local declared = {}
-for _, origin in ipairs(config.origins) do declared[origin] = origin end
+for _, written in ipairs(config.origins) do
+    local origin = written:match("^(https://.+):443$") or written:match("^(http://.+):80$") or written -- as browsers send it
+    declared[origin] = origin
+end
 
 local M = {}
 
 local function allowed()
     local origin = ngx.var.http_origin
-    return origin and (declared["*"] or declared[origin])
+    return origin and (declared[origin] or declared["*"])
 end
 
 -- Always sets Vary: a cache must not serve one origin's response to another.
@@ -23,22 +27,29 @@ function M.headers()
     local origin = allowed()
     if not origin then return end
     ngx.header["Access-Control-Allow-Origin"] = origin
-    ngx.header["Access-Control-Expose-Headers"] = "Retry-After, Date" -- clients renew tokens by this clock
+    -- Collectors read no cookies. But a beacon with a content type, and many HTTP libraries, ask to send credentials.
+    if origin ~= "*" then ngx.header["Access-Control-Allow-Credentials"] = "true" end
+    ngx.header["Access-Control-Expose-Headers"] = "Retry-After, Date, Primetime-Verified" -- Date: to renew tokens
+end
+
+-- Responds to a preflight. Allows all headers that it asks for, since tracing libraries and frameworks add their own.
+function M.grant(method)
+    ngx.header["Access-Control-Allow-Methods"] = method
+    ngx.header["Access-Control-Allow-Headers"] = ngx.var.http_access_control_request_headers or USUAL_HEADERS
+    ngx.header["Access-Control-Max-Age"] = KEEP_S
+    ngx.status = 204
+    ngx.send_headers()
 end
 
 -- Responds to a preflight request for `method` and returns true. Returns nil for any other request.
 function M.preflight(method)
     if not config.origins[1] or ngx.req.get_method() ~= "OPTIONS" or not ngx.var.http_origin then return nil end
     ngx.header["Cache-Control"] = "no-store"
-    if not allowed() then
+    if allowed() then
+        M.grant(method)
+    else
         answer.text(403, "this origin is not declared: add it to collector_origins")
-        return true
     end
-    ngx.header["Access-Control-Allow-Methods"] = method
-    ngx.header["Access-Control-Allow-Headers"] = "Content-Type, Content-Encoding, Authorization"
-    ngx.header["Access-Control-Max-Age"] = KEEP_S
-    ngx.status = 204
-    ngx.send_headers()
     return true
 end
 

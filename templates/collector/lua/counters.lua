@@ -14,7 +14,7 @@ local M = {
 }
 
 local requests = { events = {}, beacon = {}, other = {} } -- route -> status -> count
-local written = { commits = 0, failed = 0, events = 0, bytes = 0, micros = 0 }
+local written = { commits = 0, failed = 0, events = 0, unverified = 0, bytes = 0, micros = 0 }
 local by_seconds, by_events = {}, {} -- by bucket
 local leaving = false
 
@@ -42,6 +42,7 @@ function M.committed(group, seconds)
     local events = group.count - group.reports
     written.commits = written.commits + 1
     written.events = written.events + events
+    if group.unverified then written.unverified = written.unverified + group.unverified.count end
     written.bytes = written.bytes + group.bytes - group.report_bytes
     written.micros = written.micros + floor(seconds * 1e6 + 0.5)
     up(by_seconds, place(M.SECONDS, seconds))

@@ -104,6 +104,7 @@ local function ready()
 end
 
 local function tokens(lines)
+    one(lines, "unverified_events_total", "counter", "Events written as unverified.", get("written unverified"))
     family(lines, "tokens_total", "counter", "Requests by what their token was worth.")
     for _, word in ipairs { "good", "none", "wrong", "ended", "stray", "limited" } do
         sample(lines, ('tokens_total{result="%s"}'):format(word), get("tokens " .. word))

@@ -52,7 +52,18 @@ local function unverified_of(group)
     return group.unverified
 end
 
+-- Copies one event of the last scan to offset `size` of `lines`. Returns the offset after its newline.
+local function copy(source, index, lines, size)
+    local start = scanner.starts[index]
+    local length = scanner.ends[index] - start
+    ffi.copy(lines + size, source + start, length)
+    if scanner.breaks then replace_breaks(lines, size, size + length) end
+    lines[size + length] = 0x0A
+    return size + length + 1
+end
+
 -- Adds the `count` events that the scanner just found in `body`. Returns the group to wait for, or nil if it is full.
+-- `unverified` is true for all events, or the set of some indexes.
 function M.add(body, count, unverified)
     local group = gathering
     if not group then
@@ -60,25 +71,18 @@ function M.add(body, count, unverified)
         gathering = group
     end
     if group.bytes + #body > CAPACITY then return nil end -- newlines replace the brackets and commas
-    local source, lines, first = ffi.cast(pointer, body), group.lines, group.bytes
+    local source, lines = ffi.cast(pointer, body), group.lines
     local last = unverified and unverified_of(group) or group.unverified
-    if unverified then
-        lines, first = last.lines, last.bytes
-    elseif last then
-        first = first - last.bytes
-    end
-    local size = first
-    local starts, ends, breaks = scanner.starts, scanner.ends, scanner.breaks
+    local size = group.bytes - (last and last.bytes or 0)
     for index = 0, count - 1 do
-        local length = ends[index] - starts[index]
-        ffi.copy(lines + size, source + starts[index], length)
-        if breaks then replace_breaks(lines, size, size + length) end
-        size = size + length
-        lines[size] = 0x0A
-        size = size + 1
+        if unverified and (unverified == true or unverified[index]) then
+            last.bytes, last.count = copy(source, index, last.lines, last.bytes), last.count + 1
+        else
+            size = copy(source, index, lines, size)
+        end
     end
-    if unverified then last.bytes, last.count = size, last.count + count end
-    group.bytes, group.count, group.requests = group.bytes + size - first, group.count + count, group.requests + 1
+    group.bytes = size + (last and last.bytes or 0)
+    group.count, group.requests = group.count + count, group.requests + 1
     if group.requests == wanted and enough:count() < 0 then enough:post() end
     return group
 end

@@ -5,6 +5,7 @@ local answer = require "collector.answer"
 local clock = require "collector.clock"
 local committer = require "collector.committer"
 local config = require "collector.config"
+local cors = require "collector.cors"
 
 local M = {}
 
@@ -14,14 +15,14 @@ local function is_read()
 end
 
 function M.live()
-    if not is_read() then return answer.wrong_method("GET, HEAD") end
+    if not is_read() then return cors.preflight("GET, HEAD") or answer.wrong_method("GET, HEAD") end
     ngx.header["Primetime-Time"] = clock.wall_ms() -- the clock that decides whether a vote is in time
     ngx.header["Primetime-Tokens"] = config.tokens -- a result says whether voters were authenticated
     return answer.text(200, "live")
 end
 
 function M.ready()
-    if not is_read() then return answer.wrong_method("GET, HEAD") end
+    if not is_read() then return cors.preflight("GET, HEAD") or answer.wrong_method("GET, HEAD") end
     local problem = committer.not_ready()
     if problem then return answer.unavailable(problem) end
     return answer.text(200, "ready")

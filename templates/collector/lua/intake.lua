@@ -36,22 +36,31 @@ local function accept_report(body, claim)
     return enqueue(groups.add_report, line)
 end
 
--- Adds the batch to a group and returns the group, or nil, an HTTP status and an error message.
--- `claim` is what the request's token allows, if tokens are checked.
-function M.accept(body, claim)
+-- Returns the header Primetime-Verified for a batch with unverified events: a digit for each event, and the reason.
+local function verdict(count, unverified, reason)
+    if unverified == true then return ("0"):rep(count) .. " " .. reason end
+    local digits = {}
+    for index = 0, count - 1 do digits[index + 1] = unverified[index] and "0" or "1" end
+    return table.concat(digits) .. " stray"
+end
+
+-- Adds the batch to a group. Returns the group, 204 and the header Primetime-Verified, if there is one; or nil, an HTTP
+-- status and an error message. `claim` is what the request's token allows, and `reason` says why there is no claim.
+function M.accept(body, claim, reason)
     local count, problem = scanner.scan(body, claim)
     if not count and report.is_meant(body) then return accept_report(body, claim) end
-    if not count and claim and not token.required then -- the batch may be valid and only mismatch the token
-        count, problem = scanner.scan(body)
-        if count then token.stray() end
-        claim = nil
-    end
     if not count then return nil, 400, problem end
-    if claim then
+    if scanner.strays then
+        token.stray()
+    elseif claim then
         local fine, status, sentence = token.spend(claim, count)
         if not fine then return nil, status, sentence end
     end
-    return enqueue(groups.add, body, count, token and token.marks and not claim)
+    if not (token and token.marks) then return enqueue(groups.add, body, count) end
+    local unverified = not claim or scanner.strays
+    local group, status, sentence = enqueue(groups.add, body, count, unverified)
+    if not group then return nil, status, sentence end
+    return group, 204, unverified and verdict(count, unverified, reason) or "all"
 end
 
 local function refuse(status, sentence)
@@ -61,10 +70,11 @@ local function refuse(status, sentence)
 end
 
 -- Takes the results of accept(): waits for the group and responds, or sends the error. Counts under `route`.
-function M.answer(route, group, status, sentence)
+function M.answer(route, group, status, text)
     if not group then
-        refuse(status, sentence)
+        refuse(status, text)
     elseif groups.wait(group) then
+        if text then ngx.header["Primetime-Verified"] = text end
         counters.answered(route, 204)
         return ngx.exit(204) -- does not return
     else
@@ -99,7 +109,7 @@ local function read()
         body, status, problem = encoding.plain(body)
         if not body then return nil, status, problem end
     end
-    if body then return M.accept(body, claim) end
+    if body then return M.accept(body, claim, why) end
     if ngx.req.get_body_file() then return nil, 413, "the body came in too many small chunks" end
     return nil, 400, "the body is empty: send a JSON array of 1 to 100 events"
 end

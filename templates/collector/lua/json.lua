@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- Skips JSON values byte by byte. Values are validated (RFC 8259 and UTF-8), never decoded.
+-- Skips JSON values byte by byte. Values are validated (RFC 8259 and UTF-8), and not decoded.
 -- Positions are 0-based. Every function returns the position after what it skipped, or -1 after fail(). The text ends
 -- with a NUL (as all Lua strings do), which is valid nowhere, so no loop needs a bounds check.
 
@@ -198,6 +198,37 @@ end
 local function value(p, i)
     if p[i] == OBJECT or p[i] == ARRAY then return container(p, i) end
     return scalar(p, i)
+end
+
+local ESCAPED = { b = "\b", f = "\f", n = "\n", r = "\r", t = "\t" }
+
+local function utf8(code)
+    if code < 0x80 then return string.char(code) end
+    local tail, room = "", 0x40 -- room: the values that fit in the first byte
+    repeat
+        tail, code, room = string.char(0x80 + code % 0x40) .. tail, bit.rshift(code, 6), room / 2
+    until code < room
+    return string.char(0x100 - 2 * room + code) .. tail
+end
+
+-- Decodes the text between the quotes of a valid string. Makes garbage, unlike the functions above.
+function M.unescape(text)
+    local parts, from = {}, 1
+    while true do
+        local at = text:find("\\", from, true)
+        if not at then return table.concat(parts) .. text:sub(from) end
+        parts[#parts + 1] = text:sub(from, at - 1)
+        local letter = text:sub(at + 1, at + 1)
+        local high, low = text:match("^\\u([dD][89abAB]%x%x)\\u([dD][c-fC-F]%x%x)", at)
+        if high then
+            local code = 0x10000 + (tonumber(high, 16) - 0xD800) * 0x400 + tonumber(low, 16) - 0xDC00
+            parts[#parts + 1], from = utf8(code), at + 12
+        elseif letter == "u" then
+            parts[#parts + 1], from = utf8(tonumber(text:sub(at + 2, at + 5), 16)), at + 6
+        else
+            parts[#parts + 1], from = ESCAPED[letter] or letter, at + 2
+        end
+    end
 end
 
 M.fail, M.space, M.colon, M.key_end, M.string_end, M.value = fail, space, colon, key_end, string_end, value

@@ -6,6 +6,7 @@ local ffi = require "ffi"
 local answer = require "collector.answer"
 local clock = require "collector.clock"
 local config = require "collector.config"
+local cors = require "collector.cors"
 local disk = require "collector.disk"
 local shows = require "collector.shows"
 
@@ -67,9 +68,7 @@ end
 
 local function other_method(method)
     if method ~= "OPTIONS" then return answer.wrong_method("GET, HEAD") end
-    ngx.header["Access-Control-Allow-Headers"] = "Authorization"
-    ngx.status = 204
-    return ngx.send_headers()
+    return cors.grant("GET, HEAD")
 end
 
 function M.get()

@@ -30,7 +30,23 @@ local last_show, last_length = config.shows[1], #config.shows[1] -- most request
 
 local only_show, only_user -- the token's claim, while a batch with a token is scanned
 
-local M = { starts = ffi.new("int32_t[?]", MAX_EVENTS), ends = ffi.new("int32_t[?]", MAX_EVENTS), breaks = false }
+local M = { starts = ffi.new("int32_t[?]", MAX_EVENTS), ends = ffi.new("int32_t[?]", MAX_EVENTS), breaks = false,
+            strays = false } -- or the set of the indexes of events that the token does not cover
+
+local REFUSES_STRAYS = config.tokens == "required"
+local is_stray = false -- of the event that is being scanned
+
+local function stray(i, problem)
+    if REFUSES_STRAYS then return fail(i, problem) end
+    is_stray = true
+    return i
+end
+
+-- JSON libraries differ in what they escape: slashes, equals signs, or everything outside ASCII.
+local function is_token_user(name, length)
+    if length == #only_user then return C.memcmp(name, only_user, length) == 0 end
+    return length > #only_user and json.unescape(ffi.string(name, length)) == only_user
+end
 
 -- 26 reads without a branch take half the time of a loop that can stop early.
 local function ulid(p, i, length)
@@ -105,7 +121,7 @@ local function event(p, i, length)
             seen = bor(seen, SHOW)
             i = colon(p, i + 6)
             if i >= 0 then i = declared_show(p, i, length) end
-            if i >= 0 and only_show and last_show ~= only_show then i = fail(i, "has another show than its token") end
+            if i >= 0 and only_show and last_show ~= only_show then i = stray(i, "has another show than its token") end
         elseif first == 0x70 and p[i + 2] == 0x6F and p[i + 3] == 0x73 and p[i + 4] == 0x5F and p[i + 5] == 0x6D
             and p[i + 6] == 0x73 and p[i + 7] == QUOTE then -- pos_ms
             seen = bor(seen, POS)
@@ -116,8 +132,8 @@ local function event(p, i, length)
             i = colon(p, i + 6)
             local start = i + 1
             if i >= 0 then i = text(p, i, MAX_USER, "has a user that is not a string", "has a user longer than 256 bytes") end
-            if i >= 0 and only_user and (i - 1 - start ~= #only_user or C.memcmp(p + start, only_user, #only_user) ~= 0) then
-                i = fail(i, "has another user than its token")
+            if i >= 0 and only_user and not is_token_user(p + start, i - 1 - start) then
+                i = stray(i, "has another user than its token")
             end
         elseif first == 0x74 and p[i + 2] == 0x79 and p[i + 3] == 0x70 and p[i + 4] == 0x65 and p[i + 5] == QUOTE then
             before = -1
@@ -145,11 +161,11 @@ local function event(p, i, length)
 end
 
 -- Returns the number of events in `body`, or nil and a message with the event's index and the problem.
--- `claim` is the show, and optionally the viewer, that all events must belong to.
+-- `claim` is the show, and optionally the viewer, that the request's token covers.
 function M.scan(body, claim)
     only_show, only_user = claim and claim.show, claim and claim.viewer
     local p, length, count = ffi.cast(bytes, body), #body, 0
-    json.breaks = false
+    json.breaks, M.strays, is_stray = false, false, false
     local i = space(p, 0)
     if p[i] ~= ARRAY then return nil, "the body is not a JSON array of events" end
     repeat
@@ -164,6 +180,10 @@ function M.scan(body, claim)
             return nil, "event " .. count .. " " .. json.problem .. " (byte " .. json.at .. " of the body)"
         end
         M.starts[count], M.ends[count] = i, after
+        if is_stray then
+            M.strays = M.strays or {}
+            M.strays[count], is_stray = true, false
+        end
         count = count + 1
         i = space(p, after)
     until p[i] ~= COMMA

@@ -40,13 +40,35 @@ local function is_signed(text, signature)
     return good
 end
 
+-- Returns ENDS, SHOW and VIEWER of a token with a good signature.
+local function parse(token)
+    local text, ends, show, viewer, signature = token:match("^(v1%.(%d+)%.([a-z0-9-]+)%.([^.]+))%.([%w_-]+)$")
+    if text and is_signed(text, signature) then return ends, show, viewer end
+end
+
+-- An address has the token as it is, or encoded once more like any parameter. Only the signature tells which, so the
+-- likelier form goes first.
+local function parse_parameter(token)
+    local first, second = token, ngx.unescape_uri(token)
+    if token:find("%25", 1, true) then first, second = second, first end
+    local ends, show, viewer = parse(first)
+    if ends or first == second then return ends, show, viewer end
+    return parse(second)
+end
+
 -- Returns the token's claim, { show, viewer }; or nil, the metric label for the failure, and an error message.
 local function read()
-    local token = (ngx.var.http_authorization or ""):match("^[Bb]earer +(%S+)$") or ngx.var.arg_t
-    if not token then return nil, "none", "a token is needed: send Authorization: Bearer TOKEN, or ?t=TOKEN" end
-    local text, ends, show, viewer, signature = token:match("^(v1%.(%d+)%.([a-z0-9-]+)%.([^.]+))%.([%w_-]+)$")
-    if not text or not is_signed(text, signature) then
-        return nil, "wrong", "the token is not signed by a key that this collector knows"
+    local header = ngx.var.http_authorization
+    local bearer = header and header:match("^[Bb]earer +(%S+)$")
+    local ends, show, viewer
+    if bearer then ends, show, viewer = parse(bearer) end
+    if not ends then -- also after a header: a page may add its own login to every request
+        local parameter = ngx.var.arg_t
+        if not (parameter or bearer) then
+            return nil, "none", "a token is needed: send Authorization: Bearer TOKEN, or ?t=TOKEN"
+        end
+        if parameter then ends, show, viewer = parse_parameter(parameter) end
+        if not ends then return nil, "wrong", "the token is not signed by a key that this collector knows" end
     end
     if tonumber(ends) <= ngx.time() then return nil, "ended", "the token has ended: get a new one" end
     return { show = show, viewer = viewer ~= "*" and ngx.unescape_uri(viewer) or nil }
@@ -57,11 +79,12 @@ local function count(word)
 end
 
 -- Call before reading the body. Returns the claim; or nil, plus an HTTP status and a message if tokens are required.
+-- If they are not, the third result is the failure's label.
 function M.check()
     local claim, word, sentence = read()
     if claim then return claim end
     count(word)
-    if not M.required then return end
+    if not M.required then return nil, nil, word end
     ngx.header["WWW-Authenticate"] = "Bearer"
     return nil, 401, sentence
 end
@@ -92,7 +115,7 @@ function M.spend_report(claim)
     return spend(claim, "/", 1, MAX_REPORTS, "reports")
 end
 
--- Counts a batch whose show or viewer differs from its token's.
+-- Counts a batch with an event whose show or viewer differs from its token's.
 function M.stray()
     count("stray")
 end

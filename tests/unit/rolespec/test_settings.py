@@ -46,7 +46,7 @@ def test_every_settings_class_has_defaults_that_fit_its_own_types(group: str) ->
 
 
 @pytest.mark.parametrize(
-    "origin", ["https://vote.example.org/", "vote.example.org", 'https://a"b', "https://Vote.example"]
+    "origin", ["https://vote.example.org/", "vote.example.org", 'https://a"b', "https://Vote.example", "htps://a"]
 )
 def test_an_origin_that_no_browser_sends_is_refused(origin: str) -> None:
     with pytest.raises(UsageError, match="write an origin like"):

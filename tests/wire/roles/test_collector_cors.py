@@ -15,7 +15,7 @@ ASKED = "Content-Type, Content-Encoding, Authorization"
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
-    with collector(origins=(ORIGIN, "http://localhost:5173")) as running:
+    with collector(origins=(ORIGIN, "capacitor://localhost", "https://tv.example.org:443")) as running:
         yield running
 
 
@@ -33,6 +33,22 @@ def test_a_preflight_of_a_declared_origin_is_answered(server: Server, path: str,
     assert (answer.headers["Access-Control-Allow-Headers"], answer.headers["Vary"]) == (ASKED, "Origin")
 
 
+@pytest.mark.parametrize("origin", [ORIGIN, "capacitor://localhost", "https://tv.example.org"])
+@pytest.mark.parametrize("path", ["/events", "/e", "/live", "/ready"])
+def test_a_declared_origin_may_send_its_own_headers_and_credentials(server: Server, origin: str, path: str) -> None:
+    asked = "baggage,content-type,traceparent"
+    answer = server.request("OPTIONS", path, Origin=origin, **{"Access-Control-Request-Headers": asked})
+    assert (answer.status, answer.headers["Access-Control-Allow-Headers"]) == (204, asked)
+    for headers in (answer.headers, server.request("GET", path, Origin=origin).headers):
+        assert (headers["Access-Control-Allow-Origin"], headers["Access-Control-Allow-Credentials"]) == (origin, "true")
+
+
+def test_any_page_may_read_polls_with_its_own_headers(closed: Server) -> None:
+    asked = {"Origin": OTHER, "Access-Control-Request-Headers": "traceparent"}
+    headers = closed.request("OPTIONS", "/polls/quiz/final", **asked).headers
+    assert (headers["Access-Control-Allow-Origin"], headers["Access-Control-Allow-Headers"]) == ("*", "traceparent")
+
+
 def test_a_preflight_of_another_origin_is_refused_in_a_sentence(server: Server) -> None:
     answer = server.request("OPTIONS", "/events", Origin=OTHER)
     assert (answer.status, answer.text) == (403, "this origin is not declared: add it to collector_origins\n")
@@ -43,7 +59,8 @@ def test_a_page_of_a_declared_origin_can_send_events_and_read_the_answer(server:
     sent = event()
     answer = server.request("POST", "/events", compact([sent]), Origin=ORIGIN)
     assert (answer.status, answer.headers["Access-Control-Allow-Origin"]) == (204, ORIGIN)
-    assert (answer.headers["Vary"], answer.headers["Access-Control-Expose-Headers"]) == ("Origin", "Retry-After, Date")
+    assert answer.headers["Vary"] == "Origin"
+    assert answer.headers["Access-Control-Expose-Headers"] == "Retry-After, Date, Primetime-Verified"
     assert server.stored()[-1] == compact(sent)
 
 

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import itertools
+import json
 import random
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote, urlencode
 
 import pytest
 
 from tests.support.servers.collector_server import SHOW, Server, collector, compact, event
 from tests.support.servers.tokens import by_python, post
+from tests.support.viewers import NAMES
 from tests.support.waiting import wait_for
 
 
@@ -45,6 +48,47 @@ def test_a_beacon_is_marked_by_the_token_in_its_address(server: Server) -> None:
         assert server.get(f"/e?id={event()['id']}&show={SHOW}&pos_ms=1&user=bea{token}").status == 204
     verified, unverified = kinds(server)
     assert (len(verified), len(unverified)) == (1, 1)
+
+
+def test_a_token_verifies_any_name_in_each_encoding(server: Server) -> None:
+    for name in NAMES:
+        token = by_python("first", SHOW, name)
+        plain = json.dumps([event(user=name)], ensure_ascii=False).encode()
+        escaped = compact([event(user=name)]).replace(b"/", b"\\/").replace(b"=", b"\\u003D")
+        beacon = urlencode(event(user=name))
+        answers = [
+            server.request("POST", "/events", body, Authorization=f"Bearer {token}") for body in (plain, escaped)
+        ]
+        for form in (token, quote(token), quote(token).replace(".", "%2E")):
+            answers += [server.request("POST", f"/events?t={form}", plain), server.get(f"/e?{beacon}&t={form}")]
+        assert {answer.headers["Primetime-Verified"] for answer in answers} == {"all"}, name
+    assert kinds(server)[1] == set()
+
+
+def test_a_token_does_not_cover_another_encoding_of_its_name(server: Server) -> None:
+    for name, other in itertools.permutations(["a@b", "a%40b", "a%2540b"], 2):
+        for form in (token := by_python("first", SHOW, name), quote(token)):
+            server.request("POST", f"/events?t={form}", compact([event(user=other)]))
+    assert [len(kind) for kind in kinds(server)] == [0, 12]
+
+
+def test_a_login_in_the_header_does_not_hide_the_token_in_the_address(server: Server) -> None:
+    path = f"/events?t={by_python('first', SHOW, 'ann')}"
+    answer = server.request("POST", path, compact([event(user="ann")]), Authorization="Bearer eyJh.eyJz.c2ln")
+    assert answer.headers["Primetime-Verified"] == "all"
+
+
+def test_only_the_events_that_a_token_does_not_cover_are_marked(server: Server) -> None:
+    events = [event(user="guest"), event(user="ann"), event(user="ann", show="news"), event(user="ann")]
+    answer = post(server, by_python("first", SHOW, "ann"), *events)
+    assert answer.headers["Primetime-Verified"] == "0101 stray"
+    assert kinds(server) == (set(map(compact, events[1::2])), set(map(compact, events[::2])))
+
+
+def test_the_answer_says_why_events_are_unverified(server: Server) -> None:
+    tokens = {"none": "", "wrong": by_python("third", SHOW, "ann"), "ended": by_python("first", SHOW, "ann", -1)}
+    for reason, token in tokens.items():
+        assert post(server, token, event(), event()).headers["Primetime-Verified"] == f"00 {reason}"
 
 
 def test_one_commit_has_events_of_both_kinds(server: Server) -> None:
@@ -83,5 +127,6 @@ def test_nothing_is_marked_before_the_shipper_has_said_that_it_reads_that() -> N
 def test_other_settings_mark_nothing(tokens: str) -> None:
     with collector(tokens=tokens) as server:
         (server.spool / "spool.P2").touch()
-        assert server.post([event()]).status == 204
+        answer = server.post([event()])
+        assert (answer.status, answer.headers.get("Primetime-Verified")) == (204, None)
         assert (len(server.stored()), kinds(server)[1]) == (1, set())
