@@ -8,6 +8,7 @@ import re
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -17,6 +18,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 
 _HDFS = re.compile(r"(hdfs://[a-zA-Z0-9.-]*(?::[0-9]+)?)(/.*)")
 _S3 = re.compile(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:/(.*))?")
+_ENCRYPTION = "x-amz-server-side-encryption"
 
 
 class Destination(Protocol):
@@ -34,10 +36,25 @@ class Destination(Protocol):
     def remove(self, name: str) -> None: ...
 
 
-def open_destination(address: str, region: str = "", shell: Callable[[], Shell] | None = None) -> Destination:
+@dataclass(frozen=True)
+class BucketAccess:
+    """The way to a bucket. Without an endpoint or keys, those of all AWS commands apply."""
+
+    endpoint: str = ""  # URL
+    kms_key: str = ""  # ARN of the key for new objects; empty for the bucket's default
+    keys: tuple[str, str] | None = field(default=None, repr=False)  # ID, secret
+
+
+class NotListable(PrimetimeError):
+    """The credentials are valid, but may not list the bucket."""
+
+
+def open_destination(
+    address: str, region: str = "", shell: Callable[[], Shell] | None = None, access: BucketAccess | None = None
+) -> Destination:
     """Return the place that an address names, or raise UsageError. `shell` is for the topology's own HDFS."""
     if bucket := bucket_of(address):
-        return Bucket(*bucket, region)
+        return Bucket(*bucket, region, access or BucketAccess())
     if match := _HDFS.fullmatch(address):
         return Hadoop(match[2], local(match[1]) if match[1] != "hdfs://" or shell is None else shell())
     if "://" in address:
@@ -122,13 +139,16 @@ def _sync_folder(folder: Path) -> None:
 
 
 class Bucket:
-    """Objects in S3, accessed with the same credentials as all AWS commands."""
+    """Objects in S3."""
 
-    def __init__(self, bucket: str, prefix: str, region: str) -> None:
+    def __init__(self, bucket: str, prefix: str, region: str, access: BucketAccess) -> None:
         from libcloud.storage.base import Container  # imported late: not needed for a folder
 
         self._prefix = f"{prefix}/" if prefix else ""
-        self._driver = _driver_for(bucket, self._prefix, region)
+        self._driver = _driver_for(bucket, self._prefix, region, access)
+        self._headers = (
+            {_ENCRYPTION: "aws:kms", f"{_ENCRYPTION}-aws-kms-key-id": access.kms_key} if access.kms_key else {}
+        )
         self._container = Container(bucket, {}, self._driver)
 
     def names(self, prefix: str) -> Iterator[str]:
@@ -149,7 +169,9 @@ class Bucket:
             file.write(content)
             file.flush()
             # The server verifies the driver's Content-MD5. libcloud's check of the ETag fails with encryption by KMS.
-            self._driver.upload_object(file.name, self._container, self._prefix + name, verify_hash=False)
+            self._driver.upload_object(
+                file.name, self._container, self._prefix + name, verify_hash=False, headers=self._headers
+            )
 
     def remove(self, name: str) -> None:
         from libcloud.storage.base import Object
@@ -157,22 +179,24 @@ class Bucket:
         self._driver.delete_object(Object(self._prefix + name, 0, "", {}, {}, self._container, self._driver))
 
 
-def _driver_for(bucket: str, prefix: str, region: str) -> Any:
+def _driver_for(bucket: str, prefix: str, region: str, access: BucketAccess) -> Any:
     """A driver in the bucket's own region, which S3 names if `region` is another. UsageError for a missing bucket."""
     from primetime.drivers.aws.errors import NotFound, PermissionMissing, WrongRegion
+    from primetime.drivers.aws.regions import parse_url
     from primetime.drivers.aws.s3 import StorageDriver
 
-    driver = StorageDriver(region=region or None)
+    keys, server = access.keys or (), vars(parse_url(access.endpoint)) if access.endpoint else {}
+    driver = StorageDriver(*keys, region=region or None, **server)
     try:
         try:
             driver.ex_check_container(bucket, prefix)
         except WrongRegion as error:
-            driver = StorageDriver(region=error.region)
+            driver = StorageDriver(*keys, region=error.region, **server)
             driver.ex_check_container(bucket, prefix)
     except NotFound as error:
         raise UsageError(f"there is no bucket {bucket}", hint="correct its name, or create it") from error
     except PermissionMissing as error:
-        raise PrimetimeError(
+        raise NotListable(
             f"these credentials may not list s3://{bucket}/{prefix}",
             hint="check the name, which may belong to another account, or request s3:ListBucket for the bucket",
         ) from error

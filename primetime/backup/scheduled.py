@@ -6,6 +6,7 @@ failed or interrupted run is continued soon, by any of them.
 
 from __future__ import annotations
 
+import configparser
 import logging
 import sys
 import time
@@ -16,7 +17,7 @@ from pathlib import Path
 import msgspec
 import psycopg
 
-from primetime.archive.places import open_destination
+from primetime.archive.places import BucketAccess, Destination, open_destination
 from primetime.backup import drills, history, known_places, manifest, snapshot
 from primetime.backup.lock import Busy
 from primetime.backup.pruning import Retention
@@ -45,11 +46,14 @@ class Config(msgspec.Struct, frozen=True):
     secrets: list[str]  # names
     history: str = ""  # on EC2: s3://BUCKET/PREFIX; elsewhere the operators' commands keep a copy in the job's folder
     history_region: str = ""
+    endpoint: str = ""
+    kms_key: str = ""
+    aws_keys: str = ""  # name of a file like ~/.aws/credentials, for the place only; empty for the machine's role
 
 
 def run(folder: Path, metrics: Path) -> int:
     config = msgspec.json.decode((folder / "config.json").read_bytes(), type=Config)
-    vault = Vault(open_destination(config.to, config.region), (folder / KEY).read_text().strip())
+    vault = Vault(_open_place(config, folder), (folder / KEY).read_text().strip())
     began_s, warnings = time.time(), list[str]()
     last_s = _export(vault, config, metrics)
     if not last_s or last_s // config.every_s != began_s // config.every_s:
@@ -59,6 +63,15 @@ def run(folder: Path, metrics: Path) -> int:
             journal.write(error.message)
         _export(vault, config, metrics)
     return 3 if warnings else 0
+
+
+def _open_place(config: Config, folder: Path) -> Destination:
+    keys = None
+    if config.aws_keys:
+        profiles = configparser.RawConfigParser()
+        profiles.read_string((folder / config.aws_keys).read_text())
+        keys = profiles["default"]["aws_access_key_id"], profiles["default"]["aws_secret_access_key"]
+    return open_destination(config.to, config.region, access=BucketAccess(config.endpoint, config.kms_key, keys))
 
 
 def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list[str]:

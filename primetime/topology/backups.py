@@ -9,8 +9,9 @@ from typing import Any
 from primetime.archive.places import bucket_of
 from primetime.core.errors import Problem
 from primetime.core.quantities import seconds
-from primetime.drivers.aws.regions import REGION
+from primetime.drivers.aws.regions import REGION, is_at_aws
 from primetime.topology import values
+from primetime.topology.ec2_account import KMS_KEY
 from primetime.topology.validate_values import Declared
 from primetime.topology.values import Place
 from primetime.topology.yaml_source import Source
@@ -25,16 +26,18 @@ def roles(data: Any) -> set[str]:
 
 
 def settings(data: dict[str, Any]) -> dict[str, Any]:
-    """The role's settings that follow from a validated file. Outside of EC2, hosts need AWS keys."""
+    """The role's settings that follow from a validated file. Only AWS itself accepts the role of an EC2 host."""
     if "backup" not in data:
         return {}
     declared = data["backup"]
+    is_at_amazon = "endpoint" not in declared or is_at_aws(declared["endpoint"])
+    region = data.get("region", "") if is_at_amazon else "us-east-1"  # the default of other S3 servers
     return {
         "backup_to": declared["to"].rstrip("/"),
         "backup_every_s": round(seconds(declared["every"])),
-        "backup_region": declared.get("region", data.get("region", "")),
-        "backup_keys": "role" if data["provider"] == "ec2" else "given",
-        **{f"backup_{key}": declared[key] for key in ("keep", "keep_days") if key in declared},
+        "backup_region": declared.get("region", region),
+        "backup_keys": "role" if data["provider"] == "ec2" and is_at_amazon else "given",
+        **{f"backup_{key}": declared[key] for key in ("keep", "keep_days", "endpoint", "kms_key") if key in declared},
     }
 
 
@@ -48,15 +51,28 @@ def _destination(place: Place) -> Iterator[Problem]:
         yield place.wrong("use only letters, digits and . _ - = / in the prefix")
 
 
+def _region(place: Place) -> Iterator[Problem]:
+    """Only other S3 servers have regions of any name, and S3 takes a KMS key only from the bucket's region."""
+    region, key = (place.value.get(name) for name in ("region", "kms_key"))
+    if not isinstance(region, str):
+        return
+    if "endpoint" not in place.value and not REGION.fullmatch(region):
+        yield place.child("region").wrong(KEYS["region"].hint)
+    elif re.fullmatch(KMS_KEY, str(key)) and key.split(":")[3] != region:
+        yield place.child("kms_key").wrong(f"choose a key in the bucket's region, {region}")
+
+
 KEYS = {
     "to": values.text("write s3://BUCKET/PREFIX").then(_destination).required(),
     # the timer starts a run every 15 minutes
     "every": values.duration("15m", "7d", "6h").where(lambda value: str(value)[-1].isalpha()).required(),
-    "region": values.text("write the bucket's region, for example eu-central-1", REGION),
+    "region": values.text("write the bucket's region, for example eu-central-1", r"[A-Za-z0-9][A-Za-z0-9_-]*"),
+    "endpoint": values.endpoint("https://s3.example.org:9000"),
+    "kms_key": values.text("write the ARN of a KMS key, not of an alias", KMS_KEY),
     "keep": values.whole(1),
     "keep_days": values.whole(0),
 }
-VALUE = values.record(KEYS, "write {to: s3://BUCKET/PREFIX, every: 1d}")
+VALUE = values.record(KEYS, "write {to: s3://BUCKET/PREFIX, every: 1d}").then(_region)
 
 
 def fits(source: Source, groups: list[Declared]) -> Iterator[Problem]:

@@ -17,6 +17,7 @@ MAX_TAGS = 30  # AWS allows 50 on a resource; the rest is for primetime's own, a
 _VPC, _SUBNET = (re.compile(rf"{prefix}-([0-9a-f]{{8}}|[0-9a-f]{{17}})") for prefix in ("vpc", "subnet"))
 _JUMP = re.compile(r"(\w[\w.-]*@)?[a-zA-Z0-9_][\w.-]*(:([1-9][0-9]{,4}))?", re.ASCII)
 AWS_EBS_KEY = "alias/aws/ebs"
+KMS_KEY = r"arn:[a-z-]+:kms:[a-z0-9-]+:\d{12}:key/[\w-]+"
 _POLICY = re.compile(r"arn:aws[a-z-]*:iam::([0-9]{12}|aws):policy/[\w+=,.@/-]+", re.ASCII)
 _TAG_TEXT = re.compile(r"(?! )[\w +=.:/@-]*(?<! )")  # the characters that every service accepts
 _TAG_RULE = "letters, digits, inner spaces and _ + - = . : / @"
@@ -108,10 +109,7 @@ KEYS = {
     "subnets": values.record(_SUBNET_KEYS, "write {private: [...], public: [...]}").then(_subnets),
     "access": values.either(_THROUGH_JUMP_HOST.where(lambda keys: list(keys) == [JUMP]), values.one_of((DIRECT, SSM))),
     "tags": values.mapping("write keys and values, for example {team: broadcast}").then(_tags),
-    "ebs_key": values.text(
-        f"write the ARN of a KMS key, or {AWS_EBS_KEY}",
-        rf"arn:[a-z-]+:kms:[a-z0-9-]+:\d{{12}}:key/[\w-]+|{AWS_EBS_KEY}",
-    ),
+    "ebs_key": values.text(f"write the ARN of a KMS key, or {AWS_EBS_KEY}", f"{KMS_KEY}|{AWS_EBS_KEY}"),
     "permissions_boundary": values.text(
         "write the ARN of a policy, for example arn:aws:iam::123456789012:policy/workloads", _POLICY
     ),

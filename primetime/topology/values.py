@@ -85,6 +85,13 @@ def text(hint: str, pattern: str | re.Pattern[str] = "") -> Value:
     return string.where(regex.fullmatch if pattern else str.isprintable)
 
 
+def endpoint(example: str) -> Value:
+    """The URL of a server, without a login or a path."""
+    hint = f"write http:// or https://, a host, and a port if it needs one, for example {example}"
+    url = text(hint, r"https?://[A-Za-z0-9][A-Za-z0-9._-]*(:[1-9][0-9]{0,4})?/?")
+    return url.where(lambda value: all(int(port) < 2**16 for port in re.findall(r":(\d+)", value)))
+
+
 def one_of(choices: Collection[str]) -> Value:
     return Value(f"write one of {', '.join(choices)}", {"enum": list(choices)}, lambda value: value in list(choices))
 

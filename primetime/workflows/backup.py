@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 
 from primetime.archive.known_folders import writing_to
-from primetime.archive.places import open_destination
 from primetime.backup import drills, known_places, manifest, snapshot
 from primetime.backup import history as history_copy
 from primetime.backup.completeness import has_every_show
@@ -57,7 +56,7 @@ def back_up(
     reporter: Reporter = SILENT,
 ) -> snapshot.Result:
     """Take a backup, and delete expired ones. The retention defaults to the topology's."""
-    place = open_destination(address, region)  # a wrong address is reported before a cluster that is down
+    place = backup_places.open_place(topology, address, region)  # a wrong address is reported first
     inventory = live(topology)
     retire = topology.command("backup", "retire", "--to", address)
     on_empty = partial(confirm_risk, topology, hint=f"mount its disk; if those backups are gone, run {retire}")
@@ -161,7 +160,7 @@ def _declared_retention(topology: Topology, address: str, keep: int | None, keep
 def _writable_vault(topology: Topology, address: str, region: str, reporter: Reporter) -> Vault:
     """The place with a key that fits it. A key is created only if the place has nothing of the topology."""
     if backup_places.key_if_any(topology) is None:
-        where = open_destination(address, region)
+        where = backup_places.open_place(topology, address, region)
         if any(any(where.names(f"{folder}/{topology.name}/")) for folder in ("backups", "erasures")):
             raise backup_places.missing_key(topology)
         key = backup_places.local_key(topology)

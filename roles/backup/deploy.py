@@ -30,7 +30,6 @@ def backup() -> None:
         secrets["warehouse.password"] = this_host.secret("warehouse_reader")
     if settings.keys_are_given:
         secrets[AWS_KEYS] = aws_keys.profile(this_host.secret("backup_aws_keys"))
-        environment["AWS_SHARED_CREDENTIALS_FILE"] = f"{scheduled_job.folder_of(JOB)}/{AWS_KEYS}"
     files.template(
         name="Export the period of backups",
         src="templates/backup/period.prom.j2",
@@ -58,7 +57,11 @@ def _config(settings: Backup) -> dict[str, Any]:
     ]
     return {
         "topology": this_host.topology(),
-        **{name: getattr(settings, name) for name in ("to", "region", "every_s", "keep", "keep_days")},
+        **{
+            name: getattr(settings, name)
+            for name in ("to", "region", "every_s", "keep", "keep_days", "endpoint", "kms_key")
+        },
+        "aws_keys": AWS_KEYS if settings.keys_are_given else "",
         "gateways": [(peer.address, gateway_port) for peer in this_host.peers("hbase_thrift")],
         "region_servers": {peer.name: peer.address for peer in this_host.peers("hbase_regionserver")},
         "warehouse": warehouses[0] if warehouses else "",

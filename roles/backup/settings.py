@@ -27,14 +27,16 @@ class Backup(RoleSettings):
         Secret(
             "backup_aws_keys",
             "`ID:SECRET`, an AWS access key that may list, read, write and delete in the place of the backups",
-            "the next backup uses it",
+            "commands use it at once, and scheduled backups after the converge",
             random_bytes=0,
             when="keys_are_given",
         ),
     )
 
-    to: str = ""  # place of the backups; this and the next four follow from the topology's key `backup`
+    to: str = ""  # place of the backups; this and the next six follow from the topology's key `backup`
     region: str = ""  # region of the bucket
+    endpoint: str = ""  # URL of the S3 server; empty for Amazon's
+    kms_key: str = ""  # ARN of the KMS key with which S3 encrypts the objects; empty for the bucket's default
     every_s: int = 86_400  # time between two backups
     keep: int = 14  # number of newest backups to keep
     keep_days: int = 14  # also keep each backup that was the newest within this time

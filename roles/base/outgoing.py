@@ -32,6 +32,8 @@ def declared_urls(groups: Collection[str], data: Any, secret: Callable[[str], Va
         yield value("collector", "acme_directory", data)
     if "jenkins" in groups:
         yield from (value("jenkins", name, data) for name in ("repository", "plugins_from", "jobs_from"))
+    if "backup" in groups:
+        yield value("backup", "endpoint", data)
     if any(group in groups for group in _USERS_OF_AWS):
         yield from regions.endpoint_variables().values() or [_ANY_HTTPS]
 

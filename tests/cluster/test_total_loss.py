@@ -30,7 +30,7 @@ name: test-total-loss
 provider: nspawn
 image: bookworm
 shows: [{SHOW}, news]
-backup: {{to: "s3://{seaweedfs.BUCKET}/nightly", every: 1d}}
+backup: {{to: "s3://{seaweedfs.BUCKET}/nightly", every: 1d, endpoint: "http://{S3}:9000", region: {seaweedfs.REGION}}}
 groups:
   collector: {{roles: [collector, shipper, redis], count: 1, memory_mb: 640}}
   store:
@@ -51,12 +51,11 @@ def shell(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Shell]:
     topology = tmp_path / "project" / "test-total-loss.yml"
     topology.write_text(TOPOLOGY)
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "lost"))
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
     reader = Shell(tmp_path / "project", str(topology), {"/media/safe": str(tmp_path / "safe")})
     subprocess.run(["ip", "address", "replace", f"{S3}/32", "dev", "lo"], check=True)
     try:
-        with seaweedfs.running(tmp_path / "s3", S3, 80) as server:
-            for name, value in server.environment().items():
-                monkeypatch.setenv(name, value)
+        with seaweedfs.running(tmp_path / "s3", S3, 9000):
             yield reader
     finally:
         subprocess.run(["ip", "address", "del", f"{S3}/32", "dev", "lo"], check=True)
@@ -89,9 +88,9 @@ def test_the_page_brings_back_all_but_what_was_erased(
 ) -> None:
     cluster = Cli(Path(shell.topology))
     shell.run(
+        "bin/primetime secret set backup_aws_keys </media/safe/aws.keys",
         "bin/primetime backup key",
         'cp "$PRIMETIME_HOME/backup-keys/test-total-loss" /media/safe/backup.key',
-        "bin/primetime secret set backup_aws_keys </media/safe/aws.keys",
         "bin/primetime up --yes",
         "bin/primetime converge",
     )
@@ -120,6 +119,8 @@ def test_the_page_brings_back_all_but_what_was_erased(
 
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "empty"))
     key, create, *rest = typed("docs/repair/total-loss.md")
+    assert "secret set backup_aws_keys" in cluster.run("backup", "key", check=False).stderr
+    shell.run("bin/primetime secret set backup_aws_keys </media/safe/aws.keys")
     assert "copy it to" in cluster.run("backup", "key", check=False).stderr
     shell.run(*key.commands, *create.commands)
     refused = cluster.run("backup", check=False)

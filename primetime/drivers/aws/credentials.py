@@ -81,7 +81,7 @@ def find(environ: Mapping[str, str] = os.environ, clock: Callable[[], float] = t
     ):
         return renewable
     if environ.get("AWS_EC2_METADATA_DISABLED", "").lower() == "true":
-        raise PrimetimeError(
+        raise NoCredentials(
             "No AWS credentials", hint=f"{_SOURCES_HINT} was not tried (AWS_EC2_METADATA_DISABLED is true)"
         )
     metadata = Metadata(environ)
@@ -89,7 +89,7 @@ def find(environ: Mapping[str, str] = os.environ, clock: Callable[[], float] = t
     try:
         source.current()
     except NoRole as error:
-        raise PrimetimeError("No AWS credentials", hint=f"{_SOURCES_HINT}: {error}") from error
+        raise NoCredentials("No AWS credentials", hint=f"{_SOURCES_HINT}: {error}") from error
     return source
 
 
@@ -113,6 +113,10 @@ _SOURCES_HINT = (
     "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE with ~/.aws/credentials, "
     "or give this instance a role. The instance's role"
 )
+
+
+class NoCredentials(PrimetimeError):
+    """No source has credentials."""
 
 
 class NoRole(PrimetimeError):

@@ -66,7 +66,7 @@ class Endpoint:
 def endpoint(service: str, region: str, environ: Mapping[str, str] = os.environ) -> Endpoint:
     """The endpoint of a service (by its signing name): AWS_ENDPOINT_URL_<SERVICE>, AWS_ENDPOINT_URL, or the default."""
     if url := configured_url(service, environ):
-        return _of_url(url)
+        return parse_url(url)
     if not REGION.fullmatch(region):
         raise UsageError(f"{region!r} is not a region", hint="use a name such as eu-central-1")
     where = _iam(region)[0] if service == "iam" else f"{service}.{region}"
@@ -98,7 +98,7 @@ def configured_url(service: str, environ: Mapping[str, str] = os.environ) -> str
     return own or environ.get("AWS_ENDPOINT_URL") or ""
 
 
-def _of_url(url: str) -> Endpoint:
+def parse_url(url: str) -> Endpoint:
     parts = urlsplit(url)
     try:
         port = parts.port
@@ -108,6 +108,11 @@ def _of_url(url: str) -> Endpoint:
         raise UsageError(f"AWS_ENDPOINT_URL is {url!r}", hint="set it to http:// or https://, a host and a port")
     secure = parts.scheme == "https"
     return Endpoint(parts.hostname, port or (443 if secure else 80), secure)
+
+
+def is_at_aws(url: str) -> bool:
+    """Whether an endpoint is one of AWS's own, such as a VPC endpoint."""
+    return parse_url(url).host.endswith(tuple(f".{each}" for each in ("amazonaws.com", *_SUFFIXES.values())))
 
 
 def endpoint_variables(environ: Mapping[str, str] = os.environ) -> dict[str, str]:

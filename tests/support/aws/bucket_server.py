@@ -1,6 +1,7 @@
 """One S3 bucket with Object Lock in one region, which answers calls that are signed for another region as S3 does.
 
-Sources: botocore's descriptions of HeadBucket (BucketRegion) and PutObject (ContentMD5). Lists are always empty.
+Sources: botocore's descriptions of HeadBucket (BucketRegion) and PutObject (ContentMD5). Lists have one page.
+Of a signature, only the ID of the key and the region are checked.
 """
 
 from __future__ import annotations
@@ -12,10 +13,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs, unquote, urlsplit
 
 NAME, HOME = "evenings", "eu-west-3"
 OF_OTHERS, BEHIND_A_PROXY = "of-others", "behind-a-proxy"
-_EMPTY = b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+_LIST = '<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><IsTruncated>false</IsTruncated>{}</ListBucketResult>'
 
 
 @dataclass
@@ -23,17 +25,21 @@ class BucketServer:
     """`seen`: (verb, region of the signature) of each call. `elsewhere`: status and code for a wrong region."""
 
     url: str = ""
+    key_id: str = ""  # the only access key; empty for any
+    kms_key: str = ""  # the bucket's policy denies a PUT that does not name this key
     elsewhere: tuple[int, str] = (301, "PermanentRedirect")
     objects: dict[str, bytes] = field(default_factory=dict)
     seen: list[tuple[str, str]] = field(default_factory=list)
 
     def answer(self, request: BaseHTTPRequestHandler) -> tuple[int, bytes]:
         body = request.rfile.read(int(request.headers["Content-Length"] or 0))
-        bucket, _, key = request.path.partition("?")[0].strip("/").partition("/")
+        bucket, _, key = unquote(urlsplit(request.path).path).strip("/").partition("/")
         region = request.headers["Authorization"].split("/")[2]
         self.seen.append((request.command, region))
         if bucket == BEHIND_A_PROXY:
             return 404, b"<html><p>No such page</p></html>"
+        if self.key_id and f"Credential={self.key_id}/" not in request.headers["Authorization"]:
+            return _error(403, "InvalidAccessKeyId")
         if bucket != NAME:
             return _error(403, "AccessDenied") if bucket == OF_OTHERS else _error(404, "NoSuchBucket")
         if region != HOME:
@@ -41,10 +47,22 @@ class BucketServer:
         if request.command == "PUT":
             if request.headers["Content-MD5"] != base64.b64encode(hashlib.md5(body).digest()).decode():
                 return _error(400, "InvalidRequest")
+            encryption = [request.headers[f"x-amz-server-side-encryption{end}"] for end in ("", "-aws-kms-key-id")]
+            if self.kms_key and encryption != ["aws:kms", self.kms_key]:
+                return _error(403, "AccessDenied")
             self.objects[key] = body
             return 200, b""
+        if request.command == "DELETE":
+            self.objects.pop(key, None)
+            return 204, b""
         if not key:
-            return 200, _EMPTY
+            [prefix] = parse_qs(urlsplit(request.path).query).get("prefix", [""])
+            items = (
+                f"<Contents><Key>{name}</Key><Size>{len(content)}</Size><ETag>0</ETag></Contents>"
+                for name, content in sorted(self.objects.items())
+                if name.startswith(prefix)
+            )
+            return 200, _LIST.format("".join(items)).encode()
         return (200, self.objects[key]) if key in self.objects else _error(404, "NoSuchKey")
 
 
@@ -66,7 +84,7 @@ def bucket_server() -> Iterator[BucketServer]:
             self.end_headers()
             self.wfile.write(b"" if self.command == "HEAD" else body)
 
-        do_HEAD = do_PUT = do_GET
+        do_DELETE = do_HEAD = do_PUT = do_GET
 
         def log_message(self, *words: object) -> None:
             pass

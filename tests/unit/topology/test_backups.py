@@ -13,6 +13,7 @@ from primetime.topology.secrets.topology import declared
 from tests.support import small_cluster
 
 ACCOUNT = Account(partition="aws", number="123456789012")
+KMS_KEY = "arn:aws:kms:eu-west-3:123456789012:key/1234abcd"
 
 
 def with_backup(value: str, base: str = "demo") -> Topology:
@@ -45,6 +46,12 @@ def test_backups_run_beside_hbase_s_masters(every: str, seconds: int) -> None:
         ("{to: 's3://safe', every: 169h}", "from 15m to 7d"),
         ("{to: 's3://safe', every: 1d, keep: 0}", "of at least 1"),
         ("{to: 's3://safe', every: 1d, region: 5}", "the bucket's region"),
+        ("{to: 's3://safe', every: 1d, region: frankfurt}", "the bucket's region"),
+        ("{to: 's3://safe', every: 1d, endpoint: s3.example.org}", "write http:// or https://"),
+        ("{to: 's3://safe', every: 1d, endpoint: 'https://s3.example.org/safe'}", "write http:// or https://"),
+        ("{to: 's3://safe', every: 1d, endpoint: 'https://s3.example.org:65536'}", "write http:// or https://"),
+        ("{to: 's3://safe', every: 1d, kms_key: alias/backups}", "not of an alias"),
+        (f"{{to: 's3://safe', every: 1d, region: us-east-1, kms_key: '{KMS_KEY}'}}", "bucket's region, us-east-1"),
         ("{to: 's3://safe', every: 1d, kep: 3}", "did you mean keep?"),
     ],
 )
@@ -66,3 +73,21 @@ def test_on_ec2_only_the_backup_s_hosts_and_the_operator_may_use_the_place() -> 
         assert (objects in str(iam_policy.policy(topology, group, ACCOUNT))) == ("hbase/master" in group.roles)
     assert objects in str(operator_policy.policy(topology, ACCOUNT))
     assert "backup_aws_keys" not in declared(topology)
+
+
+def test_those_who_use_the_place_may_use_its_kms_key_through_s3():
+    topology = with_backup(f"{{to: 's3://safe', every: 1d, kms_key: '{KMS_KEY}'}}", "production")
+
+    def grants(policy):
+        return [(each["Action"], each["Condition"]) for each in policy["Statement"] if KMS_KEY in each["Resource"]]
+
+    wanted = [(["kms:Decrypt", "kms:GenerateDataKey"], {"StringLike": {"kms:ViaService": "s3.eu-west-3.*"}})]
+    assert grants(operator_policy.policy(topology, ACCOUNT)) == wanted
+    for group in cloud_of(topology).groups:
+        assert grants(iam_policy.policy(topology, group, ACCOUNT)) == (wanted if "backup" in group.roles else [])
+
+
+@pytest.mark.parametrize(("host", "needs_keys"), [("s3.example.org", True), ("s3-fips.us-east-1.amazonaws.com", False)])
+def test_on_ec2_only_another_s3_server_needs_keys(host, needs_keys):
+    topology = with_backup(f"{{to: 's3://safe', every: 1d, endpoint: 'https://{host}'}}", "production")
+    assert ("backup_aws_keys" in declared(topology)) == needs_keys

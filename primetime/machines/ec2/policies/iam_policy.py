@@ -132,6 +132,7 @@ def backup_statements(topology: Topology, account: Account) -> list[dict[str, An
     return [
         _allow(["s3:ListBucket", "s3:GetObject"], [bucket, f"{folder}/*"]),
         _allow(["s3:PutObject", "s3:DeleteObject"], [f"{folder}/{pattern}" for pattern in own]),
+        *key_policy.backup_statements(topology.settings.get("backup_kms_key", "")),
     ]
 
 

@@ -1,4 +1,4 @@
-"""Permissions for the KMS key in `ebs_key`. AWS's own key needs none."""
+"""Permissions for the KMS keys of volumes and backups. AWS's own keys need none."""
 
 from __future__ import annotations
 
@@ -29,6 +29,15 @@ def statements(cloud: Cloud) -> list[dict[str, Any]]:
     return [
         {"Sid": "EbsKey", "Effect": "Allow", "Action": actions, "Resource": [cloud.ebs_key], "Condition": through_ec2}
     ]
+
+
+def backup_statements(key: str) -> list[dict[str, Any]]:
+    """For operators and hosts that write and read backups. S3 calls KMS in their name."""
+    if not key:
+        return []
+    through_s3 = {"StringLike": {"kms:ViaService": f"s3.{key.split(':')[3]}.*"}}
+    actions = ["kms:Decrypt", "kms:GenerateDataKey"]
+    return [{"Effect": "Allow", "Action": actions, "Resource": [key], "Condition": through_s3}]
 
 
 def notes(cloud: Cloud, account: Account) -> list[str]:

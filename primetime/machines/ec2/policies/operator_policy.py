@@ -208,8 +208,10 @@ def _app_statements(topology: Topology, account: Account) -> Iterator[Statement]
     """The app's queues and buckets, and policies that scale groups by a queue."""
     region, app = cloud_of(topology).region, topology.app
     begin, whose = f"arn:{account.partition}", f"{region}:{account.number}"
-    for name, statement in zip(("ListBackups", "Backups"), backup_statements(topology, account), strict=False):
-        yield allow(name, statement["Action"], statement["Resource"])
+    for name, statement in zip(
+        ("ListBackups", "Backups", "BackupKey"), backup_statements(topology, account), strict=False
+    ):
+        yield allow(name, statement["Action"], statement["Resource"], statement.get("Condition"))
     if app and app.queues:
         yield allow("FindQueues", ["sqs:ListQueues"], ["*"], {"StringEquals": {"aws:RequestedRegion": region}})
         yield allow("Queues", _actions("sqs", _QUEUES), [f"{begin}:sqs:{whose}:{ec2_names.group(topology.name, '*')}"])
