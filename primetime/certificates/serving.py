@@ -31,7 +31,10 @@ def served(address: str, port: int) -> x509.Certificate | None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
-        with closing(connections.connect((address, port), HANDSHAKE_S)) as plain, context.wrap_socket(plain) as tls:
+        with (
+            closing(connections.connect((address, port), HANDSHAKE_S)) as plain,
+            context.wrap_socket(plain, server_hostname=address) as tls,
+        ):
             return x509.load_der_x509_certificate(tls.getpeercert(binary_form=True) or b"")
     except (OSError, ValueError):
         return None

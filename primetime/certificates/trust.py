@@ -18,6 +18,7 @@ class Trust:
 
     pem: str
     pinned: bool = False
+    name: str = ""  # for which the load generator asks, since a shared load balancer chooses the service by it
 
     def context(self) -> ssl.SSLContext:
         """The SSL context of a client."""

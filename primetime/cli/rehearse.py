@@ -40,6 +40,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--poll", default="", help="send only votes in this poll (default: a typical mix of events)")
     parser.add_argument("--plain", action="store_true", help="use plain HTTP, even if phones use HTTPS")
+    parser.add_argument("--direct", action="store_true", help="bypass your own load balancer (collector_public_port)")
     parser.add_argument(
         "--wait",
         type=reading(seconds),
@@ -76,6 +77,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             topology,
             plan,
             plain=arguments.plain,
+            direct=arguments.direct,
             generators=arguments.generators,
             is_show_named=bool(arguments.show),
             reporter=console,

@@ -7,6 +7,7 @@ import hashlib
 import hmac
 import socket
 import time
+from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
 from primetime.certificates.trust import Trust
@@ -93,8 +94,34 @@ def headers(topology: Topology, show: str) -> dict[str, str]:
     return {"Authorization": f"Bearer {made}"} if made else {}
 
 
+def host_names(topology: Topology) -> list[str]:
+    """The names that phones use, without wildcards and IP addresses."""
+    dns = cloud_of(topology).dns if topology.can(Ability.MANAGE_ACCOUNT) else ""
+    return list(dict.fromkeys(name for name in (dns, *settings(topology).names) if name and _is_host_name(name)))
+
+
+def _is_host_name(name: str) -> bool:
+    try:
+        ip_address(name)
+    except ValueError:
+        return "*" not in name
+    return False
+
+
+def public_addresses(topology: Topology) -> list[tuple[str, int]]:
+    """Each name with `collector_public_port`; empty if that is not set. IP addresses count only without a name."""
+    collector = settings(topology)
+    if not collector.public_port:
+        return []
+    names = host_names(topology) or [name for name in collector.names if "*" not in name]
+    return [(name, collector.public_port) for name in names]
+
+
 def way_in(inventory: Inventory, *, plain: bool = False) -> tuple[list[tuple[str, int]], Trust | None]:
-    """(addresses and ports for phones, what they must trust): HTTPS if available and not `plain`, otherwise None."""
+    """(the cluster's own addresses and ports for phones, what they must trust). See also `public_addresses`.
+
+    It is HTTPS if that is available and not `plain`. Otherwise the trust is None.
+    """
     from primetime.inventory import maintenance  # late: most users of this module need no live hosts
 
     if has_tls_balancer(inventory.topology) and not plain:

@@ -100,11 +100,12 @@ class Connection:
 class TlsConnection(Connection):
     """A TLS connection. It always does a full handshake, like a phone that connects for the first time."""
 
-    __slots__ = ("context",)
+    __slots__ = ("context", "name")
 
-    def __init__(self, address: tuple[str, int], epoll: Poller, context: ssl.SSLContext) -> None:
+    def __init__(self, address: tuple[str, int], epoll: Poller, context: ssl.SSLContext, name: str = "") -> None:
         super().__init__(address, epoll)
         self.context = context
+        self.name = name or address[0]
 
     def finish_connecting(self) -> bool:
         assert self.sock
@@ -113,9 +114,7 @@ class TlsConnection(Connection):
             if code:
                 raise OSError(code, "connect")
             # the file descriptor stays the same, so the epoll needs no change
-            self.sock = self.context.wrap_socket(
-                self.sock, server_hostname=self.address[0], do_handshake_on_connect=False
-            )
+            self.sock = self.context.wrap_socket(self.sock, server_hostname=self.name, do_handshake_on_connect=False)
             self.recv = self._receive
         try:
             self.sock.do_handshake()

@@ -42,6 +42,10 @@ class Stopped(PrimetimeError):
     """The probe did not arrive. The message names the place."""
 
 
+class Unreachable(Stopped):
+    """No collector answers at the address."""
+
+
 class Outdated(PrimetimeError):
     """The collectors do not know probes."""
 
@@ -136,7 +140,7 @@ class Probe:
             raise Stopped(problem, f"give the collectors the declared one with {self.command('converge')}") from None
         except (OSError, http.client.HTTPException) as error:
             hint = f"check that this machine may connect there, and see {self.command('status')}"
-            raise Stopped(f"the probe event stopped before a collector: {entrance}: {error}", hint) from None
+            raise Unreachable(f"the probe event stopped before a collector: {entrance}: {error}", hint) from None
         if status == 400 and UNDECLARED in text:
             hint = f"run {self.command('converge')}, then {self.command(*self.again)} again"
             raise Outdated(f"the way to HBase was not tested: the collectors at {entrance} are too old for that", hint)

@@ -49,9 +49,9 @@ class Generator:
         if lifeline is not None:
             self.epoll.register(lifeline, READABLE)
         addresses = [share.collectors[number % len(share.collectors)] for number in range(share.connections)]
-        context = share.trust.phone_context() if share.trust else None
+        context, name = (share.trust.phone_context(), share.trust.name) if share.trust else (None, "")
         self.connections = [
-            TlsConnection(address, self.epoll, context) if context else Connection(address, self.epoll)
+            TlsConnection(address, self.epoll, context, name) if context else Connection(address, self.epoll)
             for address in addresses
         ]
         self.connect_timeout_s = HANDSHAKE_TIMEOUT_S if share.trust else CONNECT_TIMEOUT_S

@@ -88,6 +88,7 @@ def check(source: Source, groups: list[Declared]) -> Iterator[Problem]:
         yield from _ports(source, group, roles[group.name], sound)
         yield from _sizes(source, group, roles[group.name])
     yield from _renewal(source, groups, sound)
+    yield from _public_port(source, sound)
     if source.data.get("hardened") is True:
         yield from _unencrypted(source, groups, sound)
     if source.data.get("provider") == "ec2":
@@ -125,6 +126,13 @@ def _unencrypted(source: Source, groups: list[Declared], settings: Mapping[str, 
         )
     if source.data.get("public_controllers") == "all":
         yield Problem(f"{source.key('public_controllers')}: hardened gives controllers only ssh", "remove this line")
+
+
+def _public_port(source: Source, settings: Mapping[str, Any]) -> Iterator[Problem]:
+    mine, key = overrides(["collector"], settings), "collector_public_port"
+    if mine.get(key) and not source.data.get("dns") and all("*" in name for name in mine.get("collector_names", ())):
+        problem = f"{source.at('settings', key)}: {key} needs the name that phones use"
+        yield Problem(problem, "add it to collector_names, without a wildcard")
 
 
 def _renewal(source: Source, groups: list[Declared], settings: Mapping[str, Any]) -> Iterator[Problem]:

@@ -29,6 +29,7 @@ PREFIXES = range(24, 29)  # nspawn's links are named after the last byte of an a
 _ANY = 1 << 40
 _ENDINGS = {"port": (1, 65535), "_ports": (1, 65535), "_mb": (0, _ANY), "_ms": (0, _ANY), "_s": (0, _ANY)}
 _ENDINGS["hbase_region_mb"] = (2, _ANY)  # HBase creates no table with less
+_ENDINGS["collector_public_port"] = (0, 65535)
 
 
 @dataclass
@@ -99,7 +100,7 @@ def _settings(source: Source, value: Any) -> Iterator[Problem]:
 
 def _range(source: Source, key: str, value: Any) -> Iterator[Problem]:
     numbers = value if isinstance(value, (list, tuple)) else [value]
-    for ending, (least, most) in _ENDINGS.items():
+    for ending, (least, most) in [(key, _ENDINGS[key])] if key in _ENDINGS else _ENDINGS.items():
         if key.endswith(ending) and not all(least <= number <= most for number in numbers):
             limits = f"from {least} to {most}" if most < _ANY else f"of at least {least}"
             yield Problem(f"{source.at('settings', key)}: {key} is {kind(value)}", f"write a number {limits}")

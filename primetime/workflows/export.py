@@ -88,6 +88,8 @@ def _phone_targets(topology: Topology) -> tuple[list[tuple[str, int]], bool]:
     from primetime.inventory import phones
     from primetime.inventory.live import live
 
+    if public := phones.public_addresses(topology):
+        return public[:1], phones.has_https(topology)
     targets, trust = phones.way_in(live(topology))
     return targets, trust is not None
 

@@ -19,7 +19,7 @@ from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.rehearsal import environment, remote, run
+from primetime.rehearsal import destination, environment, remote, run
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.certificate_page import page
 from primetime.rehearsal.environment import RunEnvironment
@@ -40,6 +40,7 @@ def rehearse(
     plan: Plan,
     *,
     plain: bool = False,
+    direct: bool = False,
     generators: int | None = None,
     is_show_named: bool = True,
     reporter: Reporter = SILENT,
@@ -52,7 +53,8 @@ def rehearse(
     if not is_show_named:
         plan = replace(plan, show=default_show(inventory, datetime.now(UTC)))
     with changing(topology, "rehearse", progress=reporter.progress) as change, reporter.stage("rehearse"):
-        certificate = burst(inventory, plan, reporter, plain=plain, generators=generators or 0)
+        to = destination.choose(inventory, plan, reporter, plain=plain, direct=direct)
+        certificate = burst(inventory, plan, reporter, to=to, generators=generators or 0)
         change.exit_code = certificate.verdict.exit_code(needs_proof=False)
     return certificate
 
@@ -93,11 +95,16 @@ def recertify(topology: Topology, run_name: str, reporter: Reporter = SILENT) ->
 
 
 def burst(
-    inventory: Inventory, plan: Plan, reporter: Reporter, *, plain: bool = False, generators: int = 0
+    inventory: Inventory,
+    plan: Plan,
+    reporter: Reporter,
+    *,
+    to: destination.Destination | None = None,
+    generators: int = 0,
 ) -> Certificate:
     """Run one rehearsal under the caller's guard, over HTTPS if phones use it, and save its record."""
     plan = replace(plan, mix_poll=undeclared_poll(inventory.topology.polls))
-    entrance, trust = phones.way_in(inventory, plain=plain)
+    entrance, trust = to or phones.way_in(inventory)
     entrance = phones.resolve(entrance)
     records, hbase = runs(inventory.topology), hbase_of(inventory)
     with _generators(inventory, generators, reporter) as (senders, origin), ThreadPoolExecutor(max_workers=1) as pool:

@@ -8,7 +8,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from primetime.drivers.aws import regions
+from primetime.inventory import phones
 from primetime.rolespec.settings import from_data, value
+from primetime.topology import load
 from primetime.topology.secrets.value import Value
 from roles.monitoring.settings import Monitoring
 
@@ -28,6 +30,8 @@ def declared_urls(groups: Collection[str], data: Any, secret: Callable[[str], Va
     """The places that the roles of a host connect to. A setting that is not used gives an empty one."""
     if "monitoring" in groups:
         yield from _receivers(from_data(Monitoring, data), secret)
+    if "monitoring_ready" in groups:
+        yield from (f"tcp://{name}:{port}" for name, port in phones.public_addresses(load(data.get("topology"))))
     if "collector_renewer" in groups:
         yield value("collector", "acme_directory", data)
     if "jenkins" in groups:

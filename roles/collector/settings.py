@@ -70,6 +70,9 @@ class Collector(RoleSettings):
     tls_1_2: bool = True  # also offer TLS 1.2, the newest version of Android 9 and older; off: only TLS 1.3
     # host names for phones; an own certificate also includes addresses
     names: tuple[str, ...] = field(default=(), metadata=NAME)
+    # port of these names, if your own load balancer passes TCP on to the collectors; `show ready` and `rehearse` then
+    # connect there; 0: phones use the port of the cluster's balancer or collectors
+    public_port: int = 0
     certificate_days: int = 398  # lifetime of an own certificate; browsers accept no longer period
     plain: bool = True  # also accept plain HTTP from phones; always the case without a certificate
     # the ACME server from which `certificate renew` gets a certificate

@@ -51,11 +51,12 @@ def _config(topology: Topology) -> dict[str, Any]:
         gateways=_endpoints(topology, "hbase_thrift", "port"),
         entrances=entrances,
         own=[address for address, _ in entrances] if topology.can(Ability.RUN_HERE) else [],
+        is_direct=settings.direct,
     )
 
 
 def _public_endpoints(topology: Topology, declared: Declared) -> list[tuple[str, int]]:
-    """The addresses and ports that phones use. For AWS's load balancer its names: only an operator can look it up."""
+    """The cluster's own addresses for phones. For AWS's load balancer its names: only an operator can look it up."""
     if declared.scaling:
         from primetime.machines.ec2.resources.desired_state import STANDARD_PORTS
 

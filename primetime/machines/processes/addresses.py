@@ -42,11 +42,11 @@ def allocate(topology: Topology, driver: ProcessDriver) -> ClusterRecord:
 
 
 def _ports(topology: Topology, groups: Sequence[str]) -> Iterator[tuple[str, int]]:
-    """Yield the key and value of each setting for a port."""
+    """Yield the key and value of each setting for a port on which a node listens."""
     for group in groups:
         settings = from_data(settings_classes()[group], overrides(groups, topology.settings))
         for setting in fields(settings):
-            if setting.name.rpartition("_")[2] == "port":
+            if setting.name.rpartition("_")[2] == "port" and setting.name != "public_port":
                 yield f"{group}_{setting.name}", getattr(settings, setting.name)
 
 

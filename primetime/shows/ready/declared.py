@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
-from ipaddress import ip_address
 from typing import Any
 
 from primetime.core.errors import UsageError
@@ -52,6 +51,7 @@ class Declared:
     routes: notifications.Routes
     origins: tuple[str, ...] = ()  # of web pages that send events
     rate_warnings: dict[str, str] = field(default_factory=dict)  # by show
+    public: tuple[tuple[str, int], ...] = ()  # the names with collector_public_port, if that is set
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,6 @@ def declared_by(topology: Topology) -> Declared:
         scaling = Scaling(cloud.region, ec2_names.group(topology.name, group.name), group.most or 0)
     else:
         scaling = None
-    names = [*([cloud.dns] if cloud and cloud.dns else []), *filter(_is_host_name, collector.names)]
     watched = alerts.of(alerts.declared(), notifications.settings(topology).alerts)
     return Declared(
         topology=topology.name,
@@ -109,7 +108,7 @@ def declared_by(topology: Topology) -> Declared:
         collectors=needed_collectors.by_show(topology),
         hosts=hosts,
         scaling=scaling,
-        names=tuple(dict.fromkeys(names)),
+        names=tuple(phones.host_names(topology)),
         has_https=phones.has_https(topology),
         spool_path=collector.spool_path,
         copies=min(value("hdfs", "replication", _settings(topology, "hdfs")), hosts.get("hdfs_datanode", 0)),
@@ -118,6 +117,7 @@ def declared_by(topology: Topology) -> Declared:
         routes=notifications.routes_of(topology),
         origins=tuple(collector.origins),
         rate_warnings=needed_collectors.rate_warnings(topology),
+        public=tuple(phones.public_addresses(topology)),
     )
 
 
@@ -140,11 +140,3 @@ def broadcast_of(topology: Topology, name: str, now: datetime) -> Broadcast | No
 
 def _settings(topology: Topology, group: str) -> Mapping[str, Any]:
     return overrides([group], topology.settings)
-
-
-def _is_host_name(name: str) -> bool:
-    try:
-        ip_address(name)
-    except ValueError:
-        return "*" not in name
-    return False

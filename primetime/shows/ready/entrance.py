@@ -18,12 +18,13 @@ from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
 from primetime.rehearsal import probe, show_names
 from primetime.shows.ready.declared import Occasion
-from primetime.shows.ready.result import Check, NotApplicable, NotChecked, listed
+from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Warned, listed
 
 EVENTS = 100  # for each public address
 ACCEPTED_WITHIN_S = 10.0  # phones repeat a request too
 WITHOUT_START = timedelta(days=1)  # a show without a start needs the certificate for this long
 _PAGE_HEADERS = ("authorization", "content-type")
+_STATE_THE_PORT = "set collector_public_port to the port that phones use"
 
 Address = tuple[str, int]
 
@@ -39,7 +40,8 @@ class Way:
     certificates_end: Callable[[], Mapping[str, datetime]]  # of each collector
     credentials: Callable[[Address], tuple[Trust | None, str]]  # the certificate to trust there, and a token
     sender: Callable[[], probe.Probe]
-    by_name: bool = True  # whether it may connect to wherever the names lead
+    by_name: bool = True  # whether it may connect to wherever the names lead, also without a public port
+    is_direct: bool = False  # whether it bypasses the public port
     _good_names: list[str] = field(default_factory=list)
 
     def checks(self) -> dict[str, Check]:
@@ -51,11 +53,11 @@ class Way:
             raise NotApplicable("the topology declares no name (dns, or collector_names)")
         hint = f"correct the record; {self.occasion.command('status')} prints the cluster's addresses"
         found = {name: _resolve(name, hint) for name in names}
-        own = set(self.own())
+        own = set() if self.occasion.declared.public else set(self.own())  # a team's balancer may be anywhere
         stray = [f"{name} leads to {', '.join(sorted(at - own))}" for name, at in found.items() if own and at - own]
         if stray:
             raise PrimetimeError(f"{listed(stray)}, but the cluster is at {', '.join(sorted(own))}", hint)
-        self._good_names = list(names) if self.by_name else []
+        self._good_names = list(names)
         return listed(f"{name} leads to {', '.join(sorted(at))}" for name, at in found.items())
 
     def certificate(self) -> str:
@@ -64,9 +66,9 @@ class Way:
             raise NotChecked(f"the collectors have no HTTPS, which apps on phones need ({page('run/https.md')})")
         hint = f"replace it ({page('run/https.md')}); {occasion.command('certificate', 'show')} describes it"
         ends = dict(self.certificates_end())
-        for host, port in self._public():
+        for host, port in (addresses := self._public()):
             if (served := serving.served(host, port)) is None:
-                raise PrimetimeError(f"{host}:{port} presents no certificate", f"run {occasion.command('verify')}")
+                raise PrimetimeError(f"{host}:{port} presents no certificate", self._hint_for_silence())
             if lacking := [name for name in declared.names if not _is_covered(name, pem.names_of(served))]:
                 raise PrimetimeError(f"the certificate at {host} is not for {', '.join(lacking)}", hint)
             if served.not_valid_before_utc > occasion.now:
@@ -77,7 +79,7 @@ class Way:
         if end <= until:
             when = "before the show's end" if occasion.broadcast else "within a day"
             raise PrimetimeError(f"the certificate at {where} expires on {end:%Y-%m-%d %H:%M} UTC, {when}", hint)
-        return f"valid until {end:%Y-%m-%d %H:%M} UTC"
+        return f"valid until {end:%Y-%m-%d %H:%M} UTC, at {listed(f'{host}:{port}' for host, port in addresses)}"
 
     def name(self) -> str:
         hint = f"run {self.occasion.command('converge')}"
@@ -108,11 +110,32 @@ class Way:
     def burst(self) -> str:
         if not all(self.occasion.declared.hosts.get(group) for group in probe.GROUPS):
             raise NotChecked("the topology lacks a collector, a shipper or HBase")
-        entrances = [probe.Entrance(*address, *self.credentials(address)) for address in self._public()]
+        addresses = self._public()
+        entrances = [probe.Entrance(*address, *self.credentials(address)) for address in addresses]
         sender = self.sender()
         with closing(sender.hbase):
-            sent = [each for entrance in entrances for each in sender.burst(entrance, EVENTS, ACCEPTED_WITHIN_S)]
-        return f"{plural(len(sent), 'event')} sent to {listed(map(str, entrances))}, and read back from HBase"
+            try:
+                sent = [each for entrance in entrances for each in sender.burst(entrance, EVENTS, ACCEPTED_WITHIN_S)]
+            except probe.Unreachable as error:
+                raise PrimetimeError(error.message, self._hint_for_silence()) from None
+        evidence = f"{plural(len(sent), 'event')} sent to {listed(map(str, entrances))}, and read back from HBase"
+        if self._is_port_in_doubt():
+            raise Warned(evidence, f"only port {addresses[0][1]} was tried", _STATE_THE_PORT)
+        return evidence
+
+    def _is_port_in_doubt(self) -> bool:
+        """Whether phones have a name, and would need an unusual port that the topology does not confirm."""
+        declared = self.occasion.declared
+        usual = (http.client.HTTP_PORT, http.client.HTTPS_PORT)
+        return bool(declared.names) and not declared.public and self.addresses()[0][1] not in usual
+
+    def _hint_for_silence(self) -> str:
+        verify = f"run {self.occasion.command('verify')}"
+        if (public := self.occasion.declared.public) and not self.is_direct:
+            return f"check that your load balancer passes TCP from port {public[0][1]} to the collectors, and {verify}"
+        if self._is_port_in_doubt():
+            return f"{_STATE_THE_PORT}, and {verify}"
+        return f"check that this machine may connect there, and {verify}"
 
     def _to_each_collector(self, addresses: list[Address]) -> list[probe.Entrance]:
         """A balancer chooses the collector, so it is listed twice for each one."""
@@ -121,8 +144,11 @@ class Way:
 
     def _public(self) -> list[Address]:
         """The names if `dns` has passed. Otherwise the addresses, so that one fault fails one check."""
+        declared = self.occasion.declared
+        if declared.public and not self.is_direct and (self._good_names or not declared.names):
+            return list(declared.public)
         addresses = self.addresses()
-        return [(name, addresses[0][1]) for name in self._good_names] or addresses
+        return [(name, addresses[0][1]) for name in self._good_names if self.by_name] or addresses
 
 
 def _as_browsers_send(origin: str) -> str:

@@ -41,7 +41,7 @@ NEEDED = ("capacity", "name", "burst")  # there is no go without these
 _HEADLINES = {Outcome.PROVED: "Go for", Outcome.FAILED: "No-go for", Outcome.NOT_PROVED: "Not proved ready for"}
 MAX_LISTED = 5
 
-Check = Callable[[], str]  # returns its evidence; raises PrimetimeError with the next step, or NotChecked
+Check = Callable[[], str]  # returns its evidence; raises PrimetimeError with the next step, NotChecked or Warned
 
 
 class NotChecked(Exception):
@@ -54,6 +54,14 @@ class NotApplicable(NotChecked):
 
 class NotProved(NotChecked):
     """A check has run, and lacks evidence that this cluster should have. That prevents a go."""
+
+
+class Warned(Exception):
+    """A check has passed, with a doubt that someone should resolve. That prevents no go."""
+
+    def __init__(self, evidence: str, doubt: str, next_step: str) -> None:
+        super().__init__(f"{evidence}; warning: {doubt}")
+        self.next_step = next_step
 
 
 @dataclass(frozen=True)
@@ -86,6 +94,10 @@ class Readiness:
         return [line for line in self.lines if line.state == state]
 
     @property
+    def warnings(self) -> list[Line]:
+        return [line for line in self.having(PASSED) if line.next_step]
+
+    @property
     def _lacking(self) -> list[Line]:
         return [line for line in self.having(NOT_CHECKED) if line.check in NEEDED or line.is_inconclusive]
 
@@ -110,6 +122,7 @@ class Readiness:
     @property
     def counts(self) -> str:
         others = [f"{len(lines)} {state}" for state in (FAILED, NOT_CHECKED) if (lines := self.having(state))]
+        others += [plural(len(self.warnings), "warning")] if self.warnings else []
         return ", ".join([f"{plural(len(self.having(PASSED)), 'check')} passed", *others])
 
     def local(self, moment: datetime) -> str:
@@ -124,6 +137,8 @@ def run_checks(checks: Mapping[str, Check], otherwise: str, progress: Callable[[
         progress(name)
         try:
             yield Line(name, PASSED, checks[name]())
+        except Warned as warning:
+            yield Line(name, PASSED, str(warning), warning.next_step)
         except NotProved as reason:
             yield Line(name, NOT_CHECKED, str(reason), is_inconclusive=True)
         except NotChecked as reason:

@@ -28,7 +28,7 @@ from primetime.shows.ready import calendar, trial
 from primetime.shows.ready.declared import Declared, Occasion
 from primetime.shows.ready.entrance import Address, Way
 from primetime.shows.ready.gauges import Gauges, Latest
-from primetime.shows.ready.result import FAILED, NOT_CHECKED, Check, NotChecked, Readiness, run_checks, skipped
+from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, Check, NotChecked, Readiness, run_checks, skipped
 from primetime.storage.hbase import Hbase
 from primetime.topology.notify import CHANGE
 from primetime.topology.schedule import Broadcast, broadcasts
@@ -51,6 +51,7 @@ class Config:
     gateways: list[Address]
     entrances: list[Address]  # empty if this host cannot know them
     own: list[str]  # IP addresses to which the names may lead; empty if they are unknown
+    is_direct: bool = False  # bypass the public port
 
 
 def run(folder: Path, work: Path, now: datetime) -> None:
@@ -89,9 +90,17 @@ def _check(config: Config, folder: Path, occasion: Occasion, alertmanager: Alert
         return probe.Probe(hbase, lambda: shippers, occasion.command, lambda _: None, STORED_WITHIN_S, words)
 
     credentials = partial(_credentials, folder, config.declared.has_https)
-    # The firewall lets this host reach the entrances, but not any address that a name may have.
+    # The firewall lets this host reach the entrances and the public port, but not any address that a name may have.
     way = Way(
-        occasion, name, entrances, lambda: config.own, gauges.certificates_end, credentials, sender, by_name=False
+        occasion,
+        name,
+        entrances,
+        lambda: config.own,
+        gauges.certificates_end,
+        credentials,
+        sender,
+        by_name=False,
+        is_direct=config.is_direct,
     )
     send_trial = partial(alertmanager.trial, f"the check before {name}")
     checks: dict[str, Check] = {
@@ -116,7 +125,7 @@ def _credentials(folder: Path, has_https: bool, address: Address) -> tuple[Trust
     if not has_https:
         return None, token
     if (served := serving.served(*address)) is None:
-        raise PrimetimeError("{}:{} does not answer by HTTPS".format(*address))
+        raise PrimetimeError("{}:{} does not answer the monitoring host by HTTPS".format(*address))
     return Trust(served.public_bytes(Encoding.PEM).decode(), pinned=True), token
 
 
@@ -132,6 +141,8 @@ def _alerts(result: Readiness, broadcast: Broadcast, alertmanager: Alertmanager)
     says += [
         f"{line.state}: {line.check}: {line.text}" for state in (FAILED, NOT_CHECKED) for line in result.having(state)
     ]
+    notable = [line for line in result.having(PASSED) if line.check == "burst" or line in result.warnings]
+    says += [f"{line.state}: {line.check}: {line.text}" for line in notable]  # the burst names its addresses
     says.append(f"All checks and the page: {alertmanager.command('show', 'ready', result.show)}")
     name = "ShowReady" if verdict.is_proved else "ShowNotReady" if verdict.is_failed else "ShowNotProved"
     # Otherwise Alertmanager would call a no-go resolved after five minutes.

@@ -52,3 +52,13 @@ def test_the_ports_of_apt_are_read_without_logins_and_comments(tmp_path):
 def test_a_key_keeps_the_options_that_the_owner_gave_it(start, options):
     key = "ssh-ed25519 AAAAC3+x"
     assert operators.with_options({"ann": [key]}, f"{start}{key} laptop\nrestrict {key}y\n") == {"ann": [options + key]}
+
+
+def test_the_timer_of_show_ready_may_reach_the_public_port(tmp_path):
+    (file := tmp_path / "own.yml").write_text(
+        "name: own\nprovider: nspawn\nimage: trixie\npartial: true\nshows: [quiz]\n"
+        "groups: {all-in-one: {roles: [collector], count: 1, memory_mb: 512}}\n"
+        "settings: {collector_names: [vote.example.test], collector_public_port: 4443}\n"
+    )
+    urls = outgoing.declared_urls(["monitoring_ready"], {"topology": str(file)}, None)
+    assert outgoing.rules(urls, (80, 443)) == [("", 4443)]
