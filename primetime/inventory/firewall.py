@@ -71,7 +71,7 @@ def flows(
             transport=endpoint.transport,
             sources=_sources(endpoint, members, controllers if endpoint.protocol == "ssh" else trusted),
             users=tuple(endpoint.users),
-            any_user_from=_unrestricted(endpoint, members) if endpoint.users else (),
+            any_user_from=_reaching_as(endpoint, members) if endpoint.users else (),
         )
         for address, endpoints in exposed.items()
         for group, endpoint in endpoints
@@ -83,12 +83,13 @@ def _sources(endpoint: Endpoint, members: Mapping[str, Sequence[str]], controlle
     if "public" in endpoint.open_to:
         return (ANY,)
     found = {address for name in endpoint.open_to for address in members.get(name, ())}
+    found |= set(_reaching_as(endpoint, members))
     found |= {name for name in endpoint.open_to if "/" in name}  # an external network
     found |= set(controllers) if "controller" in endpoint.open_to else set()
     return tuple(sorted(each for each in found if not any(_within(each, other) for other in found if other != each)))
 
 
-def _unrestricted(endpoint: Endpoint, members: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
+def _reaching_as(endpoint: Endpoint, members: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
     """Return the hosts of roles that reach the port through `reaches_as`. Their users are unknown."""
     groups = [group for group, cls in settings_classes().items() if cls.reaches_as in endpoint.open_to]
     return tuple(sorted({address for group in groups for address in members.get(group, ())}))

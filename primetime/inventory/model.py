@@ -134,9 +134,6 @@ class Inventory:
         members |= {group: [self.network] for node in self.coming for group in node.groups}
         if self.coming:
             members.setdefault("balancer", [self.network])  # AWS's load balancer sends health checks to members
-        for group, cls in settings_classes().items():
-            if other := cls.reaches_as:
-                members[other] = [*members.get(other, ()), *members.get(group, ())]
         if self.topology.can(Ability.MANAGE_ACCOUNT):
             return flows(exposed, members, self.controllers, cloud_of(self.topology).ssh_only)
         ssh_only = self.controllers if self.topology.can(Ability.SHARE_SERVERS) else ()

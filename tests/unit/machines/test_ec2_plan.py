@@ -141,6 +141,16 @@ def test_public_controllers_get_only_ssh_and_private_ones_every_port(key: str, c
     assert {source for _, port, source in rules if port == 6379} == {"collector", *private, *clients}
 
 
+def test_a_role_with_reaches_as_gets_the_ports_of_that_group() -> None:
+    size = "size: m6i.large, cores: 2, memory_mb: 8192, count: 1"
+    declared = topology(
+        "groups:", f"groups:\n  watch: {{roles: [monitoring], {size}}}\n  old: {{roles: [nagios], {size}}}"
+    )
+    rules = ingress(declared, declared.cloud)["cache"]
+    of_monitoring, of_nagios = ({port for _, port, source in rules if source == group} for group in ("watch", "old"))
+    assert {6379} < of_monitoring <= of_nagios
+
+
 def test_the_health_check_of_https_does_not_go_to_the_node_exporter() -> None:
     """Its endpoint has the same name as the collector's."""
     watch = "  watch: {roles: [monitoring], size: m6i.large, cores: 2, memory_mb: 8192, count: 1}"
