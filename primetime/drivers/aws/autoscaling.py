@@ -116,6 +116,12 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             "AttachLoadBalancerTargetGroups", AutoScalingGroupName=group, TargetGroupARNs=texts_of(target_groups or ())
         )
 
+    def ex_detach_target_groups(self, group: Group, target_groups: Sequence[str]) -> None:
+        """Begin to deregister the group's members from these target groups. The members keep running."""
+        self._invoke(
+            "DetachLoadBalancerTargetGroups", AutoScalingGroupName=group, TargetGroupARNs=texts_of(target_groups)
+        )
+
     def ex_tag_auto_scale_group(self, group: Group, tags: Mapping[str, str], propagate: bool = True) -> None:
         """Set tags of a group; with `propagate` also of the instances that it launches from now on."""
         whose = {"ResourceId": group, "ResourceType": "auto-scaling-group", "PropagateAtLaunch": propagate}

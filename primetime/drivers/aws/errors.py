@@ -89,7 +89,8 @@ class PermissionMissing(AwsError):
         super().__init__(
             refusal,
             f"these credentials lack the permission {self.permission}: request it, then run the command again "
-            f"({program.command('export', 'iam-policy')} prints all permissions that are needed). "
+            f"({program.command('export', 'iam-policy')} prints all permissions that are needed; after removing "
+            "or changing a key of the topology, also keep the earlier policy until the change is applied). "
             f"AWS's message: {_one_line(refusal.message)}",
         )
 

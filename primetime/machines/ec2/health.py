@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -39,17 +39,23 @@ class Symptom:
 
 
 def wait_until_healthy(
-    services: Aws, topology: Topology, progress: Progress, within_s: float | None = None, groups_only: bool = False
+    services: Aws,
+    topology: Topology,
+    progress: Progress,
+    within_s: float | None = None,
+    groups_only: bool = False,
+    new_targets: Collection[str] = (),
 ) -> None:
     """Wait until every group has its desired number of healthy members in service, and every node is ready.
 
     PrimetimeError at the deadline, with the group's last scaling activity or the node's state. Also as soon as two new
     members of a group have failed meanwhile: then a further one would fail too. `groups_only` ignores fixed nodes.
+    The target groups with the ARNs `new_targets` are ignored too: running members serve them only after a converge.
     """
     within_s = healthy_s(topology) if within_s is None else within_s
     until, before = deadline(within_s), None
     nodes = None if groups_only else NodeChecks(services, topology, healthy_s(topology))
-    while problems := list(_problems(services, topology, nodes)):
+    while problems := list(_problems(services, topology, nodes, new_targets)):
         failed = {each for one in problems for each in one.given_up}
         before = failed if before is None else before
         _require_progress(services, topology, [each for one in problems for each in one.given_up if each not in before])
@@ -97,11 +103,13 @@ def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch
             )
 
 
-def _problems(services: Aws, topology: Topology, nodes: NodeChecks | None) -> Iterator[Symptom]:
+def _problems(
+    services: Aws, topology: Topology, nodes: NodeChecks | None, new_targets: Collection[str]
+) -> Iterator[Symptom]:
     found = find(services, topology.name)
     for thing in found.values():
         if thing.kind == "group":
-            healthy = healthy_targets(services, thing)
+            healthy = healthy_targets(services, thing, new_targets)
             good = [
                 each
                 for each in thing.extra.members
@@ -125,10 +133,10 @@ def _node_problems(
         yield from _missing_nodes(services, topology, missing)
 
 
-def healthy_targets(services: Aws, group: ExistingResource) -> set[str] | None:
+def healthy_targets(services: Aws, group: ExistingResource, ignored: Collection[str] = ()) -> set[str] | None:
     """Members that the load balancer finds healthy on all their ports; None for a group without a balancer."""
     targets = group.extra.extra.get("TargetGroupARNs") or ()
-    every = [services.balancing.ex_target_health(each) for each in targets]
+    every = [services.balancing.ex_target_health(each) for each in targets if each not in ignored]
     healthy = [{member for member, state in each.items() if state == "healthy"} for each in every]
     return set.intersection(*healthy) if healthy else None
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 
@@ -18,6 +18,8 @@ from primetime.topology.ec2_names import EXPIRY_ACTION
 
 _SIGNS = {"make": "+", "change": "~", "remove": "-"}
 _EMPTY = {spare("network"), spare("gateway"), spare("routes")}
+_MOVE = "create a cluster with another name, and restore a backup into it"
+_OF_TARGETS: set[Kind] = {"target-group", "client-ip", "drain-delay", "listener"}
 _KEPT: set[Kind] = {
     "bundle",
     "parameter",
@@ -90,19 +92,20 @@ class Plan:
         if self.undeclared:
             raise NotAsDeclared(
                 f"{topology} has resources that are not declared: {', '.join(self.undeclared)}",
-                hint=f"declare them, or remove everything with {program.command('down', topology=topology)}",
+                hint=f"declare them, or delete them on AWS if nothing uses them. Otherwise {_MOVE}",
             )
         if self.conflicts:
             raise NotAsDeclared(
                 f"{topology} has resources that cannot be changed: {'; '.join(self.conflicts)}",
-                hint="declare their existing values, or remove everything with "
-                f"{program.command('down', topology=topology)} and create it again",
+                hint=f"declare their existing values, or {_MOVE}",
             )
 
 
 def plan(wanted: Iterable[Resource], found: Mapping[Key, ExistingResource], now: datetime) -> Plan:
     """Return the steps from `found` to `wanted`. The autoscaler controls desired capacity, so it never differs."""
     wanted = list(wanted)
+    moved = _moved_targets(wanted, found)
+    clearing, found = _target_removals(moved, found, "its port changes"), _without_targets(moved, found)
     steps: list[Step] = []
     restarts: list[Step] = []  # last, because they wait until all other nodes serve
     conflicts = []
@@ -123,15 +126,64 @@ def plan(wanted: Iterable[Resource], found: Mapping[Key, ExistingResource], now:
     steps += restarts
     if not _due(steps):  # the only changes are for shows that are not near yet
         steps = []
-    closed = _closed_listeners(wanted, found)
-    first = next((number for number, step in enumerate(steps) if step.resource.kind == "listener"), len(steps))
-    steps[first:first] = [Step("remove", Resource(*key), spare=found[key]) for key in closed]
-    gone, undeclared = _surplus(wanted, {key: thing for key, thing in found.items() if key not in closed}, now)
+    dropped = _dropped_targets(wanted, found)
+    closed = _closed_listeners(wanted, found, dropped)
+    _insert_before("target-group", steps, clearing)
+    _insert_before("listener", steps, [Step("remove", Resource(*key), spare=found[key]) for key in closed])
+    found = {key: thing for key, thing in found.items() if key not in closed}
+    steps += _target_removals(dropped, found, "its port is no longer public")
+    gone, undeclared = _surplus(wanted, _without_targets(dropped, found), now)
     return Plan((*steps, *gone), tuple(undeclared), tuple(conflicts))
 
 
-def _closed_listeners(wanted: list[Resource], existing: Mapping[Key, ExistingResource]) -> list[Key]:
-    """The undeclared listeners of a load balancer that has or gets TLS. They must go before another takes the port."""
+def _insert_before(kind: Kind, steps: list[Step], more: list[Step]) -> None:
+    making = (number for number, step in enumerate(steps) if step.resource.kind == kind and step.verb != "remove")
+    first = next(making, len(steps))
+    steps[first:first] = more
+
+
+def _moved_targets(wanted: list[Resource], found: Mapping[Key, ExistingResource]) -> list[str]:
+    """The target groups whose members get another port. AWS cannot change that, so they are created again."""
+    return [
+        resource.name
+        for resource in wanted
+        if resource.kind == "target-group" and (thing := found.get(resource.key))
+        if any(resource.values[key] != thing.values.get(key) for key in resource.values.keys() - {"health"})
+    ]
+
+
+def _dropped_targets(wanted: list[Resource], found: Mapping[Key, ExistingResource]) -> list[str]:
+    """The undeclared target groups of declared load balancers."""
+    declared = {resource.key for resource in wanted}
+    surplus = sorted(name for kind, name in found.keys() - declared if kind == "target-group")
+    return [name for name in surplus if ("balancer", name.partition("/")[0]) in declared]
+
+
+def _target_removals(names: Collection[str], found: Mapping[Key, ExistingResource], why: str) -> list[Step]:
+    """Listeners go first: AWS deletes no target group that has one."""
+    listeners = sorted(key for key, thing in found.items() if thing.kind == "listener" and thing.extra in names)
+    return [
+        *(Step("remove", Resource(*key, found[key].values), spare=found[key]) for key in listeners),
+        *(Step("remove", Resource("target-group", name), why) for name in names),
+    ]
+
+
+def _without_targets(names: Collection[str], found: Mapping[Key, ExistingResource]) -> dict[Key, ExistingResource]:
+    """The resources after the removal of these target groups."""
+    left = {}
+    for key, thing in found.items():
+        if thing.kind == "group" and names:
+            targets = tuple(name for name in thing.values["targets"] if name not in names)
+            left[key] = replace(thing, values={**thing.values, "targets": targets})
+        elif thing.kind not in _OF_TARGETS or (thing.extra if thing.kind == "listener" else thing.name) not in names:
+            left[key] = thing
+    return left
+
+
+def _closed_listeners(
+    wanted: list[Resource], existing: Mapping[Key, ExistingResource], dropped: Collection[str]
+) -> list[Key]:
+    """The undeclared listeners that must go before another takes the port: all of a balancer that has or gets TLS."""
     groups = {resource.details["target"] for resource in wanted if "certificate" in resource.values}
     groups |= {thing.extra for thing in existing.values() if "certificate" in thing.values}
     declared = {resource.key for resource in wanted}
@@ -139,7 +191,12 @@ def _closed_listeners(wanted: list[Resource], existing: Mapping[Key, ExistingRes
         f"{group}{endpoint}" for group in groups if ("balancer", group) in declared for endpoint in ("", "/https")
     }
     surplus = [thing for key, thing in existing.items() if thing.kind == "listener" and key not in declared]
-    return [thing.key for thing in surplus if thing.extra in targets]
+    ports = {resource.values["port"] for resource in wanted if resource.kind == "listener"}
+    return [
+        thing.key
+        for thing in surplus
+        if thing.extra in targets or (thing.extra in dropped and thing.values["port"] in ports)
+    ]
 
 
 def _can_change(resource: Resource, thing: ExistingResource) -> bool:

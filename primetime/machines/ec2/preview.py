@@ -99,7 +99,9 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
         architectures.check_deployed_release(topology)
     begun = base_images.bases(services, topology, found, pinned)
     baked = base_images.baked(found, begun)
-    declared = desired_resources(topology, now, baked, begun)
+    zones = {thing.name: thing.extra.zone for thing in found.values() if thing.kind == "disk"}
+    zones |= {thing.name: thing.values["zone"] for thing in found.values() if thing.kind == "node"}
+    declared = desired_resources(topology, now, baked, begun, zones)
     orphans = tuple(thing.extra for thing in found.values() if thing.kind == "spool")
     before, after, peak = _bills(topology, declared, found)
     made = plan(declared, found, now)

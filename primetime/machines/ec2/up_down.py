@@ -85,10 +85,20 @@ def up(
                 raise
             progress(f"starting over: {error}")
     if wait:
-        wait_until_healthy(services, topology, progress)
+        wait_until_healthy(services, topology, progress, new_targets=_new_targets(builder))
     for sentence in orphaned_spools.text_lines(planned.orphans):
         progress(sentence)
     return taken
+
+
+def _new_targets(builder: Builder) -> set[str]:
+    """ARNs of the target groups that were added to existing groups."""
+    return {
+        arn
+        for (kind, name), arn in builder.ids.items()
+        if kind == "target-group" and (group := builder.found.get(("group", name.partition("/")[0])))
+        if arn not in (group.extra.extra.get("TargetGroupARNs") or ())
+    }
 
 
 def prepare(services: Aws, topology: Topology, progress: Progress) -> dict[str, str]:

@@ -101,6 +101,12 @@ VERBS = [
         {"Tags.member.1.ResourceId": GROUP, "Tags.member.1.PropagateAtLaunch": "false"},
     ),
     scaling(
+        "ex_detach_target_groups",
+        (GROUP, ["arn:tg-2"]),
+        "DetachLoadBalancerTargetGroups",
+        {"AutoScalingGroupName": GROUP, "TargetGroupARNs.member.1": "arn:tg-2"},
+    ),
+    scaling(
         "ex_attach_target_groups",
         (GROUP, ["arn:tg-2"]),
         "AttachLoadBalancerTargetGroups",

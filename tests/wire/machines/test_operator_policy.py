@@ -30,7 +30,7 @@ OF_LONGER_VERBS = {  # --bake, roll, spool adopt, --refresh-prices, a port or a 
     *("autoscaling:TerminateInstanceInAutoScalingGroup", "autoscaling:AttachLoadBalancerTargetGroups"),
     *("autoscaling:DescribeScalingActivities", "autoscaling:SetInstanceProtection", "pricing:GetProducts"),
     *("autoscaling:DeleteScheduledAction", "ec2:CreateLaunchTemplateVersion"),
-    *("autoscaling:DeletePolicy", "sqs:SetQueueAttributes"),
+    *("autoscaling:DeletePolicy", "sqs:SetQueueAttributes", "autoscaling:DetachLoadBalancerTargetGroups"),
 }
 BY_HAND = {f"elasticloadbalancing:{verb}CapacityReservation" for verb in ("Modify", "Describe")}  # as the manual says
 OF_ASSUMED_ROLES = {"iam:GetRole"}  # moto's caller is a user

@@ -101,7 +101,7 @@ _SCALE = (
     *("CreateAutoScalingGroup", "UpdateAutoScalingGroup", "DeleteAutoScalingGroup", "CreateOrUpdateTags"),
     *("AttachLoadBalancerTargetGroups", "PutLifecycleHook", "PutScheduledUpdateGroupAction", "DeleteScheduledAction"),
     *("SetDesiredCapacity", "SetInstanceProtection", "SuspendProcesses", "ResumeProcesses"),
-    "TerminateInstanceInAutoScalingGroup",
+    *("TerminateInstanceInAutoScalingGroup", "DetachLoadBalancerTargetGroups"),
 )
 _QUEUES = (
     *("CreateQueue", "DeleteQueue", "SetQueueAttributes", "GetQueueAttributes", "GetQueueUrl"),
@@ -114,6 +114,7 @@ _BALANCE = (
     *("DeleteLoadBalancer", "DeleteTargetGroup", "DeleteListener", "ModifyTargetGroupAttributes"),
     "ModifyCapacityReservation",  # by hand, before a large show
 )
+_DROP_TARGETS = "elasticloadbalancing:DeleteTargetGroup"  # by its tag, because its name is no longer declared
 _ROLES = (
     *("CreateRole", "UpdateRole", "DeleteRole", "TagRole", "PutRolePolicy", "GetRolePolicy", "DeleteRolePolicy"),
     *("CreateInstanceProfile", "TagInstanceProfile", "DeleteInstanceProfile"),
@@ -149,7 +150,7 @@ def policy(topology: Topology, account: Account) -> dict[str, Any]:
             allow("LookEverywhere", list(_READ_EVERYWHERE), ["*"]),
             allow("Make", _actions("ec2", make), ["*"], here),
             allow("TagAtCreation", ["ec2:CreateTags"], ["*"], {"StringEquals": {"ec2:CreateAction": tagging}}),
-            allow("ChangeItsOwn", _actions("ec2", change), ["*"], mine),
+            allow("ChangeItsOwn", [*_actions("ec2", change), _DROP_TARGETS], ["*"], mine),
             allow("Unlock", ["ec2:DeleteLaunchTemplate", "ec2:CreateTags"], ["*"], locked),
             allow("Scale", _actions("autoscaling", _SCALE), [groups]),
             allow("Balance", _actions("elasticloadbalancing", _BALANCE), balancing),

@@ -77,15 +77,17 @@ def desired_resources(
     now: datetime,
     images: Mapping[str, str] | None = None,
     bases: Mapping[str, str] | None = None,
+    zones: Mapping[str, str] | None = None,
 ) -> list[Resource]:
     """All resources that a topology declares, in the order of KINDS.
 
     `bases`: group → base image, for groups that declare a release; `images`: group → image baked from that base.
+    `zones`: node → the zone in which it or its disk exists.
     """
     cloud = cloud_of(topology)
     bases = {**{group.name: topology.image.rpartition("/")[2] for group in cloud.groups}, **(bases or {})}
     every = [*_configuring(topology), *_network(topology, cloud), *_groups(topology, cloud, now, images or {}, bases)]
-    every += _app_resources(topology, cloud)
+    every += [*_nodes(topology, cloud, zones or {}), *_app_resources(topology, cloud)]
     return sorted(every, key=_position)
 
 
@@ -146,9 +148,16 @@ def _groups(
         if group.scales:
             scaling = _scaling(cloud, group, open_on[group.name], now)
             yield from _with_tls(topology, group, scaling) if _has_tls(topology, group) else scaling
+
+
+def _nodes(topology: Topology, cloud: Cloud, existing: Mapping[str, str]) -> Iterator[Resource]:
+    """Nodes take the zones in turn. An existing one stays, and a new one goes where its group has the fewest."""
+    placed = {node.name: existing[node.name] for node in topology.nodes if existing.get(node.name) in cloud.zones}
     for number, node in enumerate(topology.nodes):
         group = next(group for group in cloud.groups if node.name.rpartition("-")[0] == group.name)
-        zone = cloud.zones[number % len(cloud.zones)]
+        turn = number % len(cloud.zones)
+        used = [zone for name, zone in placed.items() if name.rpartition("-")[0] == group.name]
+        zone = placed.setdefault(node.name, min((*cloud.zones[turn:], *cloud.zones[:turn]), key=used.count))
         values = {"size": group.sizes[0], "zone": zone}
         values |= {"subnet": cloud.vpc.private[cloud.zones.index(zone)]} if cloud.vpc else {}
         values |= {"address": node.address} if node.address else {}

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
+from primetime.core.waiting import wait_while
 from primetime.drivers.aws.autoscaling import LifecycleHook, ScheduledAction, launch_definition
 from primetime.drivers.aws.errors import StartPassed
 from primetime.drivers.aws.tags import DECLARED_MIN, QUEUE
@@ -12,14 +14,20 @@ from primetime.inventory.ec2.kinds import Kind
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources import dns_record, make_certificate
 from primetime.machines.ec2.resources.desired_state import hooks
+from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import Make, StepContext
 from primetime.topology import ec2_names
 
 AHEAD = timedelta(seconds=30)  # AWS refuses a start time in the past
+DETACHED_S, POLL_S = 900.0, 2.0
 
 
-def target_group(context: StepContext, step: Step) -> str:
+def target_group(context: StepContext, step: Step) -> str | None:
     name, values = step.resource.name, step.resource.values
+    if step.verb == "remove":
+        _detach(context, name)
+        Remover(context.aws, context.progress).remove(context.found[step.resource.key])
+        return None
     return context.aws.balancing.ex_create_target_group(
         ec2_names.balancer(context.topology.name, name.replace("/", "-")),
         context.id_of("network"),
@@ -28,6 +36,23 @@ def target_group(context: StepContext, step: Step) -> str:
         context.tags(name),
         step.resource.details["health_port"],
     ).id
+
+
+def _detach(context: StepContext, target: str) -> None:
+    """Take a target group from its group, and wait for that: a group with a deleted one launches no member."""
+    scaling, arn = context.aws.scaling, context.id_of("target-group", target)
+    called = context.called(target.partition("/")[0])
+
+    def attached() -> str:
+        has_it = any(
+            arn in (each.extra.get("TargetGroupARNs") or ()) for each in scaling.list_auto_scale_groups([called])
+        )
+        return f"target-group {target} still drains its connections" if has_it else ""
+
+    if attached():
+        scaling.ex_detach_target_groups(called, [arn])
+    if problem := wait_while(attached, DETACHED_S, POLL_S, context.progress):
+        raise PrimetimeError(f"{problem} after {DETACHED_S:.0f} s", hint="run the command again")
 
 
 def client_ip(context: StepContext, step: Step) -> None:
