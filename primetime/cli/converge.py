@@ -17,7 +17,7 @@ from primetime.cli.reports import print_changes
 from primetime.core.console import Console
 from primetime.inventory import phones
 from primetime.machines.local import changes
-from primetime.topology import load, unapplied_settings
+from primetime.topology import advice, load, unapplied_settings
 from primetime.topology.shared_hosts import app_warnings
 from primetime.workflows.converge import converge
 
@@ -54,9 +54,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     print_changes(console, report, dry=arguments.dry)
     for data in report.left:
         purge = topology.command("converge", "--limit", data["node"], "--purge")
-        console.print(
-            f"{data['node']}: {data['path']} of the removed role {data['role']} stays: delete it with {purge}"
-        )
+        delete = advice.deleting(topology, f"delete it with {purge}")
+        console.print(f"{data['node']}: {data['path']} of the removed role {data['role']} stays: {delete}")
     if undeclared:
         console.print(changes.undeclared_sentence(topology, undeclared))
     if phones.lacks_https(topology):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from pkgutil import resolve_name
 from typing import Any
 
@@ -12,7 +12,7 @@ from primetime.inventory.answering import answering
 from primetime.inventory.availability import probed
 from primetime.inventory.model import MISSING, STOPPED, HostAccess, Inventory
 from primetime.inventory.providers import driver_for
-from primetime.topology import Topology
+from primetime.topology import Topology, advice
 
 # By name, so that only the one in use is imported.
 _LOCAL = "primetime.inventory.local_locator:LocalLocator"
@@ -42,9 +42,16 @@ class Locator(ABC):
         topology.require_nodes([name])
         nodes = {node.name: node for node in driver_for(topology).list_nodes()}
         if name not in nodes or nodes[name].state != "running":
-            hint = f"start it with {topology.command('up', '--yes')}"
-            raise UsageError(f"{topology.name}: {name} is not running", hint)
+            raise UsageError(f"{topology.name}: {name} is not running", self.advice_for_stopped([name]))
         return str(nodes[name].extra["ssh_config"])
+
+    def advice_for_stopped(self, names: Collection[str]) -> str:
+        """The next step for declared hosts that the driver does not list as running."""
+        return advice.start_hosts(self.topology, names)
+
+    def lost_among(self, undeclared: Collection[str]) -> list[str]:
+        """The hosts that cannot be drained, because they do not answer and the provider cannot start them."""
+        return []
 
     def needs_openssh(self, here: bool) -> bool:
         """Whether a login depends on the operator's own ssh setup, such as an agent."""

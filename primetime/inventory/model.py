@@ -12,25 +12,32 @@ from primetime.core import architectures, connections, ssh
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.processes.node import ProcessNode
+from primetime.drivers.ssh.login import NO_LOGIN
 from primetime.inventory import app_release
 from primetime.inventory.firewall import Flow, flows, out_of
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import NodeSpec, Topology, cloud_of
+from primetime.topology import NodeSpec, Topology, advice, cloud_of
 from primetime.topology.abilities import Ability
 
 FORWARD = "PRIMETIME_FORWARD"  # 1: forward all connections through ssh, also to hosts in a reachable network
 STOPPED, MISSING, SILENT = "is stopped", "does not exist", "does not answer"  # why a host is down
 UNCLAIMED = "is not claimed"
+_LOGIN_NEEDS = "ssh needs a key without a prompt, a known host key, and root or sudo without a password"
+_LOGIN_ADVICE = {  # by a part of ssh's error
+    "Connection refused": "wait if the server is booting, or else start sshd at its console and check the port in ssh",
+    "Host key verification failed": "compare the host key at the server's console, and put it into your known_hosts",
+    "Could not resolve": "correct that name, or this machine's DNS",
+}
 
 
 class NoHostUp(UsageError):
     """The cluster does not exist, or all its hosts are stopped."""
 
     def __init__(self, topology: Topology) -> None:
-        super().__init__(f"{topology.name}: no host is up", hint=f"start them with {topology.command('up', '--yes')}")
+        super().__init__(f"{topology.name}: no host is up", hint=advice.start_hosts(topology))
 
 
 class HostsDown(NotAsDeclared):
@@ -38,12 +45,20 @@ class HostsDown(NotAsDeclared):
 
     def __init__(self, topology: Topology, down: Mapping[str, str], consequence: str = "") -> None:
         states = ", ".join(f"{name} {state}" for name, state in down.items())
-        is_silent = set(down.values()) == {SILENT}
-        up = f"run {topology.command('up', '--yes')}"
         super().__init__(
             f"{topology.name}: {states}{consequence and f', so {consequence}'}",
-            hint=f"check the network, or restart {', '.join(down)}" if is_silent else up,
+            hint=advice_for_down(topology, down),
         )
+
+
+def advice_for_down(topology: Topology, down: Mapping[str, str]) -> str:
+    """The next step for hosts that are down. A server's reason can also be the error of its login."""
+    if {STOPPED, MISSING}.isdisjoint(down.values()):  # `up` starts no server, and claims none while another is down
+        if silent := ", ".join(name for name, reason in down.items() if reason == SILENT):
+            return f"check the network, or switch on or restart {silent}: services start by themselves"
+        if errors := [reason for reason in down.values() if reason.startswith(NO_LOGIN)]:
+            return next((step for sign, step in _LOGIN_ADVICE.items() if sign in errors[0]), _LOGIN_NEEDS)
+    return f"run {advice.up(topology)}"
 
 
 @dataclass(frozen=True)

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.ssh import site
 from primetime.inventory import availability
 from primetime.inventory.locator import Locator
-from primetime.inventory.model import SILENT, UNCLAIMED, HostAccess, HostsDown, Inventory
+from primetime.inventory.model import SILENT, UNCLAIMED, HostAccess, HostsDown, Inventory, advice_for_down
+
+
+def why_down(server: site.Found) -> str:
+    """The reason in `Inventory.down` for a server that cannot be used."""
+    if server.state != site.UNREACHABLE:
+        return UNCLAIMED
+    return SILENT if availability.is_no_answer(server.problem) else server.problem
 
 
 class ServersLocator(Locator):
@@ -32,13 +39,25 @@ class ServersLocator(Locator):
                 architecture=host.architecture,
                 has_only_ssh=True,
             )
-            if host.state == site.UNREACHABLE:
-                down[server.name] = SILENT if availability.is_no_answer(host.problem) else host.problem
-            elif host.state != site.OURS:
-                down[server.name] = UNCLAIMED
+            if host.state != site.OURS:
+                down[server.name] = why_down(host)
         if len(down) == len(located):
             raise HostsDown(topology, down)
         return Inventory(topology, located, str(topology.network), topology.servers.controllers, down=down)
+
+    def advice_for_stopped(self, names: Collection[str]) -> str:
+        assert self.topology.servers
+        surveys = self.topology.servers.site.survey()
+        return advice_for_down(
+            self.topology, {each.server.name: why_down(each) for each in surveys if each.server.name in names}
+        )
+
+    def lost_among(self, undeclared: Collection[str]) -> list[str]:
+        assert self.topology.servers
+        silent = {
+            each.server.name for each in self.topology.servers.site.survey_all() if each.state == site.UNREACHABLE
+        }
+        return [name for name in undeclared if name in silent]
 
     def needs_openssh(self, here: bool) -> bool:
         return True

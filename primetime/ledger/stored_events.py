@@ -46,7 +46,8 @@ class Comparison:
         if gone := len(self.missing) // DIGEST_LENGTH + self.short:
             why = (
                 f"{plural(gone, 'stored event is', 'stored events are')} no longer in HBase, which has "
-                f"{self.events:,}: run `restore` or `snapshot restore`, or give them up with `ledger accept`"
+                f"{self.events:,}: run `restore`, or without protect_data `snapshot restore`, or give them up with "
+                "`ledger accept`"
             )
             return Discrepancy(GONE_FROM_HBASE, self.show, why, events=gone)
         if self.doubtful:

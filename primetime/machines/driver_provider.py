@@ -10,6 +10,7 @@ from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE
 from primetime.core.refusals import OtherCluster
 from primetime.inventory.availability import probed
 from primetime.inventory.live import live
+from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of, remembered
 from primetime.machines.local import expiry, hosts, ownership
@@ -30,8 +31,8 @@ class DriverProvider(Provider):
             if rest:
                 on_located(rest)
                 rest = probed(rest, topology.nodes)
-            lines += [f"{node.name}: {states.get(node.name, 'not created')}" for node in topology.nodes]
-            lines.append(f"to create and start missing hosts, run {topology.command('up', '--yes')}")
+            lines += [f"{node.name}: {self._describe_state(states.get(node.name))}" for node in topology.nodes]
+            lines.append(f"not running: {', '.join(stopped)}: {locator_of(topology).advice_for_stopped(stopped)}")
             left_out = tuple(rest.down if rest else ())
             return Status(
                 inventory=rest,
@@ -51,6 +52,9 @@ class DriverProvider(Provider):
 
     def undeclared(self) -> list[str]:
         return hosts.undeclared(self.topology, hosts.existing_states(self.topology))
+
+    def _describe_state(self, state: str | None) -> str:
+        return state or "not created"
 
 
 class ThisMachineProvider(DriverProvider):

@@ -179,6 +179,10 @@ class Provider(ABC):
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         """Move the work and data of these hosts to others, and delete them."""
 
+    def abandon_lost(self, nodes: Sequence[str]) -> Deleted | None:
+        """Take these hosts off the cluster's list, if all are lost and that deletes nothing. Otherwise None."""
+        return None
+
     @abstractmethod
     def status(self, on_located: Callable[[Inventory], None]) -> Status:
         """Look at the cluster, without a lock. If a host runs, `on_located` is called before any slow step."""

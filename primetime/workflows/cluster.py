@@ -152,6 +152,8 @@ def remove_nodes(
     provider.check_down(names, options, reporter)
     with changing(provider, "down --node", overrides, take_over=options.take_over) as change, reporter.stage("down"):
         if options.purge:
+            if abandoned := provider.abandon_lost(names):
+                return abandoned
             change.require_unprotected("down --node --purge")
         deleted = provider.remove_nodes(names, options, reporter)
         change.exit_code = 3 if deleted.left else 0

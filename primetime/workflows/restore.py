@@ -18,7 +18,7 @@ from primetime.backup.vault import Vault
 from primetime.converge.facts import unchanged
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.files import write_text
-from primetime.core.paths import home
+from primetime.core.paths import home, page
 from primetime.core.plurals import plural
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.verdict import Verdict
@@ -121,7 +121,11 @@ def restore(
 def drill(topology: Topology, address: str, region: str = "", at: str = "", reporter: Reporter = SILENT) -> DrillResult:
     """Restore a backup to scratch hosts on this machine, compare every cell, and delete the hosts."""
     vault, backup = _open_backup(topology, address, region, at, reporter)
-    prerequisites.require_root("restore --drill")
+    try:
+        prerequisites.require_root("restore --drill")
+    except PrimetimeError as error:
+        hint = f"run ci/run restore in your pipeline ({page('test/ci.md')}), or {error.hint}"
+        raise PrimetimeError(error.message, hint) from None
     with reporter.stage("read"):  # names a damaged piece before hosts are created; also those of the warehouse
         for piece in sorted(backup.pieces()):
             vault.get(piece)

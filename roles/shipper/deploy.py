@@ -9,7 +9,7 @@ from pyinfra.api import deploy
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files
 
-from primetime.converge import aws_keys, systemd_unit, this_host
+from primetime.converge import aws_keys, guest, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_group, system_user, unpack_tar
 from primetime.drivers.aws import regions
@@ -69,12 +69,13 @@ def _configure(settings: Shipper, spool_path: str) -> list[OperationMeta]:
     if "shipper_kinesis" in host.groups and this_host.settings(ShipperKinesis).keys_are_given:
         profile = aws_keys.profile(this_host.secret("shipper_kinesis_keys"))
         keys.append(_write_secret("keys for streams", profile, STREAM_KEYS))
+    node_name = this_host.name() if guest.is_guest() else ""  # a server keeps its own host name
     config = files.template(
         name="Write shipper.toml",
         src="templates/shipper/shipper.toml.j2",
         dest=CONFIG,
         mode="644",
-        **values.shipper_toml(settings, this_host.address(), spool_path, _sinks(settings)),
+        **values.shipper_toml(settings, this_host.address(), spool_path, _sinks(settings), node_name),
     )
     files.template(  # read while the shipper runs, so a new poll needs no restart
         name="Write the declared polls",

@@ -22,10 +22,9 @@ def configure(node: NodeSetup) -> None:
         node.files[REDIS_PASSWORD] = node.secret("redis_shipper").text
     node.files[SHIPPER_CONFIG] = node.render(
         "templates/shipper/shipper.toml.j2",
-        **values.shipper_toml(settings, node.address, SPOOL, sinks),
+        **values.shipper_toml(settings, node.address, SPOOL, sinks, node.spec.name),
         run_path=SHIPPER_RUN,
         drain_file=f"{COLLECTOR_RUN}/draining",
-        node_name=node.spec.name,
     )
     node.files["polls.json"] = declared_polls(node.inventory.topology)
     node.folders.append(SPOOL)

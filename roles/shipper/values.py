@@ -6,8 +6,11 @@ from typing import Any
 from roles.shipper.settings import Shipper
 
 
-def shipper_toml(settings: Shipper, address: str, spool_path: str, sinks: Mapping[str, Any]) -> dict[str, Any]:
-    return {"shipper": settings, "address": address, "spool_path": spool_path, "sinks": sinks}
+def shipper_toml(
+    settings: Shipper, address: str, spool_path: str, sinks: Mapping[str, Any], node_name: str = ""
+) -> dict[str, Any]:
+    """`node_name` is for a machine whose host name is not the node's."""
+    return {"shipper": settings, "address": address, "spool_path": spool_path, "sinks": sinks, "node_name": node_name}
 
 
 def hbase_sink(settings: Shipper, hosts: Sequence[str], port: int) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from primetime.core.files import write_text
 from primetime.core.paths import home
 from primetime.core.waiting import stretch
 
+NO_LOGIN = "cannot be reached as root"  # the start of a server's problem; ssh's error follows
 MAX_FOLDER_BYTES = 70  # a socket's path has at most 104 bytes, and ssh appends 17 while it creates one
 _FIXED = (
     *("StrictHostKeyChecking yes", "BatchMode yes", "LogLevel ERROR"),

@@ -23,7 +23,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.ssh_forward import reason
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import on_server
-from primetime.drivers.ssh.login import Login, Server, config_for
+from primetime.drivers.ssh.login import NO_LOGIN, Login, Server, config_for
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -160,7 +160,7 @@ class Site:
                 return self._parsed(server, config, out)
             if "timed out" in error:
                 _unreachable[config] = (time.monotonic(), error)
-        return Found(server, config, UNREACHABLE, f"cannot be reached as root ({error})")
+        return Found(server, config, UNREACHABLE, f"{NO_LOGIN} ({error})")
 
     def _parsed(self, server: Server, config: str, output: str) -> Found:
         lines = {key: value for key, _, value in (line.partition(" ") for line in output.splitlines())}

@@ -16,7 +16,7 @@ from primetime.inventory.ec2.lost_nodes import without_lost_nodes
 from primetime.inventory.ec2.resources import ALIVE, BAKE, NODE, STOPPED, Aws, aws
 from primetime.inventory.ec2.ssh import Machine, SshFiles
 from primetime.inventory.model import HostAccess, Inventory, NoHostUp
-from primetime.topology import NodeSpec, Topology, cloud_of, inventory_groups
+from primetime.topology import NodeSpec, Topology, advice, cloud_of, inventory_groups
 from primetime.topology.ec2_account import DIRECT
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
 
@@ -138,7 +138,7 @@ def _require_nodes(topology: Topology, found: Iterable[Machine]) -> None:
         raise NoHostUp(topology)
     if missing:
         which = f"{', '.join(missing)} not running"
-        raise UsageError(f"{topology.name}: {which}", hint=f"start them with {topology.command('up', '--yes')}")
+        raise UsageError(f"{topology.name}: {which}", hint=advice.start_hosts(topology))
 
 
 def _require_disks(topology: Topology, found: Iterable[Machine], disks: Mapping[str, int]) -> None:

@@ -50,7 +50,7 @@ def _fate(volume: Volume) -> str:
         return f"{volume.instance} has taken it over and stores its events"
     return (
         f"its instance is gone, and it may hold events: a guard in its zone takes it over, or {adopt} does; "
-        f"{delete} deletes it with its events"
+        f"{delete} deletes it with its events, unless the cluster has protect_data"
     )
 
 

@@ -19,7 +19,7 @@ from primetime.machines.ec2.resources.resize import await_health
 from primetime.machines.maintenance import block_copies, decommission, handover
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import NodeSpec, Topology, cloud_of
+from primetime.topology import NodeSpec, Topology, advice, cloud_of
 
 DRAINED_S, POLL_S = 900.0, 2.0
 _OF_NODE: tuple[Kind, ...] = ("node", "disk")
@@ -126,7 +126,7 @@ def _require_spare(topology: Topology, node: NodeSpec, purge: bool) -> None:
         if role(group) == "hdfs" and not (group == "hdfs_datanode" and has_copy):
             raise UsageError(f"stored events depend on {label(group)} of {node.name}", hint=hint)
         if not (has_copy or purge or group in _RECOMPUTED):
-            hint = "add --purge to delete it"
+            hint = advice.deleting(topology, "add --purge to delete it")
             raise UsageError(f"{node.name} has the last copy of the data of {label(group)}", hint=hint)
 
 

@@ -11,11 +11,12 @@ from primetime.converge.removal.record import SPOOL_ROLES, Record
 from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.inventory.live import live
+from primetime.inventory.locator import locator_of
 from primetime.inventory.providers import driver_for
 from primetime.rolespec.dependencies import has_no_service, label, role
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import Topology
+from primetime.topology import Topology, advice
 
 AT_ONCE = 16
 
@@ -74,9 +75,16 @@ def read_records(topology: Topology, names: Collection[str]) -> dict[str, Record
 
 def undeclared_sentence(topology: Topology, names: Collection[str]) -> str:
     """Names hosts that are not declared, with the command that removes only them."""
+    if lost := locator_of(topology).lost_among(names):
+        return f"not declared, and not reachable: {', '.join(lost)}: {_advice_for_lost(topology, lost)}"
     remove = topology.command("down", "--node", ",".join(names))
     them = "it" if len(names) == 1 else "them"
     return f"not declared: {', '.join(names)}: declare {them} again, or drain and remove {them} with {remove}"
+
+
+def _advice_for_lost(topology: Topology, names: Collection[str]) -> str:
+    them = "it" if len(names) == 1 else "them"
+    return f"bring {them} back, or abandon {them} for good with {advice.abandon_servers(topology, names)}"
 
 
 def require_drained(topology: Topology, undeclared: Collection[str]) -> None:

@@ -22,7 +22,7 @@ from primetime.inventory.local_locator import record_addresses
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import expiry
 from primetime.rolespec.settings import packages
-from primetime.topology import NodeSpec, Topology
+from primetime.topology import NodeSpec, Topology, advice
 from primetime.topology.secrets import topology as secrets
 
 FULLEST = 0.9  # share of its new memory that a host may use when it shrinks
@@ -207,7 +207,8 @@ def _require_addresses(topology: Topology, driver: Any) -> None:
     if differ:
         raise NotAsDeclared(
             f"{topology.name} has other addresses than declared: {', '.join(differ)}",
-            hint=f"declare the existing ones, or remove everything with {topology.command('down')} and create it again",
+            hint="declare the existing ones, or "
+            + advice.deleting(topology, f"remove everything with {topology.command('down')} and create it again"),
         )
 
 

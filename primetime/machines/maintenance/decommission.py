@@ -17,12 +17,11 @@ from primetime.machines.maintenance import block_copies, handover, health
 from primetime.machines.maintenance.drain import drain
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import NodeSpec, Topology
+from primetime.topology import NodeSpec, Topology, advice
 
 HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
 STOPPED_S = 900.0
 STORE = ("zookeeper", "hdfs", "hbase")
-PURGE = "add --purge to delete it"
 
 
 def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: bool = False) -> None:
@@ -141,7 +140,7 @@ def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:
 
 def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool) -> None:
     """No data may be lost that the operator has not given up with `purge`. Stored events are never given up here."""
-    existing = hosts.existing_states(topology)
+    existing, hint = hosts.existing_states(topology), advice.deleting(topology, "add --purge to delete it")
     staying = [node.name for node in topology.nodes if node not in leaving and node.name in existing]
     records = changes.read_records(topology, [*staying, *(node.name for node in leaving)])
     for node in leaving:
@@ -150,7 +149,7 @@ def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool
             if role(group) == "hdfs" and not has_copy:
                 raise UsageError(f"{node.name} has the last copy of stored events", hint="keep it in the topology")
             if not (has_copy or purge):
-                raise UsageError(f"{node.name} has the last copy of the data of {label(group)}", hint=PURGE)
+                raise UsageError(f"{node.name} has the last copy of the data of {label(group)}", hint=hint)
         left = records[node.name].left if node.name in records else {}
         if not purge and (groups := [label(group) for group in left if refusals.holds_only_copy(group)]):
-            raise UsageError(f"{node.name} still has the data of the removed role {groups[0]}", hint=PURGE)
+            raise UsageError(f"{node.name} still has the data of the removed role {groups[0]}", hint=hint)

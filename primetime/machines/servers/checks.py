@@ -11,6 +11,8 @@ from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import facts
 from primetime.drivers.ssh.site import FOREIGN, UNREACHABLE, Found, in_parallel
+from primetime.inventory.model import advice_for_down
+from primetime.inventory.servers_locator import why_down
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding
 from primetime.machines.servers import effects
 from primetime.machines.servers import subject as subjects
@@ -58,7 +60,7 @@ def _check_server(
     topology: Topology, node: NodeSpec, server: Found, peers: list[str], is_doctor: bool
 ) -> list[Finding]:
     if server.state == UNREACHABLE:
-        fix = "ssh needs a key without a prompt, a known host key, and root or sudo without a password"
+        fix = advice_for_down(topology, {node.name: why_down(server)})
         return [Finding("login", server.problem, BROKEN, fix)]
     if server.state == FOREIGN:
         fix = "take another server, or run down --purge with its topology"

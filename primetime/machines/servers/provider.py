@@ -9,7 +9,8 @@ from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
-from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, Found
+from primetime.drivers.ssh.login import Server
+from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, Found, recorded_servers
 from primetime.inventory import backup_places
 from primetime.machines.doctor.checks import WARNING, Finding
 from primetime.machines.driver_provider import DriverProvider
@@ -26,6 +27,7 @@ from primetime.machines.provider import (
     UpOptions,
 )
 from primetime.machines.servers import checks, claims, effects, shared_state
+from primetime.topology import advice
 from primetime.topology.abilities import Ability
 
 
@@ -74,12 +76,17 @@ class ServersProvider(DriverProvider):
         servers = self._survey(nodes)
         parts = {RELEASED: "the data", OURS: "the roles and their data" if options.purge else "the roles"}
         doomed = [f"{parts[host.state]} of {host.server}" for host in claims.to_release(servers, options.purge)]
-        unreachable = claims.unreleasable(servers)
-        lines = [*(f"would remove {part}" for part in doomed), *unreachable]
+        lost = self._lost(servers) if nodes and options.purge else []
+        unreachable = claims.unreleasable([host for host in servers if host.server not in lost])
+        lines = (
+            [f"would remove {part}" for part in doomed] + [f"would abandon {server}" for server in lost] + unreachable
+        )
         return DeletionPlan(would_remove=doomed, unreachable=unreachable, lines=lines or ["nothing to remove"])
 
     def check_down(self, nodes: Sequence[str] | None, options: DownOptions, reporter: Reporter) -> None:
         if not options.yes:
+            if nodes and options.purge and self._all_lost(nodes):
+                raise UsageError(f"down gives up {', '.join(nodes)}, and any events that are only there", "add --yes")
             effect = "deletes all roles and their data" if options.purge else "stops and removes all roles"
             raise UsageError(f"down {effect} on {self._describe(nodes)}", hint="add --yes")
 
@@ -93,13 +100,21 @@ class ServersProvider(DriverProvider):
         from primetime.machines.maintenance.decommission import leave  # imported late: it loads HBase's clients
 
         topology, servers = self.topology, self._survey(nodes)
-        if options.purge:
-            servers = self._forget_lost(servers, reporter)
+        if options.purge and (lost := self._lost(servers)):
+            reporter.print(self._abandon(lost))
+            servers = [host for host in servers if host.server not in lost]
         if claimed := [host.server.name for host in servers if host.state == OURS]:
             leave(topology, claimed, reporter.progress, options.purge)
         deleted = self._release(servers, nodes, options.purge, reporter)
-        next_step = f"remove {', '.join(nodes)} from {topology.given}, and run {topology.command('converge')}"
+        next_step = f"{self._undeclare(nodes)}run {topology.command('converge')}"
         return deleted if deleted.left else replace(deleted, lines=[*deleted.lines, next_step])
+
+    def abandon_lost(self, nodes: Sequence[str]) -> Deleted | None:
+        if not (lost := self._all_lost(nodes)):
+            return None
+        command = self.topology.command
+        next_step = f"{command('ledger')} names events that were lost; between shows, run {command('converge')}"
+        return Deleted(lines=[self._abandon(lost), next_step], details={"data": {}})
 
     def doctor(self) -> list[Finding]:
         return checks.of_servers(self.topology)
@@ -112,6 +127,14 @@ class ServersProvider(DriverProvider):
 
     def _describe(self, nodes: Sequence[str] | None) -> str:
         return f"the servers of {self.topology.name}" if nodes is None else ", ".join(nodes)
+
+    def _describe_state(self, state: str | None) -> str:
+        return "not claimed" if state is None else state.replace("unknown", "not reachable")
+
+    def _undeclare(self, nodes: Sequence[str]) -> str:
+        """The start of a next step, if the topology still has some of these servers."""
+        declared = [node.name for node in self.topology.nodes if node.name in nodes]
+        return f"remove {', '.join(declared)} from {self.topology.given}, and " if declared else ""
 
     def _survey(self, nodes: Sequence[str] | None) -> list[Found]:
         servers = claims.site_of(self.topology).survey_all()
@@ -126,6 +149,9 @@ class ServersProvider(DriverProvider):
         lines += [f"not released: {problem}" for problem in left]
         if left:
             lines.append("run the same command again when that is fixed")
+            if nodes and (silent := [host.server.name for host in servers if host.state == UNREACHABLE]):
+                abandon = advice.abandon_servers(self.topology, silent)
+                lines.append(f"for a server that is lost for good, {self._undeclare(silent)}run {abandon}")
         else:
             lines.append(f"released {self._describe(nodes)}; no server was stopped")
         if kept and not purge and nodes is None:
@@ -139,14 +165,26 @@ class ServersProvider(DriverProvider):
         except PrimetimeError as error:  # without the key of the secrets, the servers' copy is of no use
             reporter.print(f"warning: the key of the backups was not saved: {error}")
 
-    def _forget_lost(self, servers: list[Found], reporter: Reporter) -> list[Found]:
-        """Give up servers that are neither declared nor reachable. Returns the others."""
+    def _lost(self, servers: Sequence[Found]) -> list[Server]:
+        """The servers that are neither declared nor reachable."""
+        declared = claims.site_of(self.topology).servers
+        return [host.server for host in servers if host.state == UNREACHABLE and host.server not in declared]
+
+    def _all_lost(self, nodes: Sequence[str]) -> list[Server]:
+        """These servers if each of them is lost, or else none."""
+        if any(node.name in nodes for node in self.topology.nodes):
+            return []
+        lost = self._lost(servers := self._survey(nodes))
+        return lost if len(lost) == len(servers) else []
+
+    def _abandon(self, lost: Sequence[Server]) -> str:
+        """Take servers off the list of claimed ones. Returns a line for the operator."""
         site = claims.site_of(self.topology)
-        lost = [host.server for host in servers if host.state == UNREACHABLE and host.server not in site.servers]
-        if lost:
-            site.record_servers(host.server for host in site.survey_all() if host.server not in lost)
-            reporter.print(f"forgot {', '.join(map(str, lost))} without restoring anything there")
-        return [host for host in servers if host.server not in lost]
+        site.record_servers(server for server in recorded_servers(site.survey()) if server not in lost)
+        return (
+            f"abandoned {', '.join(map(str, lost))}: roles, data and secrets stay there, so erase such a server before "
+            "it runs again, and take it out of your load balancer"
+        )
 
 
 def _warnings(planned: claims.Plan) -> list[str]:

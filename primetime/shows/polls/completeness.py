@@ -107,7 +107,7 @@ def _compare_segments(
     if missing := len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
         digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too
         events = plural(missing, "event of the poll's time is", "events of the poll's time are")
-        hint = "run `restore` or `snapshot restore`, or give them up with `ledger accept`"
+        hint = "run `restore`, or without protect_data `snapshot restore`, or give them up with `ledger accept`"
         return [f"{GONE_FROM_HBASE}: {poll.show}: {events} no longer in HBase: {hint}"], [], True
     if not count.identities and _open_segment_starts(poll.show, shipped):
         return [], ["HBase returns no event of the open segments, which are compared when they are sealed"], True

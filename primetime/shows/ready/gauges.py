@@ -82,15 +82,16 @@ class Gauges:
         crowd = f"{plural(broadcast.show.updates, 'update')} in {broadcast.show.within_s:g} s"
         crowd += f" from {plural(broadcast.show.phones, 'phone')}" if broadcast.show.phones else ""
         crowd += " and the shows beside it" if occasion.updates > broadcast.show.updates else ""
-        raise_it = f"raise {{}} in the topology, then run {occasion.command('up', '--yes')}"
+        up = occasion.command("up", "--yes")
+        add_hosts = f"add hosts to their group in the topology, then run {up} and {occasion.command('converge')}"
         demand = f"{plural(needed, 'collector is', 'collectors are')} needed for {crowd}"
         if needed > most:
-            key = "max" if declared.scaling else "their count"
-            raise PrimetimeError(f"{demand}, but the topology allows {most}", raise_it.format(key))
+            hint = f"raise max in the topology, then run {up}" if declared.scaling else add_hosts
+            raise PrimetimeError(f"{demand}, but the topology allows {most}", hint)
         servers = math.ceil(occasion.updates / Load.stored_within_s / (FIGURES["store_updates"].value * HEADROOM))
         if 0 < (declared_servers := declared.hosts.get("hbase_regionserver", 0)) < servers:
             problem = f"{servers} RegionServers are needed for {crowd}, but the topology has {declared_servers}"
-            raise PrimetimeError(problem, raise_it.format("their count"))
+            raise PrimetimeError(problem, add_hosts)
         ready = self.ready_collectors() if self.ready_collectors and not self.prometheus else len(self._samples(_READY))
         due = broadcast.begins - timedelta(minutes=declared.thresholds["ShowSoon"])
         is_early = declared.scaling is not None and occasion.now < due
@@ -166,7 +167,8 @@ class Gauges:
         return f"the newest backup is {age(old)} old"
 
     def drill(self) -> str:
-        time_s, hint = self._backup_times()[1], f"run {self.occasion.command('restore', '--drill')}"
+        time_s, drill = self._backup_times()[1], self.occasion.command("restore", "--drill")
+        hint = f"run {drill} as root on Linux, or ci/run restore in your pipeline ({page('test/ci.md')})"
         if not time_s:
             raise PrimetimeError("no restore drill is recorded", hint)
         evidence = f"the newest backup that passed a drill is {age(self._since(time_s))} old"

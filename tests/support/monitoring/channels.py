@@ -1,4 +1,4 @@
-"""Stand-ins on loopback for the services that get notifications. Each refuses what its documents do not allow.
+"""Stand-ins for the services that get notifications. Each refuses what its documents do not allow.
 
 They still allow what the real ones may refuse: any rate of requests, and HTTP without TLS. Sources:
 https://developer.pagerduty.com/docs/events-api-v2/trigger-events/, https://docs.opsgenie.com/docs/alert-api,
@@ -150,11 +150,11 @@ class _Smtp(socketserver.BaseRequestHandler):
 
 
 @contextmanager
-def channels(context: ssl.SSLContext) -> Iterator[Channels]:
+def channels(context: ssl.SSLContext, address: str = "127.0.0.1") -> Iterator[Channels]:
     """All services. The mail server has the certificate of `context`."""
     with (
-        ThreadingHTTPServer(("127.0.0.1", 0), _Http) as web,
-        socketserver.ThreadingTCPServer(("127.0.0.1", 0), _Smtp) as mail,
+        ThreadingHTTPServer((address, 0), _Http) as web,
+        socketserver.ThreadingTCPServer((address, 0), _Smtp) as mail,
     ):
         made = Channels(web.server_address[1], mail.server_address[1])
         mail.context, mail.daemon_threads = context, True
