@@ -6,6 +6,7 @@ import hashlib
 import shlex
 from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 import jinja2
 from pyinfra import host, state
@@ -18,6 +19,7 @@ from pyinfra.operations import files
 
 from primetime.artifacts import debs
 from primetime.artifacts.debs import DebSet
+from primetime.converge import masked_secrets
 from primetime.converge.restart import state_of
 from primetime.core import version
 from primetime.core.errors import PrimetimeError
@@ -220,6 +222,7 @@ def secret_file(
     files.put would print a diff, write in place, and leave the file readable until its mode is set. This operation
     passes the content by standard input, since arguments are visible in /proc, to a private file that it then renames.
     """
+    masked_secrets.refuse_in(content.text)
     text = content.text if content.text.endswith("\n") else f"{content.text}\n"
     place, new = shlex.quote(dest), shlex.quote(f"{dest}.new")
     wanted = f"{user} {group} {mode} {hashlib.sha256(text.encode()).hexdigest()}"
@@ -249,6 +252,22 @@ def note_version(dest: str) -> Generator[StringCommand]:
 
 
 def rendered(template: str, **values: object) -> Value:
-    """Render a template to a secret. Undefined values are errors."""
-    environment = jinja2.Environment(undefined=jinja2.StrictUndefined, keep_trailing_newline=True)
-    return Value(template, environment.from_string(Path(state.cwd or "", template).read_text()).render(values))
+    """Render a template to a secret, for `secret_file`. Secrets are inserted as text. Undefined values are errors."""
+    environment = jinja2.Environment(undefined=jinja2.StrictUndefined, keep_trailing_newline=True, finalize=_revealed)
+    text = environment.from_string(Path(state.cwd or "", template).read_text()).render(_revealed(values))
+    masked_secrets.refuse_in(text)
+    return Value(template, text)
+
+
+class _SecretText(str):
+    """A secret in a template: text for filters, with the attributes of its Value."""
+
+
+def _revealed(value: Any) -> Any:
+    if isinstance(value, Value):
+        text = _SecretText(value.text)
+        vars(text).update(name=value.name, text=value.text, sha256=value.sha256)
+        return text
+    if type(value) is dict:
+        return {key: _revealed(item) for key, item in value.items()}
+    return type(value)(map(_revealed, value)) if type(value) in (list, tuple) else value

@@ -25,6 +25,7 @@ from pyinfra.api.state import State, StateOperationHostData
 from pyinfra.connectors.util import CommandOutput
 from pyinfra.context import ContextObject
 
+from primetime.converge.masked_secrets import refuse_value
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
 
@@ -82,7 +83,7 @@ def install() -> None:
 def suspended(hosts: Iterable[Host]) -> Iterator[None]:
     """Undo the patches that assume something about a role. Those that remain cannot change a result."""
     with ExitStack() as stack:
-        stack.enter_context(_replaced(util, "Environment", Environment))
+        stack.enter_context(_replaced(util, "Environment", functools.partial(Environment, finalize=refuse_value)))
         stack.enter_context(_replaced(facts, "pop_global_arguments", arguments.pop_global_arguments))
         # a project's templates may import the built-in macros
         stack.enter_context(_replaced(util, "FileSystemLoader", lambda folder: FileSystemLoader([folder, REPO])))

@@ -15,6 +15,7 @@ from pyinfra import host, state
 from pyinfra.api.exceptions import ConnectError, NoHostError
 from pyinfra.facts.server import Command
 
+from primetime.converge import masked_secrets
 from primetime.core import distributions
 from primetime.rolespec import RoleSettings
 from primetime.rolespec.settings import from_data, packages_of
@@ -254,7 +255,9 @@ def secrets_since() -> dict[str, datetime]:
 
 
 def secret(name: str) -> Value:
-    """A secret's value. It is read from the store, because pyinfra prints the host's data."""
+    """A secret, for `rendered` and `secret_file`. Its `.text` is the value; formatting it gives `<secret NAME>`."""
+    for each in state.inventory:
+        masked_secrets.guard(each)
     return secrets.value(_load(host.data.topology), name)
 
 

@@ -18,6 +18,7 @@ from primetime.converge.dry_run.prediction import (
     fact_commands,
     operation_name,
 )
+from primetime.converge.masked_secrets import MaskedSecret
 from primetime.converge.project_code.mistakes import describe
 from primetime.converge.project_code.state import ProjectState
 from primetime.core.errors import PrimetimeError
@@ -67,7 +68,7 @@ class ProjectPredictor(Predictor):
             if isinstance(error, PrimetimeError):
                 raise
             is_typo = isinstance(error, NameError) or str(error).startswith("Error in template")
-            if not self._earlier or (is_typo and not self._opaque):
+            if not self._earlier or isinstance(error, MaskedSecret) or (is_typo and not self._opaque):
                 raise PrimetimeError(reason) from error
             logger.warning(
                 f"{host.print_prefix}{operation_name(self._state, op_hash)} cannot be evaluated yet: {reason}"

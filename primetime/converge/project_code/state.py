@@ -20,7 +20,7 @@ from pyinfra.api.inventory import Inventory
 from pyinfra.api.state import State, StateOperationHostData
 from pyinfra.context import ctx_config, ctx_host
 
-from primetime.converge import pyinfra_patches
+from primetime.converge import masked_secrets, pyinfra_patches
 from primetime.converge.engine.operation_order import OrderedState
 from primetime.converge.engine.working_folder import base_of
 from primetime.converge.facts.fast_ssh import FastSSH
@@ -101,6 +101,8 @@ class ProjectState(OrderedState):
 
     def set_op_data_for_host(self, host: Host, op_hash: str, op_data: StateOperationHostData) -> None:
         super().set_op_data_for_host(host, op_hash, op_data)
+        itself = self.inventory.get_host(host.name)  # pyinfra passes one proxy for all hosts
+        op_data.command_generator = partial(self._announce, op_data.command_generator, itself)
         if not self.is_plain:
             return
         lines, top = calling_lines(), f"{project()}/roles/"
@@ -108,12 +110,18 @@ class ProjectState(OrderedState):
         roles = [line.removeprefix(top).partition("/")[0] for line in lines if line.startswith(top)]
         if role := next((name for name in roles if name in host.groups), ""):
             self.role_of[host.name][op_hash] = role
-        itself = self.inventory.get_host(host.name)  # pyinfra passes one proxy for all hosts
-        op_data.command_generator = partial(self._announce, op_data.command_generator, itself)
+        if pyinfra_patches.full_name(op_data).startswith("pyinfra.operations.files."):
+            masked_secrets.refuse_in(pyinfra_patches.call_of(op_data)[1])  # no command follows if the host has the mask
+
+    def locate(self, op_hash: str, path: str) -> Path:
+        """The file or folder on this machine that a project's operation means by a path."""
+        return base_of(path, self.folders.get(self.op_meta[op_hash].op_order[0])) / path
 
     def _announce(self, commands: Commands, host: Host) -> Iterator[PyinfraCommand]:
         for command in commands():
-            self.before_command(host, command)
+            masked_secrets.refuse_in_command(command)
+            if self.is_plain:
+                self.before_command(host, command)
             yield command
 
     def get_op_order(self) -> list[str]:

@@ -8,6 +8,7 @@ import shlex
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from pyinfra.api.host import Host
@@ -16,17 +17,19 @@ from pyinfra.api.state import State
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
 from primetime.converge.project_code.state import ProjectState
-from primetime.converge.removal.record import UNITS, Record, Resources, unit_name
+from primetime.converge.removal import folders
+from primetime.converge.removal.record import UNITS, Record, Resources, is_within, unit_name
 from primetime.rolespec.dependencies import has_no_service, role
-from primetime.rolespec.settings import settings_classes
+from primetime.rolespec.settings import data_dirs, settings_classes
 
 OUR_FOLDERS = ("/etc/primetime", "/opt/primetime")
 OWN_PREFIXES = (*(f"{folder}/" for folder in OUR_FOLDERS), f"{UNITS}/primetime-")
 SYSTEM_PATH = re.compile(r"/(bin|boot|dev|etc|lib\w*|opt|proc|root|run|sbin|sys|tmp|usr)(/|$)")
 _SHARED_FOLDER = re.compile(r"(/var)?(/[^/]*)?")  # /srv and /var/lib belong to no role
-_PATH_ARGUMENT = {"directory": "path", "file": "path", "link": "path", "unpack_tar": "into"}  # otherwise `dest`
+# The argument with the path on the host, if it is not `dest`. That of `files.get` is on this machine.
+_PATH_ARGUMENT = dict.fromkeys(("directory", "data_folder", "file", "link"), "path") | {"unpack_tar": "into", "get": ""}
 _FILE_OPERATIONS = ("put", "template", "download", "link", "secret_file")
-_FOLDER_OPERATIONS = ("directory", "sync", "unpack_tar")
+_FOLDER_OPERATIONS = ("directory", "data_folder", "sync", "unpack_tar")
 
 
 @dataclass
@@ -38,6 +41,7 @@ class Declared:
     everything: Resources = field(default_factory=Resources)  # also of operations outside of roles
     folders: set[str] = field(default_factory=set)  # those that an operation creates by itself
     replaced: set[str] = field(default_factory=set)  # existing files that a role without services overwrites
+    contents: dict[str, list[str]] = field(default_factory=dict)  # folder → the names that a project copies into it
 
 
 def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]) -> Declared:
@@ -45,18 +49,24 @@ def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]
     found, groups = Declared(), _groups_by_title(host)
     role_of = state.role_of[host.name] if isinstance(state, ProjectState) else {}
     without_service = set(filter(has_no_service, host.groups))
+    kept = list(data_dirs(without_service))
     for op_hash in host.op_hash_order:
         if op_hash not in state.ops[host]:
             continue
         function, arguments = pyinfra_patches.call_of(state.ops[host][op_hash])
-        function = "directory" if function == "data_folder" else function
         title = operation_name(state, op_hash).partition(" | ")[0]
         group = role_of[op_hash] if role_of.get(op_hash) in without_service else groups.get(title, role_of.get(op_hash))
         is_content = group in without_service and function in _FILE_OPERATIONS
+        is_content = is_content and not any(is_within(str(arguments.get("dest")), folder) for folder in kept)
         placed = _placed(function, arguments, is_content)
+        kept += placed.data if function == "data_folder" else ()
         found.replaced.update(placed.paths if is_content else ())
         found.everything |= placed
-        found.folders.update(placed.paths if function in _FOLDER_OPERATIONS else ())
+        found.folders.update((*placed.paths, *placed.data) if function in _FOLDER_OPERATIONS else ())
+        if placed.paths and isinstance(state, ProjectState) and op_hash in state.declared_at:
+            name = pyinfra_patches.full_name(state.ops[host][op_hash])
+            if copied := folders.copied_names(name, arguments, partial(state.locate, op_hash)):
+                found.contents.setdefault(placed.paths[0], []).extend(copied)
         if group:
             is_shared = function == "directory" and placed.paths and not placed.paths[0].startswith(OWN_PREFIXES)
             found.roles[group] = found.roles.get(group, Resources()) | (Resources() if is_shared else placed)
@@ -82,10 +92,11 @@ def _placed(function: str, arguments: Mapping[str, Any], is_content: bool = Fals
     if not str(given).startswith("/") or not arguments.get("present", True) or arguments.get("target") == "/dev/null":
         return Resources()
     path = posixpath.normpath(str(given))
-    if is_content or SYSTEM_PATH.match(path):
+    if is_content or (SYSTEM_PATH.match(path) and function != "data_folder"):
         folder, name = posixpath.split(path)
         return Resources(units=(name,) if folder == UNITS and name == unit_name(name) else (), paths=(path,))
-    return Resources(data=(path,)) if function == "directory" and not _SHARED_FOLDER.fullmatch(path) else Resources()
+    is_data = function in ("directory", "data_folder") and not _SHARED_FOLDER.fullmatch(path)
+    return Resources(data=(path,)) if is_data else Resources()
 
 
 def _drop_foreign_files(found: Declared, before: Record, ask: Callable[[str], str]) -> None:

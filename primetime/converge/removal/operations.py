@@ -91,7 +91,9 @@ class Removals:
             return ""
         self.has_written = True
         with suppress(OSError, SSHException, EOFError):
-            is_written, output = host.run_shell_command(StringCommand(record.write_command(content)))
+            line = record.WRITE_INPUT_COMMAND if content.contents else record.write_command(content)
+            given = content.text() if content.contents else None
+            is_written, output = host.run_shell_command(StringCommand(line), _stdin=given)
             if is_written:
                 self._stored[host] = content.text()
             return "" if is_written else "\n".join(output.stderr_lines) or "the command failed"

@@ -18,6 +18,7 @@ UNITS = "/etc/systemd/system"
 SPOOL_ROLES = ("collector", "shipper")
 # Prints our units, and the record if there is one.
 READ_COMMAND = f"ls {UNITS} | grep '^primetime-'; test ! -e {PATH} || cat {PATH}"
+WRITE_INPUT_COMMAND = f"cat >{PATH}.new && mv {PATH}.new {PATH}"  # `contents` can be too long for a command line
 
 
 @dataclass(frozen=True)
@@ -56,9 +57,11 @@ class Record:
     spool: str = ""  # the folder of the host's spool, if it has or had one
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
     regions: int = 0  # hbase_regions_per_server, on the hosts of HBase's masters
+    contents: Mapping[str, list[str]] = field(default_factory=dict)  # folder in `paths` → the names copied into it
 
     def text(self) -> str:
-        return json.dumps({"format": FORMAT, **asdict(self)})
+        fields = {name: value for name, value in asdict(self).items() if value or name != "contents"}
+        return json.dumps({"format": FORMAT, **fields})
 
 
 def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str, Any]) -> Record:
@@ -75,7 +78,8 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
             }
             for part in (content["roles"], content["left"])
         )
-        return Record(roles, left, content["spool"], dict(content.get("ports", {})), content.get("regions", 0))
+        ports, regions = dict(content.get("ports", {})), content.get("regions", 0)
+        return Record(roles, left, content["spool"], ports, regions, dict(content.get("contents", {})))
     except (IndexError, ValueError, KeyError, TypeError):
         return _inferred([line for line in lines if line.startswith("primetime-")], groups, settings)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum
 from pathlib import Path, PurePosixPath
@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from primetime.converge.removal import drains, refusals, replaced, store_ports
+from primetime.converge.removal import drains, folders, refusals, replaced, store_ports
 from primetime.converge.removal.declared import OUR_FOLDERS, OWN_PREFIXES, SYSTEM_PATH, Declared
 from primetime.converge.removal.record import UNITS, Record, Resources, is_within
 from primetime.core.errors import PrimetimeError
@@ -20,7 +20,7 @@ from primetime.core.paths import REPO
 from primetime.drivers.ssh import on_server
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
-from primetime.rolespec.settings import settings_classes
+from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import NodeSpec
 from primetime.topology.abilities import Ability
 
@@ -62,7 +62,14 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     left = {group: placed for group, placed in before.left.items() if group not in roles}
     spool = before.spool or refusals.spool_of(inventory, node)
     ports, regions = store_ports.declared(inventory, node), refusals.regions_of(inventory, node)
-    return Record({**before.roles, **roles}, left, spool, ports, regions)
+    roles = {**before.roles, **roles}
+    return Record(roles, left, spool, ports, regions, _contents(roles, before.contents, declared.contents))
+
+
+def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:
+    """The merged listings of the folders that belong to these roles."""
+    own = {path for placed in roles.values() for path in placed.paths} & set[str]().union(*listings)
+    return {path: sorted({name for listing in listings for name in listing.get(path, ())}) for path in sorted(own)}
 
 
 def host_change(
@@ -76,8 +83,11 @@ def host_change(
     gone = {group: roles.pop(group).without(needed) for group in refusals.removed_roles(node, before)}
     for group, placed in gone.items():
         placed = replace(placed, paths=_unpackaged_paths(placed.paths, ask))
-        steps.append(Step(Phase.REMOVE, f"Remove the role {label(group)}", _removal_commands(placed, needed)))
-        left[group] = Resources(data=placed.data, users=placed.users)
+        deletions, staying = _deletions(group, placed.paths, during, ask, purge)
+        steps.append(
+            Step(Phase.REMOVE, f"Remove the role {label(group)}", _removal_commands(placed, needed, deletions))
+        )
+        left[group] = Resources(data=placed.data, users=placed.users) | Resources(data=staying)
     if not all(map(_is_built_in, gone)):
         steps.append(Step(Phase.REMOVE, "Put back the replaced files", replaced.restore_commands(needed.paths, ask)))
     left = {group: unused for group, placed in left.items() if (unused := placed.without(needed))}
@@ -89,10 +99,12 @@ def host_change(
     for group in filter(_is_built_in, declared.titles):
         stale = _stale(roles[group].without(needed), inventory.topology.can(Ability.ATTACH_VOLUMES))
         name = "Remove files that are no longer declared"
-        steps.append(Step(Phase.TIDY, name, _removal_commands(stale, needed), declared.titles[group]))
+        deletions, _ = _deletions(group, stale.paths, during, ask)
+        steps.append(Step(Phase.TIDY, name, _removal_commands(stale, needed, deletions), declared.titles[group]))
         roles[group] = roles[group].without(stale)
     steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, ask)))
-    after = Record(roles, left, spool or ("" if purge else before.spool), during.ports, during.regions)
+    spool = spool or ("" if purge else before.spool)
+    after = replace(during, roles=roles, left=left, spool=spool, contents=_contents(roles, during.contents))
     return HostChange(tuple(step for step in steps if step.commands), during, after)
 
 
@@ -138,19 +150,42 @@ def _unpackaged_paths(paths: Iterable[str], ask: Callable[[str], str]) -> tuple[
     return tuple(path for path in paths if not any(line.endswith(f": {path}") for line in lines))
 
 
-def _removal_commands(placed: Resources, needed: Resources) -> tuple[str, ...]:
+def _deletions(
+    group: str, paths: Sequence[str], record: Record, ask: Callable[[str], str], purge: bool = False
+) -> tuple[list[str], tuple[str, ...]]:
+    """The commands that delete what a role wrote at `paths`, and its folders that only a purge deletes.
+
+    Its own data stays, even where the role has written the first version of a file.
+    """
+    data = tuple(path for placed in (*record.roles.values(), *record.left.values()) for path in placed.data)
+    # In /var and /srv, `data` also has the plain folders into which a role puts its files.
+    kept = (*filter(SYSTEM_PATH.match, record.roles[group].data), *data_dirs([group]))
+
+    def is_kept(path: str) -> bool:
+        return any(is_within(path, folder) for folder in kept)
+
+    ours = tuple(path for path in paths if path.startswith(OWN_PREFIXES) and not is_kept(path))
+    whole = Resources(paths=ours).without(Resources(data=data)).paths if _is_built_in(group) else ()
+    others = [path for path in paths if path not in whole]
+    trees = folders.existing(list(filter(SYSTEM_PATH.match, others)), ask)  # one in /srv or /home is not the role's
+    written = {*others} - {*trees} | {
+        f"{tree}/{name}" for tree in trees for name in ("", *record.contents.get(tree, ()))
+    }
+    written = {path for path in written if not is_kept(path)}
+    staying = tuple(tree for tree in trees if purge or folders.has_other_entries(tree, written, ask))
+    return [*(f"rm -rf {shlex.quote(path)}" for path in whole), *folders.deletion_commands(written)], staying
+
+
+def _removal_commands(placed: Resources, needed: Resources, deletions: Sequence[str]) -> tuple[str, ...]:
     """Idempotent commands that remove resources. Timers stop first, since they would start their services again."""
     commands = []
     units = [shlex.quote(unit.replace("@.", "@*.")) for unit in sorted(placed.units, key=lambda u: ".service" in u)]
     for unit in units:
         commands.append(f"systemctl stop {unit} || ! systemctl -q is-active {unit}")
         commands += [] if "*" in unit else [f"systemctl disable {unit} || ! systemctl -q is-enabled {unit}"]
-    only_file = "rm -f {0} || test -d {0}"  # a `dest` in /srv or /home may be a folder, with data
-    commands += [
-        ("rm -rf {0}" if SYSTEM_PATH.match(path) else only_file).format(shlex.quote(path)) for path in placed.paths
-    ]
-    if folders := Resources(paths=tuple(sorted(_parents(placed.paths), reverse=True))).without(needed).paths:
-        commands.append(f"rmdir {shlex.join(folders)} 2>/dev/null || true")
+    commands += deletions
+    if parents := Resources(paths=tuple(sorted(_parents(placed.paths), reverse=True))).without(needed).paths:
+        commands.append(f"rmdir {shlex.join(parents)} 2>/dev/null || true")
     if units:
         commands.append(f"systemctl daemon-reload && {{ systemctl reset-failed {' '.join(units)} 2>/dev/null; true; }}")
     return tuple(commands)

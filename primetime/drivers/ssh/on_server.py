@@ -261,7 +261,7 @@ def _restore_files(before: Before, units: list[str]) -> None:
         _output("systemctl", "disable", *units)
     if (text := with_block(HOSTS.read_text(errors="surrogateescape"), ())) != HOSTS.read_text(errors="surrogateescape"):
         HOSTS.write_text(text, errors="surrogateescape")
-    _restore_paths(before["paths"])
+    _restore_paths(before["paths"], list(before["data"]))
     for path in (
         *map(Path, (*OUR_FOLDERS, ROLES, REPLACED)),
         *UNITS.glob("primetime-*"),
@@ -270,11 +270,12 @@ def _restore_files(before: Before, units: list[str]) -> None:
         _delete(path)
 
 
-def _restore_paths(originals: dict[str, OriginalPath]) -> None:
+def _restore_paths(originals: dict[str, OriginalPath], data: Iterable[str] = ()) -> None:
+    with_data = {parent for name in data if os.path.lexists(name) for parent in Path(name).parents}
     for name, old in sorted(originals.items(), reverse=True):
         path = Path(name)
         if old.get("is_new"):
-            if not _output("dpkg-query", "--search", name):
+            if path not in with_data and not _output("dpkg-query", "--search", name):
                 _delete(path, old["new_parents"])
         elif "mode" in old:
             _restore_folder(path, old)

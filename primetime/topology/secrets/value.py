@@ -6,9 +6,11 @@ import hashlib
 
 from primetime.core.masking import conceal
 
+formatted_names: set[str] = set()  # of the secrets that this process has turned into `<secret NAME>`
+
 
 class Value:
-    """`text` is the value. In templates, logs and tracebacks, the object appears as `<secret NAME>`."""
+    """`text` is the value. In other text, such as logs and tracebacks, the object appears as `<secret NAME>`."""
 
     __slots__ = ("name", "text")
 
@@ -22,4 +24,5 @@ class Value:
         return hashlib.sha256(self.text.encode()).hexdigest()
 
     def __repr__(self) -> str:
+        formatted_names.add(self.name)
         return f"<secret {self.name}>"

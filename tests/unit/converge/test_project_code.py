@@ -5,23 +5,12 @@ import json
 import subprocess
 import sys
 
-import pyinfra
 import pytest
-from pyinfra.api import Config
 from pyinfra.api.arguments import all_global_arguments
-from pyinfra.api.connect import connect_all
-from pyinfra.api.state import StateStage
-from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
-import roles
-from primetime.converge import guest, pyinfra_patches
-from primetime.converge.engine.progress import ProgressTracker
-from primetime.converge.engine.skip_dependents import Dependants, parts_of
+from primetime.converge import guest
 from primetime.converge.facts import unchanged
-from primetime.converge.facts.fast_ssh import NamedLocalConnector
-from primetime.converge.project_code import loading, running
-from primetime.converge.project_code.prediction import ProjectPredictor
-from primetime.converge.project_code.state import Hosts, ProjectState
+from primetime.converge.project_code import loading
 from primetime.converge.removal.declared import declared
 from primetime.converge.removal.record import Record
 from primetime.core import paths, project_modules
@@ -29,9 +18,8 @@ from primetime.core.errors import PrimetimeError
 from primetime.machines.ec2 import config_bundle
 from primetime.rolespec import group_data
 from primetime.topology import load
-from tests.support.projects import Project
+from tests.support.project_deploys import HEAD, outcomes, prepared, run
 
-HEAD = "from pyinfra import host; from pyinfra.operations import files, python, server\n"
 TOPOLOGY = (
     "name: t\nprovider: nspawn\nimage: bookworm\nshows: [a]\ngroups: {a: {roles: [%s], count: 1, memory_mb: 128}}"
 )
@@ -43,54 +31,6 @@ class Trial(RoleSettings):
     services = ("primetime-trial",)
 SETTINGS = (Trial,)
 """
-
-
-@pytest.fixture
-def project(tmp_path, monkeypatch):
-    pyinfra_patches.install()
-    monkeypatch.setenv(paths.PROJECT_VARIABLE, str(tmp_path / "show"))
-    monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setattr(roles, "__path__", paths.role_folders())
-    monkeypatch.setattr(sys, "path", list(sys.path))
-    monkeypatch.setattr(pyinfra, "is_cli", True)
-    yield Project(tmp_path / "show", tmp_path)
-    for name in ("roles.trial", "roles.trial.settings", "trial_names"):
-        sys.modules.pop(name, None)
-    for context in (ctx_state, ctx_config, ctx_inventory, ctx_host):
-        context.reset()
-
-
-def prepared(project, *lines):
-    project.write("roles/trial/deploy.py", HEAD + "\n".join(lines))
-    state, hosts = ProjectState(), Hosts((["a", "b"], {}), trial=(["a", "b"], {}))
-    for host in hosts:
-        host.connector_cls = NamedLocalConnector
-    state.init(hosts, Config())
-    ctx_state.set(state)
-    ctx_inventory.set(hosts)
-    connect_all(state)
-    state.set_stage(StateStage.Prepare)
-    with state.plain():
-        for apply in loading.remaining_roles(state):
-            for host in hosts:
-                with ctx_host.use(host):
-                    apply()
-    running.set_order(state)
-    return state
-
-
-def run(state):
-    """(failures, skipped roles)."""
-    watch, dependants = ProgressTracker(lambda message: None), Dependants()
-    state.callback_handlers += [watch, dependants]
-    state.is_executing = True
-    dependants.begin(state)
-    running.run(state, watch, dependants)
-    return watch.failures, list(map(str, dependants.not_tried))
-
-
-def outcomes(state):
-    return [each.outcome for each in ProjectPredictor(state, parts_of(state)).predict() if each.host == "a"]
 
 
 def test_each_global_argument_of_pyinfra_is_in_a_compared_deploy():

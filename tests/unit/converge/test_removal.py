@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
+import tarfile
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from primetime.converge.removal import drains, record
-from primetime.converge.removal.declared import Declared
+from primetime.converge.removal.declared import Declared, declared
 from primetime.converge.removal.record import Record, Resources
 from primetime.converge.removal.refusals import refusals
 from primetime.converge.removal.steps import HostChange, host_change
@@ -20,6 +22,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import on_server
 from primetime.inventory.model import Inventory
 from primetime.topology import inventory_groups, load, parse
+from tests.support.project_deploys import prepared, run
 
 
 def declaring(**roles: str) -> Inventory:
@@ -77,14 +80,15 @@ def change(before: Record, now: dict[str, Resources], role: str, purge: bool = F
     inventory, everything = declaring(a=role), Resources()
     for placed in now.values():
         everything |= placed
-    declared = Declared(now, {group: group for group in now}, everything)
+    wanted = Declared(now, {group: group for group in now}, everything)
     return host_change(
-        inventory, inventory.topology.nodes[0], before, declared, lambda text: answer * ("dpkg" in text), purge
+        inventory, inventory.topology.nodes[0], before, wanted, lambda text: answer * ("dpkg" in text), purge
     )
 
 
 def deleted(found: HostChange) -> list[str]:
-    return [text.removeprefix("rm -rf ") for step in found.steps for text in step.commands if text.startswith("rm ")]
+    script = "\n".join(text for step in found.steps for text in step.commands)
+    return " ".join(re.findall(r"(?m)^(?:rm -rf|for f in) ([^;\n]+)", script)).split()
 
 
 def test_what_another_role_or_a_package_has_is_not_deleted() -> None:
@@ -180,3 +184,45 @@ def test_the_data_of_a_removed_role_stays_without_purge_and_a_spool_with_events_
         declaring(a="redis"), {"a-1": before}, lambda _, line: "1.sealed" * (before.spool in line), purge
     )
     assert ["not being stored" in reason for _, reason in refused] == [True] * purge
+
+
+@pytest.mark.parametrize("others", [(), ("lib/notes", "local.db", "data/entries")])
+@pytest.mark.parametrize("copy", ['files.sync("program", "%s", exclude="*.db"', 'unpack_tar("program.tar", "%s"'])
+def test_a_removal_deletes_only_what_the_role_has_copied_into_a_folder(project, tmp_path, monkeypatch, copy, others):
+    for module in ("declared", "steps"):
+        monkeypatch.setattr(f"primetime.converge.removal.{module}.SYSTEM_PATH", re.compile("/"))
+    folder = tmp_path / "trial"
+    for name in ("main", "lib/a b", "data/entries"):
+        project.write(f"program/{name}", "")
+    with tarfile.open(project.folder / "program.tar", "w") as tar:
+        tar.add(project.folder / "program", ".")
+    project.write("program/local.db", "")
+    state = prepared(project, "from primetime.converge.operations import *", f"{copy % folder}, _run_once=True)")
+    inventory = declaring(a="base")
+    wanted = declared(state, state.inventory.get_host("a"), Record(), subprocess.getoutput)
+    wanted.roles["trial"] |= Resources(data=(f"{folder}/data",) if others else ())
+    assert run(state) == ([], [])
+    for name in others:
+        (folder / name).write_text("the only copy")
+
+    def converge(before, now, purge=False):
+        def ask(line):
+            return subprocess.getoutput(line) if line.startswith(f"find {folder}") else ""
+
+        found = host_change(inventory, inventory.topology.nodes[0], before, now, ask, purge)
+        subprocess.run(["sh", "-ec", "\n".join(line for step in found.steps for line in step.commands)], check=True)
+        return record.parse(found.after.text(), "a-1", (), {})
+
+    after = converge(converge(Record(), wanted), Declared())
+    assert {path for path in folder.rglob("*") if path.is_file()} == {folder / name for name in others}
+    assert (folder.exists(), bool(after.left), after.contents) == (bool(others), bool(others), {})
+    assert not converge(after, Declared(), purge=True).left and not folder.exists()
+
+
+def test_giving_a_server_back_spares_a_new_folder_with_data_in_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(on_server, "_output", lambda *words: "")
+    originals = {str(tmp_path / name): on_server._keep_path(tmp_path / name) for name in ("trial", "trial/conf.d")}
+    for name in ("conf.d", "data"):
+        (tmp_path / "trial" / name).mkdir(parents=True)
+    on_server._restore_paths(originals, [str(tmp_path / "trial/data")])
+    assert [path.name for path in tmp_path.glob("trial/*")] == ["data"]

@@ -1,0 +1,86 @@
+"""Keeps `<secret NAME>` from reaching a host, where it would be a password that anybody can guess."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from io import BytesIO, StringIO
+from typing import Any, TypeVar
+
+from pyinfra.api import FileUploadCommand, StringCommand
+from pyinfra.api.host import Host
+from pyinfra.api.util import get_file_io
+
+from primetime.topology.secrets.value import Value, formatted_names
+
+T = TypeVar("T")
+MAX_SEARCHED_BYTES = 16 * 1024 * 1024  # of an uploaded file
+# Also with the escapes of a shell, a URL, XML or JSON.
+_MASK = re.compile(r"(?:<|%3C|&lt;|\\u003c)secret(?:\\? |%20|\+)(.+?)(?:\\?>|%3E|&gt;|\\u003e)")
+
+
+class MaskedSecret(ValueError):
+    """A mistake in a role's code, which is reported with its line."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(
+            f"the host would get the text <secret {name}> instead of the secret: "
+            "write it with secret_file(content=rendered(...)), or pass its .text"
+        )
+
+
+def refuse_in(given: object) -> None:
+    """Raise MaskedSecret if a text, or a collection of texts, contains a mask."""
+    if not formatted_names:
+        return
+    match given:
+        case str():
+            for name in formatted_names.intersection(_MASK.findall(given)):
+                raise MaskedSecret(name)
+        case bytes():
+            refuse_in(given.decode(errors="replace"))
+        case StringIO() | BytesIO():
+            refuse_in(given.getvalue())
+        case Mapping():
+            refuse_in(list(given.values()))
+        case list() | tuple():
+            for item in given:
+                refuse_in(item)
+
+
+def refuse_in_command(command: object) -> None:
+    """The same for a command of pyinfra, with its input, environment or file."""
+    if isinstance(command, StringCommand):
+        arguments = command.connector_arguments
+        variables = list(map(str, (arguments.get("_env") or {}).values()))
+        refuse_in([command.get_raw_value(), variables, refuse_value(arguments.get("_stdin"))])
+    elif isinstance(command, FileUploadCommand) and formatted_names:
+        with suppress(FileNotFoundError), get_file_io(command.src) as file:  # an earlier operation may create it
+            refuse_in([command.dest, file.read(MAX_SEARCHED_BYTES)])
+
+
+def refuse_value(value: T) -> T:
+    """Return a value that is about to be formatted, unless that would give a mask. For Jinja's `finalize`."""
+    if isinstance(value, Value):
+        raise MaskedSecret(value.name)
+    return value
+
+
+def guard(host: Host) -> None:
+    """Check all that is sent to a host from now on: also by facts and functions, and under plain pyinfra."""
+    if "put_file" not in vars(host):
+        vars(host).update(
+            run_shell_command=partial(_run, host.run_shell_command), put_file=partial(_put, host.put_file)
+        )
+
+
+def _run(send: Callable[..., T], command: Any, *args: Any, **options: Any) -> T:
+    refuse_in_command(StringCommand(command, **options))
+    return send(command, *args, **options)
+
+
+def _put(send: Callable[..., T], filename_or_io: Any, remote_filename: str, *args: Any, **options: Any) -> T:
+    refuse_in_command(FileUploadCommand(filename_or_io, remote_filename))
+    return send(filename_or_io, remote_filename, *args, **options)

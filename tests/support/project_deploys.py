@@ -1,0 +1,48 @@
+"""Runs a project's role `trial` on two hosts that are this machine."""
+
+from pyinfra.api import Config
+from pyinfra.api.connect import connect_all
+from pyinfra.api.state import StateStage
+from pyinfra.context import ctx_host, ctx_inventory, ctx_state
+
+from primetime.converge.engine.progress import ProgressTracker
+from primetime.converge.engine.skip_dependents import Dependants, parts_of
+from primetime.converge.facts.fast_ssh import NamedLocalConnector
+from primetime.converge.project_code import loading, running
+from primetime.converge.project_code.prediction import ProjectPredictor
+from primetime.converge.project_code.state import Hosts, ProjectState
+
+HEAD = "from pyinfra import host; from pyinfra.operations import files, python, server\n"
+
+
+def prepared(project, *lines):
+    project.write("roles/trial/deploy.py", HEAD + "\n".join(lines))
+    state, hosts = ProjectState(), Hosts((["a", "b"], {}), trial=(["a", "b"], {}))
+    for host in hosts:
+        host.connector_cls = NamedLocalConnector
+    state.init(hosts, Config())
+    ctx_state.set(state)
+    ctx_inventory.set(hosts)
+    connect_all(state)
+    state.set_stage(StateStage.Prepare)
+    with state.plain():
+        for apply in loading.remaining_roles(state):
+            for host in hosts:
+                with ctx_host.use(host):
+                    apply()
+    running.set_order(state)
+    return state
+
+
+def run(state):
+    """(failures, skipped roles)."""
+    watch, dependants = ProgressTracker(lambda message: None), Dependants()
+    state.callback_handlers += [watch, dependants]
+    state.is_executing = True
+    dependants.begin(state)
+    running.run(state, watch, dependants)
+    return watch.failures, list(map(str, dependants.not_tried))
+
+
+def outcomes(state):
+    return [each.outcome for each in ProjectPredictor(state, parts_of(state)).predict() if each.host == "a"]

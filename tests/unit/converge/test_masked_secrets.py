@@ -1,0 +1,65 @@
+"""A host gets a secret's value or nothing, but never its mask."""
+
+import pytest
+
+from primetime.converge import this_host
+from primetime.core.errors import PrimetimeError
+from primetime.topology.secrets.value import Value
+from tests.support.project_deploys import outcomes, prepared, run
+
+START = """import io, os, urllib.parse
+from primetime.converge import this_host
+from primetime.converge.operations import rendered
+host.data.topology = "t"
+secret, out = this_host.secret("trial_key"), os.path.abspath("out")"""
+
+
+@pytest.fixture(autouse=True)
+def store(project, monkeypatch):
+    monkeypatch.setattr(this_host, "_load", str)
+    monkeypatch.setattr(this_host.secrets, "value", lambda _, name: Value(name, "open&sesame"))
+    project.write("login.j2", "{{ key }}")
+
+
+def test_rendered_inserts_the_value(project):
+    project.write("login.j2", "{{ key }} {{ key.text }} {{ key | urlencode }} {{ all.a | join }} {{ key.sha256[:4] }}")
+    prepared(project, START, 'print(rendered("login.j2", key=secret, all={"a": [secret]}).text, file=open(out, "w"))')
+    expected = ["open&sesame", "open&sesame", "open%26sesame", "open&sesame", Value("", "open&sesame").sha256[:4]]
+    assert (project.folder / "out").read_text().split() == expected
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'files.template("login.j2", out, key=secret)',
+        """files.template(io.StringIO("{{ 'a:' ~ key }}"), out, key=secret)""",
+        'files.put(io.StringIO(f"key={secret}"), out)',
+        'open("made", "w").write(str(secret)); files.put("made", out)',
+        'files.line(out, f"key={secret}")',
+        'rendered("login.j2", key=f"a:{secret}")',
+        'server.shell(f"echo {urllib.parse.quote(str(secret))} >out")',
+        'server.shell("echo $KEY >out", _env={"KEY": str(secret)})',
+        'server.shell("cat >out", _stdin=str(secret))',
+        """python.call(lambda: host.run_shell_command(f"echo '{secret}' >out"))""",
+    ],
+)
+def test_no_operation_sends_the_mask(project, line):
+    try:
+        message = run(prepared(project, START, line))[0][0]["said"]
+    except PrimetimeError as error:
+        message = str(error)
+    assert "roles/trial/deploy.py:7: " in message and "<secret trial_key> instead of the secret" in message
+    assert not (project.folder / "out").exists()
+
+
+@pytest.mark.parametrize("line", ['files.template("login.j2", out, key=secret)', "files.line(out, str(secret))"])
+def test_a_dry_run_reports_a_mask_that_the_host_has_already(project, line):
+    project.write("out", "<secret trial_key>")
+    with pytest.raises(PrimetimeError, match="instead of the secret"):
+        outcomes(prepared(project, START, 'server.shell("true")', line))
+
+
+def test_a_role_may_print_a_secret_and_send_its_text(project):
+    line = 'print(secret); files.put(io.StringIO(f"<secret here> {secret.text}"), out, _run_once=True)'
+    assert run(prepared(project, START, line)) == ([], [])
+    assert (project.folder / "out").read_text() == "<secret here> open&sesame"
