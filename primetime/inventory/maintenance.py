@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from primetime.core.errors import PrimetimeError
 from primetime.inventory import availability, cluster_record
-from primetime.inventory.model import Inventory
+from primetime.inventory.model import IN_MAINTENANCE, Inventory
 from primetime.topology import NodeSpec, Topology
 
 RECORD = "maintenance"
@@ -30,7 +30,7 @@ class Window:
         return datetime.fromtimestamp(round(self.until_s), UTC)
 
     def __str__(self) -> str:
-        return f"is in maintenance until {self.until:%Y-%m-%d %H:%M} UTC{self.reason and f' ({self.reason})'}"
+        return f"{IN_MAINTENANCE} until {self.until:%Y-%m-%d %H:%M} UTC{self.reason and f' ({self.reason})'}"
 
 
 def windows(topology: Topology) -> dict[str, Window]:

@@ -24,7 +24,7 @@ from primetime.topology.abilities import Ability
 
 FORWARD = "PRIMETIME_FORWARD"  # 1: forward all connections through ssh, also to hosts in a reachable network
 STOPPED, MISSING, SILENT = "is stopped", "does not exist", "does not answer"  # why a host is down
-UNCLAIMED = "is not claimed"
+UNCLAIMED, IN_MAINTENANCE = "is not claimed", "is in maintenance"
 _LOGIN_NEEDS = "ssh needs a key without a prompt, a known host key, and root or sudo without a password"
 _LOGIN_ADVICE = {  # by a part of ssh's error
     "Connection refused": "wait if the server is booting, or else start sshd at its console and check the port in ssh",
@@ -58,6 +58,8 @@ def advice_for_down(topology: Topology, down: Mapping[str, str]) -> str:
             return f"check the network, or switch on or restart {silent}: services start by themselves"
         if errors := [reason for reason in down.values() if reason.startswith(NO_LOGIN)]:
             return next((step for sign, step in _LOGIN_ADVICE.items() if sign in errors[0]), _LOGIN_NEEDS)
+        if paused := [name for name, reason in down.items() if reason.startswith(IN_MAINTENANCE)]:
+            return f"wait, or end that with {topology.command('maintain', paused[0], '--end')}"
     return f"run {advice.up(topology)}"
 
 

@@ -14,6 +14,7 @@ from primetime.drivers.ssh.login import NO_LOGIN, Server
 from primetime.drivers.ssh.site import FREE, OURS, SERVERS, UNREACHABLE, Found, Site
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
+from primetime.inventory.maintenance import Window
 from primetime.inventory.model import STOPPED, HostsDown, NoHostUp
 from primetime.machines.local.changes import undeclared_sentence
 from primetime.machines.providers import provider_for
@@ -108,6 +109,10 @@ def test_a_server_that_answers_or_is_declared_stays_protected(servers, named, lo
 
 def test_a_server_that_answers_is_drained_and_not_purged(servers):
     assert advised(undeclared_sentence(servers.topology, ["cache-3"])) == ["down", "--node", "cache-3"]
+
+
+def test_a_host_in_maintenance_needs_no_start(servers):
+    assert advised(HostsDown(servers.topology, {"cache-1": str(Window(0))})) == ["maintain", "cache-1", "--end"]
 
 
 def test_advice_to_delete_begins_with_the_protection(servers):
