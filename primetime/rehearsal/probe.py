@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 
 from primetime.certificates.trust import Trust
 from primetime.core import http_client
@@ -47,7 +47,7 @@ class Unreachable(Stopped):
 
 
 class Outdated(PrimetimeError):
-    """The collectors do not know probes."""
+    """The collectors need a converge before they can take a probe."""
 
 
 @dataclass(frozen=True)
@@ -81,6 +81,7 @@ class Probe:
     progress: Progress
     within_s: float = WITHIN_S
     again: tuple[str, ...] = ("up", "--yes")  # the command that sends the probe, for hints
+    awaits_converge: Callable[[], bool] = lambda: False  # whether the collectors differ from the declaration
 
     def send(self, entrance: Entrance) -> str:
         """Send a probe and wait until HBase has it; returns its id. Raises Stopped at the deadline, or Outdated."""
@@ -92,7 +93,7 @@ class Probe:
         until = time.monotonic() + accepted_within_s
 
         def post(event_id: str) -> None:
-            self._repeat(partial(self._post, entrance, probe.event(event_id)), until)
+            self._repeat(partial(self._post, entrance, probe.event(event_id)), until, self.awaits_converge)
 
         post(ids[0])  # an entrance that refuses gets no more
         with ThreadPoolExecutor(AT_ONCE) as pool:
@@ -113,7 +114,9 @@ class Probe:
         with suppress(HbaseUnavailable):  # a cell that stays belongs to no show
             self.hbase.delete(TABLE, row, cell)
 
-    def _repeat(self, attempt: Callable[[], None], until: float) -> None:
+    def _repeat(
+        self, attempt: Callable[[], None], until: float, awaits_converge: Callable[[], bool] = lambda: False
+    ) -> None:
         outdated = 0
         while True:
             try:
@@ -125,6 +128,12 @@ class Probe:
             except Stopped as error:
                 if time.monotonic() > until:
                     raise
+                if awaits_converge():
+                    raise Outdated(
+                        "phones may be unable to send, because the collectors still have the earlier configuration "
+                        f"({error.message})",
+                        f"run {self.command('converge')} now, then {self.command(*self.again)} for another probe",
+                    ) from None
                 self.progress(f"waiting: {error.message}")
                 pause(RETRY_S)
 
@@ -172,13 +181,21 @@ def is_declared(topology: Topology) -> bool:
 def send_to_all(
     inventory: Inventory,
     progress: Progress,
+    awaits_converge: Callable[[], bool] = lambda: False,
 ) -> dict[str, str]:
     """Probe each address that phones use. Returns URL → the probe's id. Raises Stopped or Outdated."""
     topology = inventory.topology
     addresses, trust = phones.way_in(inventory)
     token = phones.token(topology, topology.shows[0])  # a token of any show admits a probe
     with closing(hbase_of(inventory, RESPONSE_TIMEOUT_S, keep_silent=True)) as hbase:
-        sender = Probe(hbase, partial(shipper_problems, inventory), topology.command, progress, WITHIN_S)
+        sender = Probe(
+            hbase,
+            partial(shipper_problems, inventory),
+            topology.command,
+            progress,
+            WITHIN_S,
+            awaits_converge=cache(awaits_converge),
+        )
         entrances = [Entrance(host, port, trust, token) for host, port in addresses]
         return {str(entrance): sender.send(entrance) for entrance in entrances}
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 
+from primetime.core.errors import PrimetimeError
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import require_named
 from primetime.inventory.cluster_identity import ClusterIdentity
@@ -54,7 +55,7 @@ def up(
     ):
         created = provider.up(options, change, reporter)
     if created.serving:
-        return replace(created, details={**created.details, "probes": _probe(created.serving, reporter)})
+        return replace(created, details={**created.details, "probes": _probe(topology, created.serving, reporter)})
     return created
 
 
@@ -70,7 +71,7 @@ def creating(topology: Topology) -> Iterator[None]:
         raise
 
 
-def _probe(inventory: Inventory, reporter: Reporter) -> dict[str, str]:
+def _probe(topology: Topology, inventory: Inventory, reporter: Reporter) -> dict[str, str]:
     """Wait until a probe event has reached HBase through every entrance. Returns URL → the probe's id."""
     from primetime.rehearsal import probe  # imported late: it loads HBase's clients
 
@@ -81,13 +82,26 @@ def _probe(inventory: Inventory, reporter: Reporter) -> dict[str, str]:
         return {}
     try:
         with reporter.stage("probe"):
-            probes = probe.send_to_all(inventory, reporter.progress)
-    except probe.Outdated as error:  # a cluster of an earlier version is taken over by `up`, then `converge`
+            probes = probe.send_to_all(inventory, reporter.progress, lambda: _awaits_converge(topology, inventory))
+    except probe.Outdated as error:  # a running cluster is changed by `up`, and then by `converge`
         reporter.print(f"warning: {error}")
         return {}
     for url in probes:
         reporter.print(f"a probe event sent to {url} was read back from HBase")
     return probes
+
+
+def _awaits_converge(topology: Topology, inventory: Inventory) -> bool:
+    """Whether a dry run finds changes of the collectors' role, such as a new certificate, port or key of tokens."""
+    from primetime.converge import converge  # imported late: only a failed probe needs it
+
+    collectors = [node.name for node in inventory.topology.in_group("collector")]
+    try:
+        with changing(topology, "converge", dry=True, checks_commit=False):
+            report = converge(topology, dry=True, limit=collectors)
+    except PrimetimeError:
+        return False
+    return any(operation.startswith("Collector |") for _, operation in report.changes)
 
 
 @pinning

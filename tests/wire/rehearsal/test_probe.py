@@ -167,6 +167,15 @@ def test_a_collector_of_an_earlier_version_is_recognised(server: Server, gateway
         send(plain(server), gateway.port)
 
 
+def test_collectors_that_await_a_converge_are_not_waited_for(server: Server, gateway: GatewayServer) -> None:
+    with closing(Hbase("127.0.0.1", gateway.port)) as hbase:
+        sender = Probe(hbase, list, lambda *words: " ".join(words), silent, awaits_converge=lambda: True)
+        with pytest.raises(Outdated, match=r"still have the earlier configuration \(.*refused\): run converge now"):
+            sender.send(Entrance("127.0.0.1", free_port()))
+        with pytest.raises(Stopped, match="between the collector's spool and HBase"):
+            replace(sender, within_s=0.2).burst(plain(server), 1, 60)
+
+
 class Cloud:
     """A topology with HBase on moto. Its names and addresses lead only to the loopback ports in `routes`."""
 
@@ -185,6 +194,7 @@ class Cloud:
             return resolve("127.0.0.1", self.routes.get((host, port), port), *more, **named)
 
         monkeypatch.setattr(socket, "getaddrinfo", route)
+        monkeypatch.setattr("primetime.workflows.cluster._awaits_converge", lambda *_: False)  # no host has ssh
 
     def report(self, log: str) -> None:
         """Upload what the fixed node's user-data uploads."""
