@@ -114,6 +114,7 @@ def keep_slots(process: str, front: AppWeb, address: str) -> list[OperationMeta]
         dest=config,
         mode="644",
         app=app,
+        process=process,
         front=front,
         address=address,
         slots=slots,

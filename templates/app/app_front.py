@@ -6,6 +6,7 @@ import socket
 from pathlib import Path
 
 SLOTS = ("blue", "green")
+ALIVE = ("UP", "DRAIN")
 
 
 class Failed(Exception):
@@ -32,12 +33,14 @@ class Front:
         return answer.decode().strip()
 
     def servers(self) -> dict[str, dict[str, str]]:
-        """Return {slot: its line of the statistics}."""
-        lines = csv.DictReader(io.StringIO(self.ask("show stat").lstrip("# ")))
-        return {line["svname"]: line for line in lines if line["pxname"] == "app" and line["svname"] in SLOTS}
+        """Return {slot: its line of the statistics}, with the `check_status` of its prompt check."""
+        table = csv.DictReader(io.StringIO(self.ask("show stat").lstrip("# ")))
+        lines = {(line["pxname"], line["svname"]): line for line in table}
+        checks = "prompt" if ("prompt", SLOTS[0]) in lines else "app"  # a proxy of 0.5.0, until it is reloaded
+        return {slot: lines["app", slot] | {"check_status": lines[checks, slot]["check_status"]} for slot in SLOTS}
 
     def answers(self, line: dict[str, str]) -> bool:
-        return line["status"].startswith(("UP", "DRAIN")) and "L7OK" in line["check_status"]
+        return is_prompt(line) or is_busy(line)
 
     def set(self, slot: str, state: str) -> None:
         if answer := self.ask(f"set server app/{slot} state {state}"):
@@ -46,6 +49,16 @@ class Front:
     def set_health_path(self, paths: Path, slot: str, path: str) -> None:
         """The answer is ignored: a proxy that does not know the map yet reads its file at the next reload."""
         self.ask(f"set map {paths} {slot} {path}")
+
+
+def is_prompt(line: dict[str, str]) -> bool:
+    """Whether a slot's health path answers within 3 s."""
+    return line["status"].startswith(ALIVE) and "L7OK" in line["check_status"]
+
+
+def is_busy(line: dict[str, str]) -> bool:
+    """Whether a slot's health request waits behind other requests, and not yet for longer than they may."""
+    return line["status"].startswith(ALIVE) and line["check_status"].endswith("TOUT") and int(line["scur"]) > 0
 
 
 def counts(line: dict[str, str]) -> tuple[int, int]:

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import IO, Any
 
 import app_releases
-from app_front import SLOTS, Failed, Front, counts
+from app_front import SLOTS, Failed, Front, counts, is_busy, is_prompt
 
 STATE = Path("/var/lib/primetime-app")
 CONFIG = Path("/etc/primetime/app")
@@ -44,7 +44,7 @@ class Slot:
 
     has: tuple[str, str]
     runs: bool = False
-    answers: bool = False  # its health path answers, according to the proxy
+    answers: bool = False  # its health path answers, or it serves and is busy, according to the proxy
 
 
 def other(slot: str | None) -> str:
@@ -153,7 +153,7 @@ class Process:
             slot: Slot(
                 (self.version(slot), self.record["has"].get(slot, "")),
                 self.shown(slot).get("ActiveState") not in ("inactive", "failed"),
-                self.front.answers(seen[slot]),
+                self.front.answers(seen[slot]) if slot == self.record["serving"] else is_prompt(seen[slot]),
             )
             for slot in SLOTS
         }
@@ -297,7 +297,7 @@ def take(process: Process, version: str) -> None:
 
 def watch(process: Process) -> None:
     """Observe a new release until the previous one is not needed any more, or serves again."""
-    away_since = None
+    away_since, answered = None, 0
     while True:
         with process.locked():
             record = process.record
@@ -312,10 +312,12 @@ def watch(process: Process) -> None:
             line = lines[serving]
             if lines[standby]["status"].startswith("UP"):  # a restarted proxy sends traffic to both slots
                 process.route()
-            away_since = None if process.front.answers(line) else away_since or time.monotonic()
+            base, now = record["answers"]["base"], counts(line)
+            is_working = is_busy(line) and (now[0] > answered or process.name == "worker")  # a job may take hours
+            away_since = None if is_prompt(line) or is_working else away_since or time.monotonic()
+            answered = now[0]
             restarts = int(shown.get("NRestarts") or 0) - record["restarts"]
             ended = restarts > 0 or shown.get("ActiveState") != "active"
-            base, now = record["answers"]["base"], counts(line)
             why = complaint(
                 record["answers"]["before"],
                 (now[0] - base[0], now[1] - base[1]),

@@ -60,6 +60,7 @@ TEST = {
     "ffmpeg": "ffmpeg",
     "isql": "unixodbc",
     "strace": "strace",
+    "haproxy": "haproxy",
 }
 TEST_RELEASE = {**TEST, "chromium": "chromium", "chromedriver": "chromium-driver", "shellcheck": "shellcheck"}
 TEST_ALL = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib.util
 import json
 from pathlib import Path
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 from typing import Any
 
 import pytest
@@ -28,6 +28,7 @@ class Host:
         self.running = {"blue": "", "green": ""}  # the release that each slot's process began with
         self.ready = {"blue": True, "green": True}
         self.asks = {"blue": "/", "green": "/"}  # the health path of each slot
+        self.slow = {}  # slot → a function for its (requests in progress, answers so far)
         self.effects_left = 10_000
         self.unserved: list[str] = []  # effects after which nobody would have answered
 
@@ -55,11 +56,15 @@ class Host:
         if command == "show env RELEASED":
             return "RELEASED=1"
         if command == "show stat":
-            lines = ["# pxname,svname,status,check_status,hrsp_1xx,hrsp_2xx,hrsp_3xx,hrsp_4xx,hrsp_5xx"]
+            lines = ["# pxname,svname,status,check_status,scur,hrsp_1xx,hrsp_2xx,hrsp_3xx,hrsp_4xx,hrsp_5xx"]
             for slot in self.running:
                 up = self.answers(slot)
                 status = ("UP" if self.ready[slot] else "DRAIN") if up else "DOWN"
-                lines.append(f"app,{slot},{status},{'L7OK' if up else 'L4CON'},0,0,0,0,0")
+                check, waiting, answered = ("L7OK" if up else "L4CON"), 0, 0
+                if up and slot in self.slow:
+                    check, waiting, answered = "* L7TOUT", *self.slow[slot]()
+                lines.append(f"app,{slot},{status},,{waiting},0,{answered},0,0,0")
+                lines.append(f"prompt,{slot},{'UP' if check == 'L7OK' else 'DOWN'},{check},0,0,0,0,0,0")
             return "\n".join(lines)
         if command.startswith("set map "):
             *_, slot, path = command.split()
@@ -210,6 +215,31 @@ def test_the_previous_release_takes_over_from_one_that_dies_also_after_interrupt
         assert (record["trouble"]["version"], record["standby"]) == (NEW, None)
         cuts += 1
     assert cuts >= 3
+
+
+@pytest.mark.parametrize(
+    ("name", "waiting", "answers_per_s", "kept"),
+    [("web", 80, 1, NEW), ("web", 80, 0, OLD), ("worker", 1, 0, NEW), ("worker", 0, 0, OLD)],
+)
+def test_a_busy_release_is_kept_and_a_hanging_one_is_not(slots, name, waiting, answers_per_s, kept):
+    host, slept = Host(slots.app_releases.HOME), [1]
+    slots.time = SimpleNamespace(time=lambda: sum(slept), monotonic=lambda: sum(slept), sleep=slept.append)
+    taken(slots, host, OLD)
+    taken(slots, host, NEW)
+    host.slow["green"] = lambda: (waiting, int(sum(slept) * answers_per_s))
+    watched = process(slots, host)
+    watched.name = name
+    slots.watch(watched)
+    assert set(host.running.values()) == {kept, ""}
+
+
+def test_a_converge_leaves_a_busy_release_alone(slots):
+    host = Host(slots.app_releases.HOME)
+    taken(slots, host, OLD)
+    host.slow["blue"] = lambda: (80, 5)
+    busy = process(slots, host)
+    assert busy.next_step((OLD, busy.made_of())) == (slots.DONE, "blue")
+    assert slots.status(busy)["answers"]
 
 
 @pytest.mark.parametrize(
