@@ -12,7 +12,7 @@ from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
 from primetime.cli.parser import reading
 from primetime.core.console import Console, table
-from primetime.core.errors import UsageError
+from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.quantities import count, seconds
 from primetime.topology import Topology, crowds, load, real_viewers
 from primetime.topology.capacity import Load, capacity
@@ -30,6 +30,11 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--in", dest="within", type=reading(seconds), default="5s", help="length of the burst (default: 5s)"
     )
     sub.add_argument("--batch", type=reading(count), default="1", help="events per request (default: 1)")
+    sub.add_argument(
+        "--tokens",
+        action="store_true",
+        help="warn by the rate with viewer tokens (default: if the topology checks them)",
+    )
     sub.add_argument(
         "--phones",
         type=reading(count),
@@ -60,7 +65,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         help="time from the start of the burst until all events are stored (default: 60s)",
     )
     sub.add_argument("--cores", type=reading(count), default="2", help="CPU cores of a collector (default: 2)")
-    sub.add_argument("--json", action="store_true", help="print the result as one JSON object on the last line")
+    add_topology(sub, of_action=True)
     sub = actions.add_parser("calendar", help="list upcoming shows, with their collectors and costs")
     add_topology(sub, of_action=True)
     sub.add_argument("--days", type=reading(count), default="7", help="number of days (default: 7)")
@@ -244,6 +249,16 @@ def _report(arguments: argparse.Namespace, console: Console) -> int:
     return 0
 
 
+def _checks_tokens(topology: str, console: Console) -> bool:
+    from primetime.inventory import phones  # imported here for a quick start of the other actions
+
+    try:
+        return bool(phones.settings(load(topology)).checks_tokens)
+    except PrimetimeError:  # a cluster is sized before its topology is written
+        console.print(f"the topology {topology} cannot be read: add --tokens if viewers will have tokens")
+        return False
+
+
 def _capacity(arguments: argparse.Namespace, console: Console) -> int:
     crowd = Load(
         updates=arguments.updates,
@@ -264,10 +279,11 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
     console.print(f"\n{viewers}")
     if viewers.is_short:
         console.print(f"warning: the steps above ignore open connections: add --phones {viewers.phones}")
-    needs = crowds.compare(crowd)
+    has_tokens = arguments.tokens or _checks_tokens(arguments.topology, console)
+    needs = crowds.compare(crowd, has_tokens=has_tokens)
     console.print("\n".join(needs.text_lines()))
     if needs.at_slower_rate:
-        console.print(crowds.rate_warning(crowd.batch, needs.at_slower_rate))
+        console.print(crowds.rate_warning(crowd.batch, needs.at_slower_rate, has_tokens))
     console.print("\nbased on these measurements:")
     rows = [(name, f"{f.value:,.0f} {f.unit}", f.date, f.machine, f.command) for name, f in FIGURES.items()]
     console.print(table(rows, ("figure", "value", "date", "machine", "command")))

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from primetime.inventory import phones
 from primetime.topology import Topology, cloud_of, crowds, schedule
 from primetime.topology.capacity import Figure, Load, capacity
-from primetime.topology.capacity_data import FIGURES, SLOWER
+from primetime.topology.capacity_data import FIGURES, measured_figures
 from primetime.topology.shows import Show
 
 
@@ -21,10 +21,11 @@ def by_show(topology: Topology, figures: Mapping[str, Figure] = FIGURES) -> dict
 
 def rate_warnings(topology: Topology) -> dict[str, str]:
     """Show → a warning, if the measured rate needs more collectors than the show gets."""
-    group, planned, needed = topology.scaling_collectors, by_show(topology), by_show(topology, FIGURES | SLOWER)
+    group, has_tokens = topology.scaling_collectors, phones.settings(topology).checks_tokens
+    planned, needed = by_show(topology), by_show(topology, measured_figures(has_tokens))
     always = (group.least or 0) if group else len(topology.in_group("collector"))
     return {
-        show.name: crowds.rate_warning(show.batch, needed[show.name])
+        show.name: crowds.rate_warning(show.batch, needed[show.name], has_tokens)
         for show in topology.timed
         if needed[show.name] > max(always, planned[show.name])
     }

@@ -80,8 +80,8 @@ def capacity(crowd: Load, figures: Mapping[str, Figure]) -> Capacity:
             "updates/s"
         ),
     )
-    _accepting(found, crowd, figures, rate)
-    _storing(found, crowd, figures, rate)
+    remaining = _accepting(found, crowd, figures, rate)
+    _storing(found, crowd, figures, rate, remaining)
     return found
 
 
@@ -97,7 +97,8 @@ def accepted_per_core(batch: int, figures: Mapping[str, Figure]) -> tuple[int, f
     return known, figures[f"accept_batch_{known}"].value
 
 
-def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float) -> None:
+def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float) -> int:
+    """Returns the collectors that remain when a zone is lost."""
     known, per_core = accepted_per_core(crowd.batch, figures)
     cores = math.ceil(rate / (per_core * HEADROOM))
     found.step(
@@ -139,6 +140,7 @@ def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate
             f"{needed} remain when a zone is lost"
         ),
     )
+    return needed
 
 
 def _connections(found: Capacity, crowd: Load) -> int:
@@ -175,7 +177,7 @@ def _connected(found: Capacity, crowd: Load, figures: Mapping[str, Figure]) -> i
     return max(opening, holding)
 
 
-def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float) -> None:
+def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float, remaining: int) -> None:
     per_store, row_bytes = figures["store_updates"].value, figures["stored_bytes"].value
     storing = crowd.updates / crowd.stored_within_s
     needed = max(REPLICATION, math.ceil(storing / (per_store * HEADROOM)))
@@ -196,7 +198,7 @@ def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: 
         f"disk: {crowd.updates:,} x {row_bytes:g} bytes x {REPLICATION} replicas = {disk:.2f} GB on all stores for "
         f"each burst",
     )
-    waiting = _spooling(found, crowd, figures["spool_bytes"].value, rate)
+    waiting = _spooling(found, crowd, figures["spool_bytes"].value, rate, remaining)
     drain = waiting / (needed * per_store * HEADROOM)
     found.step(
         "drain_s",
@@ -206,7 +208,7 @@ def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: 
     )
 
 
-def _spooling(found: Capacity, crowd: Load, size: float, rate: float) -> int:
+def _spooling(found: Capacity, crowd: Load, size: float, rate: float, remaining: int) -> int:
     """Number of updates that wait at the end of the outage."""
     waiting = crowd.updates + math.ceil(rate * crowd.outage_s)
     spool = waiting * size / GB
@@ -219,7 +221,6 @@ def _spooling(found: Capacity, crowd: Load, size: float, rate: float) -> int:
             f"{plural(waiting, 'update waits', 'updates wait')}; x {size:g} bytes = {spool:.2f} GB"
         ),
     )
-    remaining = math.ceil(found.needs["collector_cores"] / crowd.cores)
     survivors = "the collector that remains" if remaining == 1 else f"each of the {remaining} collectors that remain"
     found.step(
         "spool_gb_each",

@@ -32,3 +32,15 @@ SLOWER = {
     "accept_batch_10": replace(FIGURES["accept_batch_10"], value=374_455),
     "accept_batch_20": replace(FIGURES["accept_batch_20"], value=347_641),
 }
+TOKEN_COST = 1.3  # CPU of a browser's vote with its own token, to that of a bare vote: bench/tokens
+
+
+def measured_figures(has_tokens: bool) -> dict[str, Figure]:
+    """The figures for warnings. A token costs the same for each request, however many updates that has."""
+    figures = FIGURES | SLOWER
+    token_s = (TOKEN_COST - 1) / figures["accept_batch_1"].value
+    for name, figure in figures.items():
+        if has_tokens and name.startswith("accept_batch_"):
+            batch = int(name.removeprefix("accept_batch_"))
+            figures[name] = replace(figure, value=round(batch / (batch / figure.value + token_s), -2))
+    return figures

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from primetime.core.plurals import plural
 from primetime.topology import Topology, cloud_of
 from primetime.topology.capacity import Load, accepted_per_core, capacity
-from primetime.topology.capacity_data import FIGURES, SLOWER
+from primetime.topology.capacity_data import FIGURES, measured_figures
 from primetime.topology.schedule import load_of
 
 # Estimates of the bytes in both directions, with the headers of a browser and a chain of four certificates.
@@ -55,14 +55,15 @@ class Crowds:
             )
 
 
-def rate_warning(batch: int, collectors: int) -> str:
+def rate_warning(batch: int, collectors: int, has_tokens: bool) -> str:
     """The warning for a crowd that needs more collectors at the slower measured rate."""
-    known, rate = accepted_per_core(batch, FIGURES | SLOWER)
+    known, rate = accepted_per_core(batch, measured_figures(has_tokens))
     what = "single votes over HTTPS" if known == 1 else f"batches of {known}"
-    return f"warning: {what} were measured at {rate:,.0f} updates/s per core; that rate needs {collectors} collectors"
+    reach = "with viewer tokens reach about" if has_tokens else "were measured at"
+    return f"warning: {what} {reach} {rate:,.0f} updates/s per core; that rate needs {collectors} collectors"
 
 
-def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True) -> Crowds:
+def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True, has_tokens: bool = False) -> Crowds:
     """Without declared phones, each request comes from another one."""
     requests = math.ceil(load.updates / load.batch)
     warm = replace(load, phones=load.phones or requests, connecting_s=Load.connecting_s)
@@ -75,7 +76,7 @@ def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True
         collectors = int(capacity(crowd, FIGURES).needs["collectors"])
         return Need(collectors, mbit, units if can_reserve and not has_tls_balancer else None)
 
-    slow = FIGURES | SLOWER
+    slow = measured_figures(has_tokens)
     planned, at_slower_rate = (int(capacity(load, figures).needs["collectors"]) for figures in (FIGURES, slow))
     cold = warm if has_tls_balancer else replace(warm, connecting_s=load.seconds)
     return Crowds(
@@ -86,11 +87,11 @@ def compare(load: Load, has_tls_balancer: bool = False, can_reserve: bool = True
     )
 
 
-def of_shows(topology: Topology) -> dict[str, Crowds]:
+def of_shows(topology: Topology, has_tokens: bool = False) -> dict[str, Crowds]:
     """The crowds of each show with a time, if the collectors follow the calendar."""
     if not (group := topology.scaling_collectors):
         return {}
     cloud = cloud_of(topology)
     loads = {show.name: load_of(show, len(cloud.zones), group.cores) for show in topology.timed}
     can_reserve = cloud.region in RESERVING_REGIONS
-    return {name: compare(load, bool(cloud.acm_certificate), can_reserve) for name, load in loads.items()}
+    return {name: compare(load, bool(cloud.acm_certificate), can_reserve, has_tokens) for name, load in loads.items()}

@@ -11,7 +11,7 @@ from primetime.core.paths import REPO
 from primetime.inventory import needed_collectors
 from primetime.shows.ready.declared import declared_by
 from primetime.topology import cloud_of, crowds, ec2_schedule, parse, real_viewers, schedule
-from primetime.topology.capacity import Load
+from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
 
 PRODUCTION = (REPO / "inventories/production.yml").read_text()
@@ -64,3 +64,31 @@ def test_single_votes_get_a_warning_and_the_calendar_keeps_its_size(capsys):
     for phones, is_warned in (([], True), (["--phones", "1e6"], False)):
         assert _run(["show", "capacity", "--updates", "1e6", "--in", "5s", *phones], Console(as_json=False)) == 0
         assert (warning in capsys.readouterr().out) == is_warned
+
+
+def test_tokens_raise_the_warning_and_not_the_calendar(capsys, tmp_path):
+    data, file = yaml.safe_load(PRODUCTION.replace("phones: 1e6", "")), tmp_path / "t.yml"
+    data["settings"] = {"collector_tokens": "marked"}
+    data["shows"][0]["updates"] = 1_300_000
+    file.write_text(yaml.safe_dump(data))
+    topology = parse(file.read_text(), "t.yml")
+    [warning] = needed_collectors.rate_warnings(topology).values()
+    assert (
+        "with viewer tokens" in warning and int(warning.split()[-2]) > crowds.compare(Load(1_300_000, 5)).at_slower_rate
+    )
+    assert needed_collectors.by_show(topology) == {"quiz": 6}
+    assert declared_by(topology).rate_warnings == {"quiz": warning}
+    for words, is_warned in (
+        (["-t", str(file)], True),
+        (["--tokens"], True),
+        ([], False),
+        (["-t", "unwritten"], False),
+    ):
+        assert _run(["show", "capacity", "--updates", "1.3e6", *words], Console(as_json=False)) == 0
+        assert (warning in capsys.readouterr().out) == is_warned
+
+
+def test_spools_are_sized_for_the_collectors_that_the_phones_need():
+    sizing = capacity(Load(10**6, 5, phones=10**6), FIGURES)
+    assert "50 remain when a zone is lost" in " ".join(sizing.steps)
+    assert sizing.needs["spool_gb_each"] == sizing.needs["spool_gb"] / 50
