@@ -11,6 +11,7 @@ from primetime.core.errors import UsageError
 from primetime.core.quantities import count, seconds
 from primetime.rehearsal.plan import AUTO_CONNECTIONS, Plan
 from primetime.rehearsal.record import runs
+from primetime.rehearsal.tokens import default_batch
 from primetime.topology import load, series
 from primetime.workflows.rehearse import PAGE, recertify, rehearse
 
@@ -28,7 +29,11 @@ def add(parser: argparse.ArgumentParser) -> None:
         help="length of the burst (default: 5s)",
     )
     parser.add_argument("--deadline", action="store_true", help="exit with 3 if the burst takes longer than --in")
-    parser.add_argument("--batch", type=reading(count), default="10", help="events per request, 1 to 100 (default: 10)")
+    parser.add_argument(
+        "--batch",
+        type=reading(count),
+        help="events per request, 1 to 100 (default: 10; 1 for --poll with viewer tokens)",
+    )
     parser.add_argument(
         "--connections", type=reading(count), help="open connections (default: 64 to 1024, depending on the rate)"
     )
@@ -64,7 +69,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         show=arguments.show or series.rehearsal_show(topology),
         updates=arguments.updates,
         seconds=arguments.seconds,
-        batch=arguments.batch,
+        batch=default_batch(topology, arguments.poll) if arguments.batch is None else arguments.batch,
         connections=arguments.connections or AUTO_CONNECTIONS,
         stored_deadline_s=arguments.wait,
         poll=arguments.poll,

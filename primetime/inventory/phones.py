@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import hmac
 import socket
 import time
 from ipaddress import ip_address
@@ -13,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
+from primetime.core.viewer_tokens import EVERYBODY, sign_token
 from primetime.inventory.locator import locator_of
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
@@ -83,9 +81,7 @@ def token(topology: Topology, show: str, now: float | None = None) -> str:
 
 def signed(key: str, show: str, ends_s: int) -> str:
     """A token for all viewers of a show, which ends at `ends_s` in epoch seconds."""
-    text = f"v1.{ends_s}.{show}.*"
-    signature = hmac.new(key.encode(), text.encode(), hashlib.sha256).digest()[:16]
-    return f"{text}.{base64.urlsafe_b64encode(signature).decode().rstrip('=')}"
+    return sign_token(key.encode(), show.encode(), EVERYBODY, ends_s).decode()
 
 
 def headers(topology: Topology, show: str) -> dict[str, str]:

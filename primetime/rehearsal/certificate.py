@@ -67,6 +67,7 @@ class Certificate:
     in_time: bool | None = None
     limit: str | None = None  # `generator`, `machine` or `cluster`, if the burst took too long
     faults: dict[str, float] = field(default_factory=dict)  # a fault of the live page → its seconds during the run
+    viewer_tokens: bool = False
 
     @classmethod
     def load(cls, path: Path) -> Certificate:
@@ -122,9 +123,10 @@ class Certificate:
 
     def text_lines(self) -> list[str]:
         """The certificate as text, with the verdict on the last line."""
+        tokens = ", with a token for each viewer" if self.viewer_tokens else ""
         lines = [
             f"run {self.run}: sent {plural(self.sent, 'update')} of {self.show} in batches of {self.batch} over "
-            f"{'HTTPS' if self.https else 'plain HTTP'}, starting at {self.started}"
+            f"{'HTTPS' if self.https else 'plain HTTP'}{tokens}, starting at {self.started}"
         ]
         if self.accept_seconds is not None:
             lines.append(
@@ -186,6 +188,7 @@ def certify(record: Record, found: StoredEvents) -> Certificate:
         p99_ms=record.p99_ms,
         per_second=record.per_second,
         https=record.https,
+        viewer_tokens=record.burst.plan.viewer_tokens,
         unopened=record.unopened,
         planned_seconds=burst.plan.seconds,
         in_time=record.in_time,

@@ -17,9 +17,10 @@ from typing import Any
 
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS, SHOW
+from primetime.rehearsal.browsers import VIEWER, Browsers
 from primetime.rehearsal.ids import BLOCKS, MAX_UPDATES, PAIRS
 
-BYTES_VERSION = 1
+BYTES_VERSION = 2  # 1 lacks `viewer_tokens`
 MAX_BATCH = 100  # events in one POST
 MAX_USUAL_CONNECTIONS = 1024
 SENDING_SHARE = 0.96  # of the burst's length, which leaves time for the last responses
@@ -79,6 +80,7 @@ class Plan:
     poll: str = ""
     mix_poll: str = "q1"
     ahead_s: float = 0  # connections open so long before the burst, and stay idle
+    viewer_tokens: bool = False  # each request comes from one viewer; otherwise each event has its own
 
     def __post_init__(self) -> None:
         if self.connections == AUTO_CONNECTIONS and self.batch > 0 and self.seconds > 0:
@@ -130,9 +132,9 @@ class Burst:
 
     @cached_property
     def _templates(self) -> tuple[bytes, ...]:
-        """Templates of events, to be formatted with both parts of the id's end, the position and the number."""
+        """Templates of events, to be formatted with both parts of the id's end, the position and the viewer."""
         start = b'{"id":"%b%%b%%b","show":"%b",' % (self.run_bytes, self.plan.show.encode())
-        start += b'"pos_ms":%d,"user":"viewer-%07d","type":'
+        start += b'"pos_ms":%d,"user":"' + VIEWER + b'","type":'
         if not self.plan.poll:
             kinds = [kind.replace(b'"q1"', b'"%b"' % self.plan.mix_poll.encode()) for kind in _KINDS]
             return tuple(start + kinds[number % 10] % _CHOICES[number % 7] for number in range(70))
@@ -147,19 +149,24 @@ class Burst:
         return self.plan.start_pos_ms + number * self.plan.duration_ms // self.plan.updates
 
     def event(self, number: int) -> bytes:
-        """The bytes of event `number`, about 150. Each event has its own viewer."""
+        """The bytes of event `number`, about 150."""
         return self.events((number,))[0]
 
     def events(self, numbers: Sequence[int]) -> list[bytes]:
         """`event` of many numbers, in less time."""
         start_ms, duration_ms, updates = self.plan.start_pos_ms, self.plan.duration_ms, self.plan.updates
         templates, blocks, pairs = self._templates, BLOCKS, PAIRS
-        several = len(templates)
+        several, per_viewer = len(templates), self.plan.batch if self.plan.viewer_tokens else 1
         # Votes in a poll are pseudo-random, so that the lead may change.
         kinds = [zlib.crc32(b"%d" % number) for number in numbers] if self.plan.poll else numbers
         return [
             templates[kind % several]
-            % (blocks[number >> 10], pairs[number & 1023], start_ms + number * duration_ms // updates, number)
+            % (
+                blocks[number >> 10],
+                pairs[number & 1023],
+                start_ms + number * duration_ms // updates,
+                number // per_viewer,
+            )
             for kind, number in zip(kinds, numbers, strict=True)
         ]
 
@@ -172,13 +179,15 @@ class Burst:
         """The complete request, identical for each attempt."""
         return self.http_of(range(request, request + 1))[0]
 
-    def http_of(self, requests: range, token: str = "") -> list[bytes]:
-        """`http` of many requests, in less time, with an authorization token if one is given."""
+    def http_of(self, requests: range, token: str | Browsers = "") -> list[bytes]:
+        """`http` of many requests, in less time, with a backend's token or from browsers with their own."""
         if (batch := self.plan.batch) == 1:
             bodies = self.events(requests)
         else:
             events = self.events(list(chain.from_iterable(map(self.numbers, requests))))
             bodies = [b",".join(events[first : first + batch]) for first in range(0, len(events), batch)]
+        if isinstance(token, Browsers):
+            return token.format_requests(self.plan.show, requests, bodies)
         authorization = f"Authorization: Bearer {token}\r\n".encode() if token else b""
         heads = {length: _HEAD % (authorization, length + 2) for length in set(map(len, bodies))}
         return [heads[len(body)] + body + b"]" for body in bodies]

@@ -43,7 +43,6 @@ class Record:
     duplicates: int = 0
     per_tenth: list[int] = field(default_factory=list)
     shipped: list[tuple[float, int]] = field(default_factory=list)
-    bytes_version: int = BYTES_VERSION
     https: bool = False
     unopened: int = 0
     busy_s: float | None = None  # of the generator; None in records of 0.3 and earlier
@@ -97,6 +96,10 @@ class Record:
     def save(self, folder: Path) -> None:
         fields = asdict(self)
         del fields["outcomes"]
+        fields["bytes_version"] = BYTES_VERSION
+        if not self.burst.plan.viewer_tokens:  # 0.5.0 can still check such a run
+            fields["bytes_version"] = 1
+            del fields["burst"]["plan"]["viewer_tokens"]
         folder.mkdir(parents=True, exist_ok=True)
         # Outcomes first, since run.json marks a complete record.
         write_bytes(folder / "outcomes", self.outcomes)
@@ -110,9 +113,9 @@ class Record:
             outcomes = (folder / "outcomes").read_bytes()
         except FileNotFoundError as error:
             raise PrimetimeError(f"no run {folder.name}", hint=f"choose one from {folder.parent}") from error
-        if fields["bytes_version"] != BYTES_VERSION:
+        if (version := fields.pop("bytes_version")) not in (1, BYTES_VERSION):
             raise PrimetimeError(
-                f"{folder} is from an incompatible version (format {fields['bytes_version']}, not {BYTES_VERSION})",
+                f"{folder} is from an incompatible version (format {version}, not {BYTES_VERSION})",
                 hint="check it with that version of primetime",
             )
         return cls(**fields | {"burst": Burst.from_fields(fields["burst"])}, outcomes=outcomes)

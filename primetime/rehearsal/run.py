@@ -15,6 +15,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.waiting import deadline
 from primetime.rehearsal import worker_pool
+from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.certificate import Certificate, certify
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
@@ -38,7 +39,7 @@ def rehearse(
     run_dir: Path,
     progress: Callable[[str], None],
     trust: Trust | None = None,
-    token: str = "",
+    token: str | Browsers = "",
     remote: Sequence[worker_pool.Sender] = (),
 ) -> Certificate:
     """Send a burst to the collectors and certify it. With `trust`, it uses HTTPS. `remote` machines send it.

@@ -12,6 +12,7 @@ from itertools import zip_longest
 from typing import Any
 
 from primetime.certificates.trust import Trust
+from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.plan import Burst
 
 # Outcomes of requests, one byte each.
@@ -33,7 +34,7 @@ class Share:
     parts: int = 1
     attempt_timeout_s: float = ATTEMPT_TIMEOUT_S
     trust: Trust | None = None
-    token: str = ""  # sent to collectors that require authorization
+    token: str | Browsers = ""  # for collectors that check tokens: a backend's, or the source of the viewers' own
 
     @property
     def requests(self) -> range:
@@ -52,6 +53,8 @@ class Share:
         fields["burst"] = Burst.from_fields(fields["burst"])
         fields["collectors"] = [(host, port) for host, port in fields["collectors"]]
         fields["trust"] = Trust(**fields["trust"]) if fields["trust"] else None
+        if isinstance(fields["token"], dict):
+            fields["token"] = Browsers(**fields["token"])
         return cls(**fields)
 
 

@@ -19,6 +19,7 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.core.plurals import plural
+from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.machine_load import MachineLoad
 from primetime.rehearsal.plan import Burst, Plan
 from primetime.rehearsal.worker_messages import Share, Tally, merge
@@ -50,7 +51,11 @@ def processes(plan: Plan, cpus: int) -> int:
 
 
 def shares(
-    burst: Burst, collectors: Sequence[tuple[str, int]], parts: int, trust: Trust | None = None, token: str = ""
+    burst: Burst,
+    collectors: Sequence[tuple[str, int]],
+    parts: int,
+    trust: Trust | None = None,
+    token: str | Browsers = "",
 ) -> list[Share]:
     """Split a burst into `parts`, which take requests, connections and collectors in turn."""
     return [
@@ -73,7 +78,7 @@ def send(
     collectors: Sequence[tuple[str, int]],
     progress: Callable[[str], None],
     trust: Trust | None = None,
-    token: str = "",
+    token: str | Browsers = "",
     meanwhile: Callable[[], None] = lambda: None,
     remote: Sequence[Sender] = (),
 ) -> Tally:

@@ -19,7 +19,7 @@ from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.rehearsal import destination, environment, remote, run
+from primetime.rehearsal import destination, environment, remote, run, tokens
 from primetime.rehearsal.certificate import Certificate, check
 from primetime.rehearsal.certificate_page import page
 from primetime.rehearsal.environment import RunEnvironment
@@ -108,7 +108,7 @@ def burst(
     entrance = phones.resolve(entrance)
     records, hbase = runs(inventory.topology), hbase_of(inventory)
     with _generators(inventory, generators, reporter) as (senders, origin), ThreadPoolExecutor(max_workers=1) as pool:
-        token = phones.token(inventory.topology, plan.show)
+        plan, token = tokens.choose(inventory.topology, plan)
         circumstances = pool.submit(environment.current, inventory)
         certificate = run.rehearse(plan, entrance, hbase, records, reporter.progress, trust, token, senders)
     folder = records / certificate.run

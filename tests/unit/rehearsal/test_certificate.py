@@ -193,7 +193,7 @@ def test_the_json_has_the_fields_of_the_contract(folder: Path, hbase: ReadHbase)
         "missing accept_seconds stored_seconds p50_ms p99_ms per_second missing_ids show started https "
         "unopened planned_seconds in_time limit faults verdict"
     )
-    assert set(check(folder, hbase).to_json()) == set(contract.split())
+    assert set(check(folder, hbase).to_json()) == {*contract.split(), "viewer_tokens"}
 
 
 def unanswered(burst: Burst) -> Certificate:

@@ -11,10 +11,13 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.rehearsal import worker_pool
+from primetime.rehearsal import tokens, worker_pool
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
+from primetime.rehearsal.record import Record
 from primetime.rehearsal.worker_messages import ACKED
+from primetime.topology import parse
+from primetime.topology.secrets.value import Value
 from tests.support.servers.collector_server import SHOW, Server, collector, event
 from tests.support.servers.tokens import by_python, post
 from tests.support.waiting import wait_for
@@ -90,6 +93,34 @@ def test_a_rehearsal_sends_for_everyone_too(server: Server) -> None:
     collectors = [("127.0.0.1", server.settings.port)]
     tally = worker_pool.send(burst, collectors, lambda text: None, token=by_python("second", SHOW, "*"))
     assert set(tally.outcomes) == {ACKED}
+
+
+@pytest.mark.parametrize(
+    ("more", "viewers", "has_own_tokens"),
+    [
+        ({"batch": 3}, 7, True),
+        ({"batch": 1, "poll": "q2"}, 20, True),
+        ({"batch": 3, "poll": "q2"}, 20, False),
+        ({"batch": 6}, 20, False),
+    ],
+)
+def test_invented_viewers_have_their_own_tokens_if_a_phone_could_send_the_batch(
+    server, monkeypatch, tmp_path, more, viewers, has_own_tokens
+):
+    settings = "  collector_tokens: required\n  collector_token_events: 5\n"
+    topology = parse((REPO / "inventories/demo.yml").read_text() + settings, "t.yml")
+    monkeypatch.setattr(tokens.secrets, "value", lambda _, name: Value(name, "first"))
+    assert [tokens.default_batch(topology, poll) for poll in ("", "q2")] == [10, 1]
+    plan, token = tokens.choose(topology, Plan(SHOW, 20, 0.1, connections=2, **more))
+    burst = Burst(new_run(time.time_ns() // 1_000_000), plan)
+    tally = worker_pool.send(burst, [("127.0.0.1", server.settings.port)], lambda text: None, token=token)
+    Record.of(burst, tally).save(tmp_path)
+    events = Record.load(tmp_path).burst.events(range(20))
+    assert set(events) <= set(server.stored())
+    assert len({json.loads(each)["user"] for each in events}) == viewers
+    assert (b".viewer-0000002." in burst.http_of(range(2, 3), token)[0]) == has_own_tokens
+    saved = json.loads((tmp_path / "run.json").read_text())
+    assert (saved["bytes_version"] == 2) == ("viewer_tokens" in saved["burst"]["plan"]) == has_own_tokens
 
 
 def test_a_viewer_who_sends_too_much_has_to_wait(server: Server) -> None:
