@@ -9,23 +9,15 @@ import pytest
 from primetime.drivers.ssh.site import FREE, Found
 from primetime.machines.servers.checks import Subject, judge
 from primetime.topology import parse
+from tests.support.hosts.server_facts import SUITABLE
 
 TOPOLOGY = """{name: racks, provider: ssh, network: 10.0.0.0/22, controllers: [10.0.3.7/32], shows: [quiz], image: %s,
 settings: {base_allow: [in tcp 10050 from 10.0.3.7]},
 groups: {store: {roles: [redis], memory_mb: 8192, hosts: [{address: 10.0.1.5}]}}}"""
-WELL = {
-    **{"release": "bookworm", "memory_mb": 7900, "free_mb": 9000, "sync_ms": 1.0, "addresses": ["10.0.1.5"]},
-    **{"services": ["ssh"], "has_own_clock": False, "other_firewalls": [], "unreached": []},
-    **{"began_s": 130.0, "ended_s": 131.0, "connection": "10.0.3.7 50000 10.0.1.5 22", "image": "bookworm"},
-    **{"packages": ["redis-server"], "clocks": [], "before": "", "kernel": "", "hosts": "", "upgrades": "", "java": ""},
-    **{"journal_mb": 900, "journald": {}, "users": [], "filled": [], "lacks": [], "prohibited_port": 0},
-    "connections": [("tcp", "10.9.0.1", 443, "agent"), ("tcp", "10.0.1.6", 6379, "primetime-redis")],
-    "listeners": [("tcp", "0.0.0.0", 22, "ssh"), ("tcp", "*", 10050, "agent"), ("tcp", "127.0.0.1", 6379, "own")],
-}
 
 
 def problems(**changes: Any) -> dict[str, str]:
-    facts = WELL | changes
+    facts = SUITABLE | changes
     topology = parse(TOPOLOGY % facts["image"], "t.yml")
     found = Found(topology.servers.site.servers[0], "", FREE, connection=facts["connection"])
     findings = judge(Subject(topology, topology.nodes[0], found, facts, asked_s=100.0, answered_s=160.0))
@@ -91,6 +83,8 @@ def test_each_problem_has_one_finding(changes: dict[str, Any], check: str, verdi
 def test_ubuntu_22_04_refuses_roles_whose_packages_it_lacks(role: str, cause: str) -> None:
     text = (TOPOLOGY % "jammy").replace("[redis]", f"[{role}]").replace("shows:", "partial: true, shows:")
     topology = parse(text, "t.yml")
-    found = Found(topology.servers.site.servers[0], "", FREE, connection=WELL["connection"])
-    subject = Subject(topology, topology.nodes[0], found, WELL | {"release": "jammy"}, asked_s=100.0, answered_s=160.0)
+    found = Found(topology.servers.site.servers[0], "", FREE, connection=SUITABLE["connection"])
+    subject = Subject(
+        topology, topology.nodes[0], found, SUITABLE | {"release": "jammy"}, asked_s=100.0, answered_s=160.0
+    )
     assert any(each.verdict == "broken" and cause in str(each) for each in judge(subject))
