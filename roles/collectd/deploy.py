@@ -5,6 +5,7 @@ from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
 
 from primetime.converge import server_owner, systemd_unit, this_host
+from primetime.converge.metrics_module import install_metrics_module
 from primetime.converge.operations import system_user
 from primetime.rolespec.settings import from_data
 from roles.collectd.settings import CollectdAgent, CollectdReceiver
@@ -22,12 +23,7 @@ def collectd_receiver() -> None:
     program = files.put(
         name="Install the receiver", src="templates/collectd/receiver.py", dest=f"{RECEIVER}/receiver", mode="755"
     )
-    metrics_server = files.put(
-        name="Install its module for Prometheus",
-        src="primetime/agents/metrics_server.py",
-        dest=f"{RECEIVER}/telling.py",
-        mode="644",
-    )
+    metrics_server = install_metrics_module(RECEIVER)
     systemd_unit.keep(
         service,
         "collectd's receiver",

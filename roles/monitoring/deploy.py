@@ -9,6 +9,7 @@ from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files, systemd
 
 from primetime.converge import server_owner, systemd_unit, this_host
+from primetime.converge.metrics_module import install_metrics_module
 from primetime.converge.operations import data_folder, secret_file, system_user
 from primetime.drivers.aws import regions
 from primetime.rolespec import alerts
@@ -103,12 +104,7 @@ def monitoring_calendar() -> None:
         dest=f"{CALENDAR}/series.py",
         mode="644",
     )
-    metrics_server = files.put(
-        name="Install its module for Prometheus",
-        src="primetime/agents/metrics_server.py",
-        dest=f"{CALENDAR}/telling.py",
-        mode="644",
-    )
+    metrics_server = install_metrics_module(CALENDAR)
     shows = files.put(
         name="Write the shows with a start time",
         src=StringIO(json.dumps(this_host.showtimes(), indent=1) + "\n"),

@@ -8,6 +8,7 @@ from pyinfra.operations import apt, files, server
 
 from primetime.converge import systemd_unit, this_host
 from primetime.converge.firewall import allow_user
+from primetime.converge.metrics_module import install_metrics_module
 from primetime.converge.operations import system_user
 from roles.java import deploy as java
 from roles.zookeeper.settings import Zookeeper, ZookeeperExporter
@@ -93,12 +94,7 @@ def zookeeper_exporter() -> None:
         dest=f"{EXPORTER}/exporter",
         mode="755",
     )
-    metrics_server = files.put(
-        name="Install its module for Prometheus",
-        src="primetime/agents/metrics_server.py",
-        dest=f"{EXPORTER}/telling.py",
-        mode="644",
-    )
+    metrics_server = install_metrics_module(EXPORTER)
     systemd_unit.keep(
         service,
         "ZooKeeper's exporter",
