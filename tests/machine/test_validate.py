@@ -118,6 +118,7 @@ def defective(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[int, d
 
 
 @pytest.mark.parametrize("role", DEFECTS)
+@pytest.mark.gate
 def test_a_planted_defect_is_reported(defective: tuple[int, dict[str, Any]], role: str) -> None:
     told = {each["name"]: each["said"] for each in defective[1][role]["steps"]}
     assert any(sentence.startswith(DEFECTS[role].said) for sentence in told[DEFECTS[role].step]), told

@@ -1,6 +1,11 @@
-"""Every sentence of success has a test in which a damage prevents it. This keeps their table complete and current."""
+"""Keeps sentences_of_success.txt current. It lists, for each verdict, the tests in which a damage prevents it.
+
+Those tests prove the verdicts. This file only ensures that no row is stale, and that a release must pass each test.
+"""
 
 import re
+import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 
@@ -28,3 +33,12 @@ def test_every_command_with_a_verdict_has_a_row():
     files = [path for path in (REPO / "primetime/cli").glob("*.py") if re.search(r"\bverdict\b", path.read_text())]
     with_verdict = {path.stem.partition("_")[0] for path in files} & COMMANDS.keys()
     assert with_verdict - {row[0].split()[0] for row in ROWS} == set()
+
+
+@pytest.mark.long
+@pytest.mark.gate
+def test_the_release_gate_runs_every_listed_test():
+    listed = {row[3] for row in ROWS}
+    words = [sys.executable, "-m", "pytest", "--release", "--collect-only", "-q", *listed]
+    collected = subprocess.check_output(words, cwd=REPO, text=True).splitlines()
+    assert listed - {line.partition("[")[0] for line in collected} == set()

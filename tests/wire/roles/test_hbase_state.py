@@ -49,6 +49,7 @@ def test_the_error_of_a_standby_master_does_not_fail_a_check(hbase):
         cluster_metrics(node(STANDBY))
 
 
+@pytest.mark.gate
 def test_a_disabled_table_is_noticed_and_enabled(hbase):
     admin.create_table(*hbase.gateway, "events", [])
     healthy = hash_tables(hbase.gateway)

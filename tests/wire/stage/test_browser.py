@@ -402,6 +402,7 @@ def test_the_page_follows_preferences_for_dark_mode_and_reduced_motion(browser: 
     assert browser.execute_script("return document.getAnimations().length") == 0
 
 
+@pytest.mark.gate
 def test_nothing_missing_needs_a_store_that_answers_and_no_doubt(browser: Any, running: Running) -> None:
     open_(browser, running)
     for damage, mark in (
