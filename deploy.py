@@ -2,8 +2,9 @@
 
 Plain pyinfra can run it on converged hosts. On new ones, it would not keep this order between hosts.
 
-JVMs take seconds to start: each begins in the first line of its role, beside others, and runs after `..._runs`. The
-shipper starts while HBase's tables are created, because it waits for them by itself.
+A JVM takes seconds to start, so its role has two lines. For example, `zookeeper()` configures and starts the service
+without waiting, and `zookeeper_runs()` waits until it is ready. The lines between them run meanwhile. The shipper
+starts before HBase's tables are created, because it waits for them by itself.
 """
 
 from pyinfra import host

@@ -1,4 +1,4 @@
-"""The build of primetime's package: what hatchling asks for, beside pyproject.toml."""
+"""Hooks for hatchling: they read the package's dependencies from requirements/, and record its revision."""
 
 from __future__ import annotations
 
@@ -15,16 +15,22 @@ from hatchling.metadata.plugin.interface import MetadataHookInterface
 
 
 class Dependencies(MetadataHookInterface):
-    """The package needs what run.lock was made from, and pip for the hosts' bundles: not every environment has it."""
+    """Reads the dependencies from run.in, and adds pip, which builds the hosts' bundles.
+
+    The extra `dev` has the exact versions of the locks, because another ruff or mypy would report other findings.
+    """
 
     def update(self, metadata: dict[str, Any]) -> None:
-        lines = (Path(self.root) / "requirements" / "run.in").read_text().splitlines()
+        folder = Path(self.root) / "requirements"
+        lines = (folder / "run.in").read_text().splitlines()
         needed = [line.partition("#")[0].strip() for line in lines]
         metadata["dependencies"] = [*filter(None, needed), "pip>=23"]
+        locks = "".join((folder / name).read_text() for name in ("run.lock", "dev.lock"))
+        metadata["optional-dependencies"] = {"dev": sorted(set(re.findall(r"(?m)^(\w.*==.*) \\$", locks)))}
 
 
 class Source(BuildHookInterface[Any]):
-    """Notes what a package is made of: the commit, for `primetime --version`, and where to clone it from."""
+    """Records the package's commit for `primetime --version`, and the address of its repository."""
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         if version == "editable":

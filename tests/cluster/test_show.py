@@ -1,15 +1,10 @@
-"""The steps of show.feature with the command line: a specification that producers can read, too."""
+"""A show's burst on the demo's cluster, and a load plan for it."""
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
-from pytest_bdd import given, parsers, scenarios, then, when
 
 from tests.conftest import Demo
-
-scenarios("show.feature")
 
 
 def test_a_load_plan_uses_the_addresses_for_phones(demo: Demo) -> None:
@@ -19,24 +14,11 @@ def test_a_load_plan_uses_the_addresses_for_phones(demo: Demo) -> None:
     assert f'<server host="{host}"' in made["plan"]
 
 
-@given("a show on a converged cluster", target_fixture="cluster")
-def _(demo: Demo) -> Demo:
-    return demo
-
-
-@when(parsers.parse("{people} people answer"), target_fixture="certificate")
-def _(cluster: Demo, people: str, request: pytest.FixtureRequest) -> dict[str, Any]:
-    voters = people.replace(",", "")
-    if int(voters) >= 1_000_000:  # they fill the demo's Redis
-        request.addfinalizer(lambda: cluster.run("demo", "reset"))
-    return cluster.json("rehearse", "--updates", voters, "--in", "5s", "--poll", "q1", check=False)
-
-
-@then("each answer was acknowledged")
-def _(certificate: dict[str, Any]) -> None:
-    assert certificate["acked"] == certificate["sent"]
-
-
-@then("none is missing in the store")
-def _(certificate: dict[str, Any]) -> None:
-    assert (certificate["missing"], certificate["stored"]) == (0, certificate["sent"])
+@pytest.mark.parametrize("voters", [100_000, pytest.param(1_000_000, marks=pytest.mark.long)])
+def test_each_vote_of_a_burst_is_acknowledged_and_stored(
+    demo: Demo, voters: int, request: pytest.FixtureRequest
+) -> None:
+    if voters >= 1_000_000:  # they fill the demo's Redis
+        request.addfinalizer(lambda: demo.run("demo", "reset"))
+    result = demo.json("rehearse", "--updates", str(voters), "--in", "5s", "--poll", "q1", check=False)
+    assert [result[key] for key in ("sent", "acked", "stored", "missing")] == [voters, voters, voters, 0]
