@@ -1,10 +1,10 @@
-# What `.ci/run --checks` does, hook by hook: by the tools of this repository's own environment, nothing is downloaded.
+# These hooks use the tools that `bin/primetime test` has installed, so pre-commit downloads nothing.
 repos:
   - repo: local
     hooks:
       - id: checks
         name: lint, format and types
-        entry: .ci/run --checks
+        entry: .ci/run --lint
         language: system
         types: [python]
         pass_filenames: false

@@ -1,15 +1,15 @@
-// Each stage is a part of what .ci/run does as a whole; CONTRIBUTING.md says the same for people.
+// Runs the steps of .ci/run as separate stages. CONTRIBUTING.md describes them.
 // The agent is a Debian machine with root and 2 cores: it makes hosts of its own.
 node('primetime') {
     timestamps {
         checkout scm
-        // Where runs keep their certificates; keys are there too, so not all of it is archived.
+        // This folder has keys too, so only the results of rehearsals are archived from it.
         withEnv(["PRIMETIME_HOME=${env.WORKSPACE}/home"]) {
             try {
                 stage('checks') {
-                    sh '.ci/run --checks'
+                    sh '.ci/run --lint'
                 }
-                for (shard in ['wire', 'quick', 'hosts']) {
+                for (shard in ['services', 'quick', 'hosts']) {
                     stage(shard) {
                         timeout(time: 60, unit: 'MINUTES') {
                             sh ".ci/run --shard ${shard} --junit reports/${shard}"

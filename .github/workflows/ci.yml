@@ -1,4 +1,4 @@
-# Each step is a part of what .ci/run does as a whole; CONTRIBUTING.md says the same for people.
+# Runs the steps of .ci/run as separate jobs. CONTRIBUTING.md describes them.
 name: ci
 on:
   push:
@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
-      - run: .ci/run --checks
+      - run: .ci/run --lint
       - run: bin/primetime check
       - id: list
         env:
@@ -60,7 +60,7 @@ jobs:
       fail-fast: false
       max-parallel: 1  # one cluster at a time fits a machine
       matrix:
-        shard: [wire, hosts, quick]  # quick again, with the privileges and programs that a container lacks
+        shard: [services, hosts, quick]  # quick again, with the privileges and programs that a container lacks
     steps:
       - uses: actions/checkout@v5
       - name: ${{ matrix.shard }}

@@ -19,7 +19,7 @@ jobs:
       fail-fast: false
       max-parallel: 1  # one cluster at a time fits a machine
       matrix:
-        shard: [quick, wire, hosts, machine, cluster, checks, faults, ha, ec2, vms]
+        shard: [quick, services, hosts, slow-machine, slow-cluster, slow-checks, slow-faults, ha, ec2, vms]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -30,7 +30,7 @@ NEWER_OPTIONS = {
     "demo": {"--during-show": 5},
     "events": {"--follow": 4},
     "restore": {"--during-show": 4},
-    "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5},
+    "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5, "--lint": 6},
     "verify": {"--junit": 5},
 }
 FIRST_COMMANDS = ("demo", "init", "doctor", "up", "converge", "verify", "status", "down")

@@ -28,7 +28,7 @@ from primetime.machines.doctor import host, prerequisites
 from primetime.project import suite_record
 from primetime.topology import load
 
-CHECKS = (
+LINTERS = (
     ("ruff", ["ruff", "check", "-q", "."]),
     ("format", ["ruff", "format", "-q", "--check", "."]),
     ("types", ["mypy"]),
@@ -39,7 +39,7 @@ GROUPS = {
     "wire": "programs against real servers on this machine",
     "machine": "each role alone on a fresh host, and the drivers",
     "cluster": "events through the whole cluster, from collector to HBase",
-    "promises": "each check of verify, made to fail on purpose",
+    "checks": "each check of verify, made to fail on purpose",
     "fault": "events through the whole cluster, with injected faults",
     "alerts": "injected faults, and the alerts that they fire (--all)",
     "crash": "demo, interrupted by Ctrl-C or kill -9 at random times",
@@ -47,17 +47,19 @@ GROUPS = {
 # Each test is in one of these: see tests/support/suite/shards.py.
 SHARDS = {
     "quick": "unit tests and the main paths through real servers (plain `test`)",
-    "wire": "the other tests without hosts",
+    "services": "the other tests without hosts",
     "hosts": "the demo's cluster, some faults, each role on a fresh host (--hosts)",
-    "machine": "single hosts, apps and servers",
-    "cluster": "slow tests of the whole cluster, and documented commands",
-    "checks": "broken checks and alerts",
-    "faults": "faults and crashes",
+    "slow-machine": "single hosts, apps and servers",
+    "slow-cluster": "slow tests of the whole cluster, and documented commands",
+    "slow-checks": "broken checks and alerts",
+    "slow-faults": "faults and crashes",
     "ha": "high availability, upgrades and restores",
     "ec2": "simulated EC2",
     "vms": "QEMU and Vagrant (only when named)",
 }
-FOLDERS = {"promises": "checks"}  # groups whose released name is not that of their folder
+# Released name → today's name.
+GROUP_ALIASES = {"promises": "checks"}
+SHARD_ALIASES = {"wire": "services", **{name: f"slow-{name}" for name in ("machine", "cluster", "checks", "faults")}}
 TESTS_FAILED, NOTHING_CHOSEN = 1, 5  # pytest's exit codes
 # Folders of PRIMETIME_HOME with an entry for each topology.
 KEPT_BY_TOPOLOGY = (
@@ -87,17 +89,29 @@ ALONE = (
 )
 
 
+def resolve_shard(name: str) -> str:
+    return SHARD_ALIASES.get(name, name)
+
+
+def _resolve_group(name: str) -> str:
+    return GROUP_ALIASES.get(name, name)
+
+
 def add(parser: argparse.ArgumentParser) -> None:
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--hosts", action="store_true", help="test the demo's cluster, faults and each role (needs root)")
     tier.add_argument("--release", action="store_true", help="run the release gate on the last commit (needs root)")
     tier.add_argument("--all", action="store_true", help="include slow tests: every fault, every failing check")
     tier.add_argument("--aws", metavar="REGION", help="test an evening in your AWS account, which costs money")
-    parser.add_argument("--shard", action="append", choices=SHARDS, help="only this part of the suite (repeatable)")
+    parser.add_argument(
+        "--shard", action="append", type=resolve_shard, choices=SHARDS, help="only this part of the suite (repeatable)"
+    )
     parser.add_argument("--resume", action="store_true", help="leave out tests that have passed for the same source")
     parser.add_argument("--seed", default="0", help="draw other faults, moments of crashes and edits")
-    parser.add_argument("--group", action="append", choices=GROUPS, help="only this group (repeatable)")
-    parser.add_argument("--checks", action="store_true", help="only run linter, formatter and type checker")
+    parser.add_argument(
+        "--group", action="append", type=_resolve_group, choices=GROUPS, help="only this folder of tests/ (repeatable)"
+    )
+    parser.add_argument("--lint", "--checks", action="store_true", help="only run linter, formatter and type checker")
     parser.add_argument("--junit", metavar="FOLDER", help="write a JUnit report of each group to this folder")
     parser.add_argument("--list-groups", action="store_true", help="list the groups and shards, and exit")
     parser.add_argument("--random", nargs="?", const="", metavar="SEED", help="run in random order, and print the seed")
@@ -114,8 +128,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(table(list(GROUPS.items()), ("group", "tests")))
         console.print_error("\n" + table(list(SHARDS.items()), ("shard", "tests")))
         return 0
-    if arguments.checks:
-        return _checks(console)
+    if arguments.lint:
+        return _lint(console)
     if arguments.release and not test_release.is_clone(REPO):
         return test_release.run_in_clone(REPO, arguments, console)
     needs_hosts = not {*_groups(arguments)} <= {*LOCAL}
@@ -123,7 +137,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         if not needs_hosts and _shards(arguments) != ["quick"] and "wire" in _groups(arguments):
             _try_to_install(arguments, console)
         is_whole = _has_slow_tests(arguments) and not (arguments.shard or arguments.group or arguments.pytest)
-        return (_checks(console) if is_whole else 0) or _suite(arguments, console)
+        return (_lint(console) if is_whole else 0) or _suite(arguments, console)
 
 
 def _has_slow_tests(arguments: argparse.Namespace) -> bool:
@@ -135,7 +149,7 @@ def _words(arguments: argparse.Namespace) -> list[str]:
 
 
 def _folder(group: str) -> Path:
-    return REPO / "tests" / FOLDERS.get(group, group)
+    return REPO / "tests" / group
 
 
 def _named_groups(arguments: argparse.Namespace) -> list[str]:
@@ -160,7 +174,7 @@ def _shards(arguments: argparse.Namespace) -> list[str]:
 
 def _groups(arguments: argparse.Namespace) -> list[str]:
     """The groups that can have selected tests."""
-    is_local = {shard in ("quick", "wire") for shard in _shards(arguments)}
+    is_local = {shard in ("quick", "services") for shard in _shards(arguments)}
     return _named_groups(arguments) or [group for group in GROUPS if (group in LOCAL) in is_local]
 
 
@@ -272,7 +286,7 @@ def left_out(shards: Sequence[str], has_slow_tests: bool) -> str:
         return "left out: " + (", ".join(f"--shard {shard}" for shard in SHARDS if shard not in shards) or "no shard")
     tiers = {
         "quick": "quick tests (test)",
-        "wire": "more tests of servers (test --shard wire)",
+        "services": "more tests without hosts (test --shard services)",
         "hosts": "tests on hosts (test --hosts)",
         "all": "slow tests (test --all)",
     }
@@ -301,8 +315,8 @@ def forget(prefix: str) -> None:
                 path.unlink()
 
 
-def _checks(console: Console) -> int:
-    for name, command in CHECKS:
+def _lint(console: Console) -> int:
+    for name, command in LINTERS:
         console.progress(name)
         done = subprocess.run([sys.executable, "-m", *command], cwd=REPO)
         if done.returncode:
@@ -356,8 +370,8 @@ def _lanes(wanted: Sequence[str]) -> dict[str, list[str]]:
 
 def _options(arguments: argparse.Namespace) -> list[str]:
     options = [f"--seed={arguments.seed}", *(f"--shard={shard}" for shard in _shards(arguments))]
-    options += ["--everything"] if arguments.all else []
-    options += ["--gate"] if arguments.release else []
+    options += ["--all"] if arguments.all else []
+    options += ["--release"] if arguments.release else []
     options += ["--require-capabilities"] if _has_slow_tests(arguments) or "hosts" in _shards(arguments) else []
     options += ["--resume"] if arguments.resume else []
     if arguments.random is not None:
@@ -368,6 +382,8 @@ def _options(arguments: argparse.Namespace) -> list[str]:
 
 
 def _report(arguments: argparse.Namespace, name: str) -> list[str]:
+    for released, group in GROUP_ALIASES.items():  # CI servers look for the released names of these files
+        name = name.replace(group, released)
     return [f"--junitxml={Path(arguments.junit).absolute() / f'{name}.xml'}"] if arguments.junit else []
 
 

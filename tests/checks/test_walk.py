@@ -2,7 +2,7 @@
 
 During an outage (see `Break`), it may name other checks too.
 
-All: `bin/primetime test --all --group promises`. `test --hosts` runs those in QUICK.
+All: `bin/primetime test --all --group checks`. `test --hosts` runs those in QUICK.
 """
 
 from __future__ import annotations

@@ -9,19 +9,27 @@ from pathlib import Path
 
 import pytest
 
-from primetime.cli.test import SHARDS, left_out
+from primetime.cli.test import SHARDS, left_out, resolve_shard
 from primetime.project import suite_record
 from tests.support import rotation
 from tests.support.suite import capabilities, shards, sharing
 
 LONG_S = 5400  # the time limit of a test marked as long
-GATE_S = 900  # that of any test with --gate
+GATE_S = 900  # that of any test with --release
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--everything", action="store_true", help="also the tests marked as long")
-    parser.addoption("--gate", action="store_true", help="only the tests of .ci/run and those marked as gate")
-    parser.addoption("--shard", action="append", choices=SHARDS, help="only this shard (default without paths: quick)")
+    parser.addoption("--all", "--everything", action="store_true", help="also the tests marked as long")
+    parser.addoption(
+        "--release", "--gate", action="store_true", help="only the tests of .ci/run and those marked as gate"
+    )
+    parser.addoption(
+        "--shard",
+        action="append",
+        type=resolve_shard,
+        choices=SHARDS,
+        help="only this shard (default without paths: quick)",
+    )
     parser.addoption("--seed", default=rotation.seed, help="draw other random cases")
     parser.addoption("--require-capabilities", action="store_true", help="fail where a missing one would skip")
     parser.addoption("--record", type=Path, help="append each result to this file")
@@ -32,7 +40,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     rotation.seed = config.option.seed
-    has_slow_tests = config.option.everything or config.option.gate
+    has_slow_tests = config.option.all or config.option.release
     if not (config.option.shard or has_slow_tests or config.args_source == config.ArgsSource.ARGS):
         config.option.shard = ["quick"]
     if config.option.record:
@@ -55,12 +63,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         marks = {mark.name for mark in item.iter_markers()}
         shard = shards.shard(_file(item), marks)
-        if config.option.gate:
+        if config.option.release:
             item.add_marker(pytest.mark.timeout(GATE_S))
             is_in_tier = "gate" in marks or ("long" not in marks and shard in shards.BEFORE_A_MERGE)
         elif "long" in marks:
             item.add_marker(pytest.mark.timeout(LONG_S))
-            is_in_tier = config.option.everything
+            is_in_tier = config.option.all
         else:
             is_in_tier = True
         if not is_in_tier or shard not in (config.option.shard or SHARDS):
@@ -91,7 +99,7 @@ def pytest_runtest_makereport(
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if config.option.shard and not config.option.record:
-        terminalreporter.write_line(left_out(config.option.shard, config.option.everything))
+        terminalreporter.write_line(left_out(config.option.shard, config.option.all))
 
 
 class Recorder:

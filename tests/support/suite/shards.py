@@ -41,16 +41,16 @@ HOSTS = (
 )
 # The first match counts.
 OTHERS = {
-    "wire": LOCAL,
+    "services": LOCAL,
     "vms": ("machine/*qemu*", "machine/test_vagrant_*", "machine/test_control_machines.py", "*/test_ha_on_servers.py"),
     "ec2": ("*ec2*", "machine/test_cloud_demo.py", "machine/test_scaling_*", "machine/test_self_configuration.py"),
     "ha": ("*/test_upgrade*", "*/test_total_loss.py", "*/test_second_namenode.py", "*/test_quorum.py"),
-    "checks": ("checks/*", "alerts/*"),
-    "faults": ("fault/*", "crash/*"),
-    "cluster": ("cluster/*",),
-    "machine": ("*",),
+    "slow-checks": ("checks/*", "alerts/*"),
+    "slow-faults": ("fault/*", "crash/*"),
+    "slow-cluster": ("cluster/*",),
+    "slow-machine": ("*",),
 }
-BEFORE_A_MERGE = ("quick", "wire", "hosts")  # the shards of .ci/run
+BEFORE_A_MERGE = ("quick", "services", "hosts")  # the shards of .ci/run
 # A failure of these can mean a missing event, a wrong deletion or an admitted login, so the gate never repeats one.
 CRITICAL = (
     *("fault/*", "cluster/*", "*/agents/*", "*/durability/*", "*/ledger/*", "*/polls/*", "*/storage/*", "*/clients/*"),

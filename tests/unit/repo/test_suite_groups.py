@@ -17,9 +17,7 @@ from primetime.core.paths import REPO
 
 def test_every_folder_of_tests_is_a_group() -> None:
     folders = {path.relative_to(REPO).parts[1] for path in (REPO / "tests").glob("*/**/test_*.py")}
-    assert folders == {suite.FOLDERS.get(group, group) for group in GROUPS}, (
-        "name the folder, and what it is for, in GROUPS of primetime/cli/test.py"
-    )
+    assert folders == set(GROUPS), "name the folder, and what it is for, in GROUPS of primetime/cli/test.py"
 
 
 def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -73,3 +71,21 @@ def test_tests_with_a_browser_run_if_it_is_installed() -> None:
         path for path in (REPO / "tests").rglob("test_*.py") if "from tests.support.browser import" in path.read_text()
     ]
     assert files and [path.name for path in files if "mark.long" not in path.read_text()] == []
+
+
+def test_no_shard_has_the_name_of_a_group() -> None:
+    assert GROUPS.keys().isdisjoint(suite.SHARDS)
+
+
+@pytest.mark.parametrize(
+    ("released", "current"),
+    [
+        ("--checks", "--lint"),
+        ("--group=promises", "--group=checks"),
+        ("--shard=wire", "--shard=services"),
+        *((f"--shard={name}", f"--shard=slow-{name}") for name in ("machine", "cluster", "checks", "faults")),
+    ],
+)
+def test_a_released_name_selects_the_same_tests(released: str, current: str) -> None:
+    parser = _parser(["test"])
+    assert parser.parse_args(["test", released]) == parser.parse_args(["test", current])

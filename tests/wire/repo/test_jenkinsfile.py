@@ -21,7 +21,7 @@ pytestmark = pytest.mark.long  # Maven brings the library the first time
 
 # What Groovy of the library's time reaches into, by reflection, on Java 17.
 OPENED = ("java.lang", "java.util", "java.util.stream")
-SHARDS = ["wire", "quick", "hosts"]
+SHARDS = ["services", "quick", "hosts"]
 STAGES = ["checks", *SHARDS, "validate"]
 
 
@@ -59,7 +59,7 @@ def test_it_checks_runs_each_shard_and_validates(library: Path) -> None:
     found = run(library, BRANCH_NAME="main")
     assert (found["failed"], stages(found)) == (None, STAGES)
     assert shells(found) == [
-        ".ci/run --checks",
+        ".ci/run --lint",
         *(f".ci/run --shard {shard} --junit reports/{shard}" for shard in SHARDS),
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
     ]
