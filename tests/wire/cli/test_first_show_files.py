@@ -7,8 +7,8 @@ import yaml
 
 from primetime.certificates import own_authority
 from primetime.cli import _run, export
-from primetime.core.console import Console
 from primetime.core import paths
+from primetime.core.console import Console
 from primetime.drivers.ssh.site import FREE, Found, Site
 from primetime.machines.servers import subject
 from primetime.project.upgrade_trial import local_copy
