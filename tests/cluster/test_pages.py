@@ -11,6 +11,7 @@ from primetime.core.paths import REPO
 from primetime.rehearsal.seeding import seed_items
 from tests.support.docs.demo_pages import PAGES
 from tests.support.docs.documented import Block, Shell, texts, typed
+from tests.support.docs.shown_output import assert_shown
 
 pytestmark = pytest.mark.long
 
@@ -53,7 +54,9 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
 @pytest.mark.parametrize("block", TYPED)
 def test_a_documented_command_works_as_written(shell: Shell, block: Block) -> None:
     if block.commands != ("primetime stage",):
-        shell.run(*block.commands)
+        output = shell.run(*block.commands)
+        if block in typed("README.md"):
+            assert_shown("README.md", output)
         return
     with shell.start(block) as process:  # until Ctrl-C
         assert process.stdout and any("http://" in line for line in process.stdout)

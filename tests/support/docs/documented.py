@@ -91,8 +91,9 @@ class Shell:
             text=True,
         )
 
-    def run(self, *commands: str) -> None:
-        """All of them as they are typed; each must exit 0."""
+    def run(self, *commands: str) -> str:
+        """Type these commands, and return their standard output. Each must exit 0."""
         with self.start(Block("sh", False, commands)) as process:
             out, err = process.communicate()
         assert process.returncode == 0, f"{commands}\n{out[-3000:]}\n{err[-3000:]}"
+        return out
