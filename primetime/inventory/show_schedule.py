@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from primetime.topology import Topology, cloud_of
+from primetime.topology import Topology, cloud_of, time_zones
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import collectors
 from primetime.topology.shows import Show
@@ -17,7 +17,7 @@ def showtimes(topology: Topology) -> dict[str, Any]:
             {
                 "name": show.name,
                 "start": show.start.isoformat(),
-                "time_zone": show.time_zone,
+                "time_zone": time_zones.current(show.time_zone),
                 "repeat_days": show.repeat_days,
                 "lead_s": show.lead_s,
                 "lasts_s": show.lasts_s + show.overrun_s,

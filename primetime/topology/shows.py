@@ -12,7 +12,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
 from primetime.core.quantities import Ambiguous, count, kind, seconds, span
-from primetime.topology import values
+from primetime.topology import time_zones, values
 from primetime.topology.values import Place, Value
 from primetime.topology.yaml_source import Source
 
@@ -77,7 +77,7 @@ def _read(show: dict[str, Any]) -> Show:
     return Show(
         name=show["name"],
         start=_start(show["start"]),
-        time_zone=show["time_zone"],
+        time_zone=time_zones.spelled(show["time_zone"]),
         lasts_s=seconds(str(show["lasts"])),
         overrun_s=seconds(str(show.get("overrun", "30m"))),
         updates=count(str(show["updates"])),
@@ -149,7 +149,7 @@ def _problem(key: str, value: Any, written: str) -> Problem | None:
         if key == "start":
             _start(value)
         elif key == "time_zone":
-            ZoneInfo(value)
+            ZoneInfo(time_zones.spelled(value) if isinstance(value, str) else value)
         elif key == "repeat":
             return None if str(value).lower() in REPEATS else instead
         elif key in ("updates", "batch", "phones"):
