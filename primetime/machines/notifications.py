@@ -188,7 +188,10 @@ class Alertmanager:
     def _problem(self, channel: str, state: str) -> str:
         if state == "waiting":
             return f"no answer; if the topology has changed, run {self.command('converge')} first"
-        return "" if state == "accepted" else self.last_error(channel) or "the request failed"
+        problem = "" if state == "accepted" else self.last_error(channel) or "the request failed"
+        if "'require_tls' is true" in problem:  # Alertmanager's key, which no topology has
+            return "the server offers no STARTTLS: use its port 465 or 587, or tls: false for a relay without a login"
+        return problem
 
 
 def settings(topology: Topology) -> Any:

@@ -74,6 +74,11 @@ def fits(source: Source, groups: list[Declared]) -> Iterator[Problem]:
         yield Problem(problem, "use hosts with Debian 13, or send mail to the address of the Teams channel")
 
 
+def has_implicit_tls(mail: Mapping[str, Any]) -> bool:
+    """On port 465, Alertmanager always begins with TLS. It fails there if STARTTLS is required too."""
+    return str(mail.get("server")).endswith(":465")
+
+
 def _listed(declared: Mapping[str, Any], name: str) -> list[Any]:
     value = declared.get(name, [])
     return value if isinstance(value, list) else [value]
@@ -92,7 +97,12 @@ def _channels(place: Place) -> Iterator[Problem]:
     mail = place.child("mail")
     if "mail" in _used(place.value) and "mail" not in place.value:
         yield mail.problem(f"{mail.label} is missing", "write mail: {to: ADDRESS, from: ADDRESS, server: HOST:PORT}")
-    if isinstance(mail.value, dict) and mail.value.get("user") and mail.value.get("tls") is False:
+    if (
+        isinstance(mail.value, dict)
+        and mail.value.get("user")
+        and mail.value.get("tls") is False
+        and not has_implicit_tls(mail.value)
+    ):
         yield mail.child("tls").problem("the password for mail would be sent without TLS", "remove tls or user")
 
 

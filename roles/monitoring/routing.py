@@ -8,7 +8,7 @@ import yaml
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.topology.notify import CHANGE, INTEGRATIONS
+from primetime.topology.notify import CHANGE, INTEGRATIONS, has_implicit_tls
 from primetime.topology.secrets.value import Value
 from roles.monitoring.settings import Monitoring
 
@@ -93,7 +93,7 @@ def _options(channel: str, settings: Monitoring, secret: Secrets) -> dict[str, A
             if settings.mail_user:
                 options |= {"auth_username": mail["user"], "auth_password": secret("monitoring_mail_password").text}
             message = {"headers": {"Subject": _TITLE}, "text": _TEXT, "html": ""}
-            return {**options, "require_tls": mail.get("tls", True), **message}
+            return {**options, "require_tls": mail.get("tls", True) and not has_implicit_tls(mail), **message}
     return {"url": _url(secret("monitoring_heartbeat_url"))}
 
 

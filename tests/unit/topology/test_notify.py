@@ -92,3 +92,10 @@ def test_a_change_fails_with_its_own_error_when_monitoring_is_down(monkeypatch: 
     with pytest.raises(PrimetimeError, match="its own"), failing:
         raise PrimetimeError("its own error")
     assert sent == ["this change was not announced: watch-1 is stopped"]
+
+
+@pytest.mark.parametrize(("port", "more", "asks"), [(587, "", True), (465, "", False), (465, ", tls: false", False)])
+def test_port_465_has_tls_from_the_start_so_starttls_is_not_required(port, more, asks):
+    topology = with_notify(f"{{ticket: mail, mail: {{{MAIL.replace('25', str(port))}, user: ops{more}}}}}")
+    text = routing.configuration(notifications.settings(topology), lambda name: Value(name, "password")).text
+    assert yaml.safe_load(text)["receivers"][-1]["email_configs"][0]["require_tls"] is asks
