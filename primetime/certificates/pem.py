@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import base64
 import re
+import warnings
 import zlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
+from itertools import pairwise
 
 from cryptography import x509
-from cryptography.exceptions import InvalidSignature
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_private_key
 
@@ -19,6 +22,8 @@ from primetime.certificates import packed
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 
+_MIN_RSA_BITS = 2000  # OpenSSL rounds, and some keys of "2,048" bits have one less
+_CURVES = ("secp256r1", "secp384r1", "secp521r1")
 _BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----([A-Za-z0-9+/=\s]+)-----END \1-----")
 
 
@@ -45,7 +50,17 @@ class Bundle:
 
     @cached_property
     def certificates(self) -> list[x509.Certificate]:
-        return [x509.load_pem_x509_certificate(block.encode()) for block in self.chain]
+        try:
+            with warnings.catch_warnings(action="ignore"):  # some old roots have the serial number 0
+                return [x509.load_pem_x509_certificate(block.encode()) for block in self.chain]
+        except ValueError:
+            raise UsageError("a certificate is damaged", hint="get the file from its issuer again") from None
+
+    def ordered(self) -> Bundle:
+        """The key's certificate, then each issuer once. Unchanged unless all certificates form one chain."""
+        blocks, public = dict(zip(self.certificates, self.chain, strict=True)), _public(_private(self.key))
+        path = next((path_from(each, self.certificates) for each in blocks if _public_of(each) == public), [])
+        return Bundle(tuple(blocks[each] for each in path), self.key) if len(path) == len(blocks) else self
 
     @property
     def names(self) -> list[str]:
@@ -63,15 +78,10 @@ class Bundle:
     def check(self, now: datetime | None = None) -> None:
         """Raise UsageError for the first reason why phones or nginx would reject it."""
         now, leaf = now or datetime.now(UTC), self.certificates[0]
-        if _public(_private(self.key)) != _public_of(leaf):
-            raise UsageError(
-                "the key does not belong to the first certificate", hint="put the server's certificate first"
-            )
-        for signed, signer in zip(self.certificates, self.certificates[1:], strict=False):
-            try:
-                signed.verify_directly_issued_by(signer)
-            except (ValueError, TypeError, InvalidSignature):
-                raise UsageError(f"the chain is out of order: {_title(signer)} did not sign {_title(signed)}") from None
+        self.check_loadable()
+        for signed, signer in pairwise(self.certificates):
+            if not has_signed(signer, signed):
+                raise UsageError(f"the chain is out of order: {_title(signer)} did not sign {_title(signed)}")
         if not self.names:
             raise UsageError(f"{_title(leaf)} has no subjectAltName, which phones require")
         if self.ends <= now:
@@ -79,10 +89,56 @@ class Bundle:
         if leaf.not_valid_before_utc > now:
             raise UsageError(f"the certificate is valid only from {leaf.not_valid_before_utc:%Y-%m-%d %H:%M} UTC")
 
+    def check_loadable(self) -> None:
+        """Raise UsageError if a host could not serve it. OpenSSL on Debian and Ubuntu has security level 2."""
+        if _public(_private(self.key)) != _public_of(self.certificates[0]):
+            raise UsageError(
+                "the key does not belong to the first certificate", hint="put the server's certificate first"
+            )
+        for certificate in self.certificates:
+            if flaw := _weakness(certificate) or (certificate is self.certificates[0] and _unfit_to_serve(certificate)):
+                hint = "get a server certificate with SHA-256, and a key of ECDSA P-256 or RSA 2,048"
+                raise UsageError(f"{_title(certificate)} {flaw}, which the hosts refuse", hint=hint)
+
     @property
     def is_ecdsa(self) -> bool:
         """Handshakes with other keys take twice the CPU time."""
         return isinstance(_private(self.key), ec.EllipticCurvePrivateKey)
+
+
+def _weakness(certificate: x509.Certificate) -> str:
+    key, digest = certificate.public_key(), certificate.signature_hash_algorithm
+    if isinstance(key, rsa.RSAPublicKey) and key.key_size < _MIN_RSA_BITS:
+        return f"has an RSA key of {key.key_size:,} bits"
+    if digest and digest.name in ("md5", "sha1") and certificate.issuer != certificate.subject:
+        return f"is signed with {digest.name.upper()}"
+    return ""
+
+
+def _unfit_to_serve(certificate: x509.Certificate) -> str:
+    key = certificate.public_key()
+    if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name not in _CURVES:
+        return f"has a key on the curve {key.curve.name}"
+    if certificate.public_key_algorithm_oid == x509.PublicKeyAlgorithmOID.DSA:
+        return "has a DSA key"
+    usages = [each.value for each in certificate.extensions if isinstance(each.value, x509.ExtendedKeyUsage)]
+    return "lacks the usage serverAuth" if usages and x509.OID_SERVER_AUTH not in usages[0] else ""
+
+
+def has_signed(signer: x509.Certificate, signed: x509.Certificate) -> bool:
+    try:
+        signed.verify_directly_issued_by(signer)
+    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
+        return False
+    return True
+
+
+def path_from(leaf: x509.Certificate, certificates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
+    """`leaf`, its issuer, and so on, as far as they are among the certificates."""
+    path = [leaf]
+    while issuer := next((each for each in certificates if each not in path and has_signed(each, path[-1])), None):
+        path.append(issuer)
+    return path
 
 
 def names_of(certificate: x509.Certificate) -> list[str]:
@@ -120,7 +176,7 @@ def read(text: str) -> Bundle:
     blocks = [(label, _block(label, content)) for label, content in _BLOCK.findall(text)]
     chain = tuple(block for label, block in blocks if label == "CERTIFICATE")
     keys = [block for label, block in blocks if label.endswith("PRIVATE KEY")]
-    if "ENCRYPTED PRIVATE KEY" in text:
+    if "ENCRYPTED PRIVATE KEY" in text or "Proc-Type: 4,ENCRYPTED" in text:
         raise UsageError("the key has a passphrase", hint="remove it with openssl pkey -in key.pem -out open.pem")
     if not chain or len(keys) != 1:
         raise UsageError(
@@ -139,7 +195,7 @@ def _block(label: str, content: str) -> str:
 def _private(key: str) -> PrivateKeyTypes:
     try:
         return load_pem_private_key(key.encode(), None)
-    except (ValueError, TypeError):
+    except (ValueError, TypeError, UnsupportedAlgorithm):
         raise UsageError("cannot read the key", hint="use PEM without a passphrase") from None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import warnings
 from contextlib import closing
 
 from cryptography import x509
@@ -28,6 +29,11 @@ systemctl reload primetime-collector
 
 def served(address: str, port: int) -> x509.Certificate | None:
     """The certificate that a server presents, whether valid or not; None if there is no TLS handshake."""
+    return next(iter(served_chain(address, port)), None)
+
+
+def served_chain(address: str, port: int) -> list[x509.Certificate]:
+    """All certificates that it presents, its own first."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
@@ -35,6 +41,8 @@ def served(address: str, port: int) -> x509.Certificate | None:
             closing(connections.connect((address, port), HANDSHAKE_S)) as plain,
             context.wrap_socket(plain, server_hostname=address) as tls,
         ):
-            return x509.load_der_x509_certificate(tls.getpeercert(binary_form=True) or b"")
+            chain = tls._sslobj.get_unverified_chain()  # type: ignore[attr-defined]  # public only from Python 3.13
+            with warnings.catch_warnings(action="ignore"):  # some old roots have the serial number 0
+                return [x509.load_pem_x509_certificate(each.public_bytes().encode()) for each in chain or ()]
     except (OSError, ValueError):
-        return None
+        return []

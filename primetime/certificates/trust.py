@@ -25,6 +25,9 @@ class Trust:
         import ssl  # imported late, for a quick start
 
         context = ssl.create_default_context(cadata=self.pem)
+        context.verify_flags &= (
+            ~ssl.VERIFY_X509_STRICT
+        )  # on from Python 3.13; it refuses older roots that phones accept
         if self.pinned:
             context.check_hostname = False
             context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN

@@ -6,7 +6,7 @@ import argparse
 from datetime import UTC, datetime
 from typing import Any
 
-from primetime.certificates import own_authority, pem, trust_stores
+from primetime.certificates import own_authority, pem, roots, trust_stores
 from primetime.certificates.renewal import SECRET
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_allow_behind, overrides_of
@@ -24,7 +24,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     looking = actions.add_parser("show", help="show its names and expiry date")
-    giving = actions.add_parser("set", help="install a signed certificate from PEM files")
+    giving = actions.add_parser("set", help="install a signed certificate from PEM, DER, .p7b or .pfx files")
     giving.add_argument(
         "files", nargs="+", metavar="FILE", help="the certificate chain, and the key if it is in its own file"
     )
@@ -145,5 +145,8 @@ def _print_certificate(topology: Topology, bundle: pem.Bundle | None, console: C
     left = bundle.days_left()
     console.print(f"{', '.join(bundle.names)}: valid until {bundle.ends:%Y-%m-%d %H:%M} UTC ({plural(left, 'day')})")
     result: dict[str, Any] = {"names": bundle.names, "ends": bundle.ends.isoformat(), "days_left": left}
+    if doubt := roots.problem_of(bundle.certificates):
+        console.print(f"warning: {doubt}")
+    result["has_known_root"] = doubt is None
     console.result({"topology": topology.name, "source": "given", **result, **more})
     return 0 if bundle.ends > datetime.now(UTC) else 3

@@ -66,7 +66,9 @@ def own(dest: str, user: str, names: Sequence[str], days: int) -> Generator[Stri
 def given(secret: Value) -> Value:
     """Decode the PEM in a secret, which is in one line or in base64."""
     try:
-        return Value(secret.name, pem.read(secret.text).text)
+        bundle = pem.read(secret.text)
+        bundle.check_loadable()
+        return Value(secret.name, bundle.text)
     except UsageError as error:
         raise PrimetimeError(
             f"secret {secret.name} is not a certificate with its key ({error})",

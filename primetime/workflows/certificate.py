@@ -5,22 +5,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 
-from primetime.certificates import acme, dns, pem, renewal
+from primetime.certificates import acme, dns, given_files, pem, renewal
 from primetime.certificates.renewal import SECRET
 from primetime.converge import converge
 from primetime.core.errors import UsageError
 from primetime.core.paths import home, page
 from primetime.core.progress import Reporter
 from primetime.core.refusals import CheckoutBehind
-from primetime.core.text_files import decoded
 from primetime.inventory import phones
 from primetime.machines.maintenance import collector_certificates
 from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.changing import Change, changing, check_show_and_freeze
 from primetime.workflows.policy import Overrides
+
+_TICKETS = "collector_tickets"
 
 
 @dataclass(frozen=True)
@@ -33,17 +34,21 @@ class Renewal:
 
 
 def store(topology: Topology, files: Sequence[str]) -> pem.Bundle:
-    """Store a certificate and its key from PEM files. The next converge installs them."""
+    """Store a certificate and its key from files. The next converge installs them."""
     _require_own_certificate(topology)
-    try:
-        text = "\n".join(decoded(Path(file).read_bytes(), file) for file in files)
-    except OSError as error:
-        raise UsageError(f"cannot read the PEM file: {error}") from None
-    bundle = pem.read(text)
+    bundle = given_files.read(files)
     bundle.check()
     with changing(topology, "certificate set"):
         secrets.store(topology).set({SECRET: bundle.line})
+        _make_ticket_key(topology)
     return bundle
+
+
+def _make_ticket_key(topology: Topology) -> None:
+    """So a converge suffices to start HTTPS. On EC2 it takes `up` anyway, which has the key in its plan."""
+    declared = secrets.declared(topology)
+    if _TICKETS in declared and not topology.can(Ability.MANAGE_ACCOUNT):
+        secrets.store(topology).set({_TICKETS: declared[_TICKETS][1].make()}, replace=False)
 
 
 def renew(topology: Topology, now: bool, overrides: Overrides, reporter: Reporter) -> Renewal:
@@ -67,6 +72,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         change.check_commit()
     except CheckoutBehind as error:
         return str(error)
+    _make_ticket_key(change.provider.topology)
     report = converge(change.provider.topology, limit=[collector], progress=reporter.progress)
     change.record_commit()
     return report.complaint() if report.failures else None

@@ -2,11 +2,11 @@
 
 import base64
 import json
-import ssl
 import urllib.error
 import urllib.request
 from typing import Any
 
+from primetime.certificates.trust import Trust
 from primetime.converge.passwords import hashed
 from primetime.core import http_client
 from primetime.core.waiting import scale_by_load
@@ -24,8 +24,7 @@ PROTECTED_PATHS = ("/", "/api/json", "/manage", "/computer/")  # need an account
 
 def _open(host: Host, node: LiveNode, path: str, user: str = "", password: str = "") -> Any:
     """The response to a request over TLS that trusts only the certificate on the host."""
-    trusted = ssl.create_default_context(cadata=host.check_output("openssl x509 -in %s", PEM))
-    trusted.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    trusted = Trust(host.check_output("openssl x509 -in %s", PEM), pinned=True).context()
     trusted.check_hostname = not node.settings(Jenkins).certificate  # a certificate of your own has the public name
     request = urllib.request.Request(f"https://{node.address}:{node.settings(Jenkins).port}{path}")
     if user:
