@@ -115,6 +115,14 @@ class Quotas(NamedTuple):
     summary: str
 
 
+class LaunchProof(NamedTuple):
+    """A sentence for each scaling group, by what became of a member with the current configuration."""
+
+    passed: list[str]
+    failed: list[Problem]
+    untried: list[Problem]
+
+
 class Obstacles(NamedTuple):
     """The reasons why the live page and drills cannot do these things to the hosts; empty where they can."""
 
@@ -234,6 +242,10 @@ class Provider(ABC):
 
     def quotas(self, collectors: int | None) -> Quotas | None:
         """Compare the account's quotas with the need for this many collectors. None without an account."""
+        return None
+
+    def launch_proof(self) -> LaunchProof | None:
+        """Whether new members are known to start. None if no group scales."""
         return None
 
     def differences_before(self, broadcast: Broadcast | None) -> list[str]:

@@ -55,12 +55,13 @@ def coming(services: Aws, topology: str, name: str, group: AutoScaleGroup) -> li
 
 def failed_launches(name: str, activities: Sequence[Mapping[str, Any]]) -> list[Newcomer]:
     """Members of the group `name` that failed to launch, the latest first."""
-    found = [
-        match[1]
-        for each in activities
-        if each.get("StatusCode") in _ENDED_BADLY and (match := _LAUNCH.search(each.get("Description") or ""))
-    ]
-    return [Newcomer(name, each, "", True) for each in dict.fromkeys(found)]
+    launches = by_instance(activities).items()
+    return [Newcomer(name, instance, "", True) for instance, each in launches if each.get("StatusCode") in _ENDED_BADLY]
+
+
+def by_instance(activities: Sequence[Mapping[str, Any]]) -> dict[str, Mapping[str, Any]]:
+    """Instance → the activity of its launch, in the same order."""
+    return {match[1]: each for each in activities if (match := _LAUNCH.search(each.get("Description") or ""))}
 
 
 def activities(services: Aws, group: str) -> list[dict[str, Any]]:

@@ -31,7 +31,7 @@ from primetime.machines.ec2 import (
     up_down,
 )
 from primetime.machines.ec2.losses import losses
-from primetime.machines.ec2.preflight import before_show, company_account, refusals
+from primetime.machines.ec2.preflight import before_show, company_account, launch_proof, refusals
 from primetime.machines.plan_warnings import plan_warnings
 from primetime.machines.provider import (
     Created,
@@ -39,6 +39,7 @@ from primetime.machines.provider import (
     DeletionPlan,
     DownOptions,
     Guarded,
+    LaunchProof,
     Plan,
     PlanOptions,
     Provider,
@@ -254,6 +255,9 @@ class Ec2Provider(Provider):
 
     def quotas(self, collectors: int | None) -> Quotas:
         return before_show.quotas(self.services, self.topology, collectors)
+
+    def launch_proof(self) -> LaunchProof | None:
+        return launch_proof.examine(self.services, self.topology) if self.topology.scaling_groups else None
 
     def differences_before(self, broadcast: Broadcast | None) -> list[str]:
         return before_show.differences(self.services, self.topology, broadcast)

@@ -10,7 +10,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from primetime.certificates import pem, serving
+from primetime.certificates import pem, roots, serving
 from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
@@ -65,10 +65,11 @@ class Way:
         if not declared.has_https:
             raise NotChecked(f"the collectors have no HTTPS, which apps on phones need ({page('run/https.md')})")
         hint = f"replace it ({page('run/https.md')}); {occasion.command('certificate', 'show')} describes it"
-        ends = dict(self.certificates_end())
+        ends, doubt = dict(self.certificates_end()), None
         for host, port in (addresses := self._public()):
-            if (served := serving.served(host, port)) is None:
+            if not (chain := serving.served_chain(host, port)):
                 raise PrimetimeError(f"{host}:{port} presents no certificate", self._hint_for_silence())
+            served, doubt = chain[0], doubt or roots.problem_of(chain)
             if lacking := [name for name in declared.names if not _is_covered(name, pem.names_of(served))]:
                 raise PrimetimeError(f"the certificate at {host} is not for {', '.join(lacking)}", hint)
             if served.not_valid_before_utc > occasion.now:
@@ -79,7 +80,10 @@ class Way:
         if end <= until:
             when = "before the show's end" if occasion.broadcast else "within a day"
             raise PrimetimeError(f"the certificate at {where} expires on {end:%Y-%m-%d %H:%M} UTC, {when}", hint)
-        return f"valid until {end:%Y-%m-%d %H:%M} UTC, at {listed(f'{host}:{port}' for host, port in addresses)}"
+        evidence = f"valid until {end:%Y-%m-%d %H:%M} UTC, at {listed(f'{host}:{port}' for host, port in addresses)}"
+        if doubt:
+            raise Warned(evidence, doubt.message, doubt.hint)
+        return evidence
 
     def name(self) -> str:
         hint = f"run {self.occasion.command('converge')}"

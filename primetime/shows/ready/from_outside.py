@@ -27,7 +27,16 @@ from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.entrance import Way
 from primetime.shows.ready.gauges import Gauges, Latest
 from primetime.shows.ready.polls import list_polls
-from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Readiness, listed, run_checks, skipped
+from primetime.shows.ready.result import (
+    Check,
+    NotApplicable,
+    NotChecked,
+    Readiness,
+    Warned,
+    listed,
+    run_checks,
+    skipped,
+)
 from primetime.topology import Topology
 from primetime.verify import drift
 
@@ -82,6 +91,7 @@ class _Run:
             "hosts": partial(self._hosts, gauges),
             "calendar": partial(calendar.check, self.occasion),
             "quotas": self._quotas,
+            "launch": self._launch,
             "drift": self._drift,
             "ledger": lambda: services.check_ledger(self._inventory, self.progress),
             "polls": lambda: list_polls(self._inventory, self.show),
@@ -168,6 +178,15 @@ class _Run:
             hints = listed(problem.hint for problem in quotas.problems)
             raise PrimetimeError(listed(problem.message for problem in quotas.problems), hints)
         return quotas.summary
+
+    def _launch(self) -> str:
+        proof = provider_for(self.topology).launch_proof()
+        if proof is None:
+            raise NotApplicable("no group scales")
+        if problems := proof.failed or proof.untried:
+            text, hints = listed(each.message for each in problems), listed(each.hint for each in problems)
+            raise PrimetimeError(text, hints) if proof.failed else Warned("", text, hints)
+        return listed(proof.passed)
 
     def _drift(self) -> str:
         """`plan` on EC2, then `verify --drift`."""

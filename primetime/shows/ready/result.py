@@ -20,6 +20,7 @@ TITLES = {
     "capacity": "Capacity for the audience",
     "calendar": "Scheduled collectors",
     "quotas": "Quotas at AWS",
+    "launch": "Start of new hosts",
     "dns": "DNS name",
     "certificate": "Certificate",
     "drift": "Configuration",
@@ -57,11 +58,11 @@ class NotProved(NotChecked):
 
 
 class Warned(Exception):
-    """A check has passed, with a doubt that someone should resolve. That prevents no go."""
+    """A doubt that someone should resolve, but that prevents no go. With evidence, the check has passed."""
 
     def __init__(self, evidence: str, doubt: str, next_step: str) -> None:
-        super().__init__(f"{evidence}; warning: {doubt}")
-        self.next_step = next_step
+        super().__init__(f"{evidence}; warning: {doubt}".removeprefix("; "))
+        self.state, self.next_step = PASSED if evidence else NOT_CHECKED, next_step
 
 
 @dataclass(frozen=True)
@@ -95,7 +96,7 @@ class Readiness:
 
     @property
     def warnings(self) -> list[Line]:
-        return [line for line in self.having(PASSED) if line.next_step]
+        return [line for line in self.lines if line.next_step and line.state != FAILED]
 
     @property
     def _lacking(self) -> list[Line]:
@@ -138,7 +139,7 @@ def run_checks(checks: Mapping[str, Check], otherwise: str, progress: Callable[[
         try:
             yield Line(name, PASSED, checks[name]())
         except Warned as warning:
-            yield Line(name, PASSED, str(warning), warning.next_step)
+            yield Line(name, warning.state, str(warning), warning.next_step)
         except NotProved as reason:
             yield Line(name, NOT_CHECKED, str(reason), is_inconclusive=True)
         except NotChecked as reason:

@@ -108,6 +108,7 @@ def _check(config: Config, folder: Path, occasion: Occasion, alertmanager: Alert
         **way.checks(),
         "calendar": partial(calendar.check, occasion),
         "quotas": skipped("no host may read quotas" if config.declared.scaling else "no group follows the calendar"),
+        "launch": skipped("no host may read the members' logs" if config.declared.scaling else "no collectors scale"),
         "drift": skipped("only the control machine has the declaration and can log in to all hosts"),
         **dict.fromkeys(("ledger", "counts"), skipped("only the control machine can read the spools")),
         "polls": skipped("only the control machine reads the polls"),

@@ -10,8 +10,10 @@ import base64
 import io
 import json
 import tarfile
+import time
 import types
 from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +22,12 @@ import pytest
 
 from primetime.drivers.aws.ec2 import USER_DATA_BYTES
 from primetime.inventory.ec2.resources import Aws
-from primetime.machines.ec2 import config_bundle, up_down
+from primetime.machines.ec2 import config_bundle, launch_failures, up_down
 from primetime.machines.ec2.user_data import BOOT
+from primetime.shows.ready import from_outside
+from primetime.shows.ready.result import TITLES, Readiness, run_checks
 from primetime.topology import Topology, ec2_names
+from primetime.topology.secrets import topology as secrets
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.proxy import proxy_before
@@ -271,3 +276,43 @@ def test_every_call_of_a_machine_has_a_valid_signature(machine: Machine, complet
     finally:
         machine.aws.check_signatures(after=1 << 30)
     assert [each["LifecycleActionResult"] for each in completed] == ["CONTINUE", "ABANDON"]
+
+
+def test_show_ready_wants_a_launch_from_the_current_bundle_and_secrets(machine: Machine, monkeypatch) -> None:
+    def ready():
+        checks = dict.fromkeys(TITLES, str) | {"launch": from_outside._Run(EVENING, None, len, 0, "quiz", None)._launch}
+        result = Readiness("evening", "quiz", None, datetime.now(UTC), tuple(run_checks(checks, "", len)))
+        return f"{result.headline}: {next(line.text for line in result.lines if line.check == 'launch')}"
+
+    def boot(code):
+        (machine.folder / "log").unlink(missing_ok=True)
+        (machine.cache / "code").write_text(code)
+        machine.boot()
+        return ready()
+
+    def record(instance, message):
+        launch = {"Description": f"Launching a new EC2 instance: {instance}", "StatusMessage": message}
+        activities.insert(0, launch | {"StartTime": datetime.now(UTC).isoformat()})
+        return ready()
+
+    activities, untried = [], "Go for quiz: warning: no member of group collector has started from bundle"
+    started = f"Go for quiz: collector-{machine.id} has started from bundle {config_bundle.version(EVENING)}"
+    monkeypatch.setattr(launch_failures, "activities", lambda *_: activities)
+    monkeypatch.setattr(secrets, "readable", lambda *_: ["word"])
+    members = len(machine.services.scaling.list_auto_scale_group_members("evening-collector"))
+    assert (text := ready()).startswith(untried) and EVENING.command("scale", "collector", str(members + 1)) in text
+    assert (text := boot("1")).startswith("No-go") and f"--log {machine.id}" in text and "did not pass" in text
+    assert boot("0").startswith(started)
+    assert record("i-0a", "Instance was terminated by a scale-in").startswith(started)
+    assert record("i-0b", "Lifecycle Action was abandoned: Heartbeat Timeout").startswith("No-go")
+    assert record(machine.id, "").startswith(started)
+    time.sleep(1)  # logs have whole seconds
+    secrets.store(EVENING).set({"word": "new"})
+    assert ready().startswith(untried)
+    activities.clear()
+    assert ready().startswith(untried) and boot("0").startswith(started)
+    other = machine.log.replace(config_bundle.version(EVENING), "0123456789ab")
+    machine.overwrite(ec2_names.log("collector", machine.id), other.encode())
+    assert ready().startswith(untried)
+    monkeypatch.setattr(config_bundle, "version", lambda _: "not-uploaded")
+    assert EVENING.command("up", "--yes") in ready()

@@ -120,6 +120,15 @@ def test_without_the_setting_the_collectors_port_passes_with_a_warning(site):
     assert "collector_public_port" in burst.next_step
 
 
+@pytest.mark.parametrize("run", [command, timer])
+def test_a_served_chain_without_a_known_root_gets_a_warning(site, run, monkeypatch):
+    line = run(site, site.port)["certificate"]
+    assert line.state == PASSED and "warning: the chain leads to no known root" in line.detail and line.next_step
+    (root := site.folder / "root.pem").write_text(own_authority.authority(site.folder / "authority").pem)
+    monkeypatch.setenv("SSL_CERT_FILE", str(root))
+    assert "warning" not in run(site, site.port)["certificate"].detail
+
+
 def test_the_timer_can_bypass_a_balancer_that_it_cannot_reach(site):
     burst = timer(site, free_port(), is_direct=True)["burst"]
     assert burst.state == PASSED and "{}:{}".format(*site.own) in burst.detail
