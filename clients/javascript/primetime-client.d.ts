@@ -17,23 +17,32 @@ export interface PrimetimeEvent {
   [key: string]: unknown
 }
 
-/** An event that collectors refuse. */
+/** The error with which `save` rejects. */
+export interface SaveError extends Error {
+  /** Set if the vote is stored but does not count: its token was missing, invalid, expired, or another viewer's or show's. */
+  unverified?: "none" | "wrong" | "ended" | "stray"
+}
+
+/** An event that collectors refuse, or a vote that they could not verify. */
 export interface Parked {
   /** The event's JSON as it was sent. */
   event: string
-  /** The collector's answer: its status and sentence. */
+  /** The collector's answer: its status and sentence, or why the vote is unverified. */
   reason: string
 }
 
 export interface Options {
   /** Keeps events while no collector has them; the page's localStorage when left out. */
   storage?: Pick<Storage, "length" | "key" | "getItem" | "setItem" | "removeItem">
-  /** The first word of its keys there: "primetime" when left out. */
+  /** The first word of its keys there: "primetime" when left out. Keys are `PREFIX:ID` and `PREFIX-parked:ID`. */
   prefix?: string
   /** How long a request may take on an open connection: 5000 when left out. */
   timeoutMs?: number
-  /** The viewer's token, or a function that fetches one: called first, before the token ends, and after a 401. */
-  token?: string | (() => string | Promise<string>)
+  /**
+   * The viewer's token, or a function that fetches one. It is called at the start, before the token ends, and when a
+   * collector does not accept the token. If it returns nothing, events are sent without a token.
+   */
+  token?: string | (() => string | null | undefined | Promise<string | null | undefined>)
 }
 
 export declare class PrimetimeClient {
@@ -44,15 +53,18 @@ export declare class PrimetimeClient {
    * Once it has returned, the event is delivered, or `trouble` says why it is not.
    */
   send(event: PrimetimeEvent): string
-  /** Like `send`, but resolves with the id when a collector has the event on disk. Rejects when it is refused. */
+  /**
+   * Like `send`, but resolves with the id when a collector has the event on disk. Rejects with a `SaveError` if the
+   * event is refused, or if the client has the option `token` and a vote stays unverified.
+   */
   save(event: PrimetimeEvent): Promise<string>
   /** The storage keys of events that no collector has acknowledged yet, oldest first. */
   waiting(): string[]
-  /** Events that were refused, each alone. */
+  /** Events that were refused, each alone, and votes that stayed unverified. */
   parked(): Parked[]
   /** The same, and forgets them. */
   takeParked(): Parked[]
-  /** Why something that `send` took is not on a collector's disk, or may be lost before it is; null when all is well. */
+  /** Why something that `send` took is not on a collector's disk, may be lost before it is, or does not count; null when all is well. */
   trouble: string | null
   /** Opens a connection at a random moment within `withinMs` (60000 when left out). */
   connect(withinMs?: number): Promise<void>

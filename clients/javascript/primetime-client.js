@@ -1,20 +1,21 @@
-// A browser client for primetime's collectors: keeps each event until a collector has acknowledged it, also when the
-// page is closed. See docs/develop/clients.md, and primetime-client.d.ts for the public methods.
+// A browser client for primetime's collectors: keeps each event until a collector has acknowledged it.
+// docs/develop/clients.md gives the reasons for its rules, and primetime-client.d.ts describes its methods.
 
 const MAX_BATCH = 100 // events in one request
-const MAX_BODY = 60000 // bytes: browsers let a closing page send 64 KiB
-const MAX_UNSTORED = 1000 // events that are kept in memory alone when the storage takes none
-const TIMEOUT_MS = 5000 // a collector answers within 2 s, if only with 503
-const CONNECTING = 3 // times as long for a request that may have to connect first: in a crowd, TLS handshakes queue
+const MAX_BODY = 60000 // bytes: a closing page may send 64 KiB
+const MAX_UNSTORED = 1000 // events in memory only
+const MAX_RESENDS = 3 // of one event, each with a new token
+const TIMEOUT_MS = 5000 // a collector answers within 2 s
+const CONNECTING = 3 // times as long for a request that has to connect first
 const FIRST_PAUSE_MS = 250, LAST_PAUSE_MS = 30000
 const IDLE_MS = 1000 // between looks for what other pages have left
 const RENEW_MS = 120000, EXPIRING_MS = 20000 // before a token ends
-const REFUSED = [400, 413] // it is the events' fault: sending the same again cannot help. Everything else is tried again.
+const REFUSED = [400, 413] // everything else is tried again
 const ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
-// A ULID (github.com/ulid/spec): 48 bits of epoch milliseconds and 80 of chance.
+// A ULID.
 export function newId(now = Date.now()) {
-  const time = Math.min(Math.max(now, 0), 2 ** 48 - 1) // a phone's clock may say anything
+  const time = Math.min(Math.max(now, 0), 2 ** 48 - 1) // a phone's clock may be wrong
   let id = ""
   for (let place = 9; place >= 0; place--) id += ALPHABET[Math.floor(time / 32 ** place) % 32]
   for (const byte of crypto.getRandomValues(new Uint8Array(16))) id += ALPHABET[byte % 32]
@@ -22,7 +23,6 @@ export function newId(now = Date.now()) {
 }
 
 export class PrimetimeClient {
-  // The keys in `storage` are `<prefix>:<id>`, and `<prefix>-parked:<id>` for refused events.
   constructor(collectors, { storage = pageStorage(), prefix = "primetime", timeoutMs = TIMEOUT_MS, token } = {}) {
     if (!collectors.length) throw new Error("a client needs the address of a collector, for example https://collector.example")
     this.urls = [collectors].flat().map((collector) => collector.replace(/\/$/, "") + "/events")
@@ -33,14 +33,20 @@ export class PrimetimeClient {
     this.token = token
     this.pass = null // the token in use
     this.askedMs = 0 // when `token` was called
-    this.skewMs = 0 // the collector's clock minus the phone's
+    this.asks = 0 // calls since the last good token
+    this.asking = null // the call that has not returned
+    this.nextAskMs = 0 // the earliest call for which no request waits
+    this.uncounted = null // why a vote of a client without `token` does not count
+    this.resends = new Map() // key → tries, of events that a token did not verify
+    this.stale = null // why those events wait for a new token
+    this.skewMs = null // the collector's clock minus the phone's
     this.connected = false // whether the last request was answered
     this.most = MAX_BATCH // events in the next request
     this.roof = MAX_BATCH // above it, `most` grows slowly: a request of that many has timed out
     this.failures = 0
-    this.failure = null // why the last request was not acknowledged; null when it was
-    this.stubborn = new Map() // key → { tries, until, reason } of events that failed alone: they wait behind the others
-    this.idle = false // whether there was nothing to send
+    this.failure = null // why the last request was not acknowledged
+    this.stubborn = new Map() // key → { tries, until, reason } of events that failed alone
+    this.idle = false
     this.fresh = false // whether `send` was called since the last look
     this.denied = 0 // looks in a row at which another page had the storage
     this.closed = false
@@ -91,22 +97,24 @@ export class PrimetimeClient {
 
   get trouble() {
     const [first] = this.stubborn.values()
-    return this.failure ?? (first ? `${this.stubborn.size} of the events cannot be delivered: ${first.reason}` : this.outbox.trouble())
+    return this.failure ?? this.stale ?? this.uncounted ?? (first ? `${this.stubborn.size} of the events cannot be delivered: ${first.reason}` : this.outbox.trouble())
   }
 
   set trouble(seen) {
-    this.failure = seen // programs forget what they have shown
+    this.failure = seen
+    this.uncounted = null
   }
 
   // A crowd's handshakes take the collectors more time than its events.
   async connect(withinMs = 60000) {
     await new Promise((resolve) => setTimeout(resolve, Math.random() * withinMs))
-    await fetch(this.urls[0].replace(/events$/, "live")).catch(() => {}) // an event will say what is wrong
+    await fetch(this.urls[0].replace(/events$/, "live")).catch(() => {})
   }
 
   // Browsers close an idle connection after 30 to 300 s.
   keepWarm(on = true) {
     clearTimeout(this.warming)
+    this.nextAskMs = 0
     const after = (ms) => (this.warming = setTimeout(() => (this.connect(0), after(15000 + Math.random() * 10000)), ms))
     if (on && !this.closed) after(Math.random() * 20000)
   }
@@ -125,15 +133,14 @@ export class PrimetimeClient {
       try {
         pauseMs = await this.inTurn((shared) => this.step(shared))
       } catch (error) {
-        this.locks = null // which a page in a sandbox may not have; whatever it was, the next events must not wait for ever
+        this.locks = null // a page in a sandbox has none
         pauseMs = this.pause(`the client failed: ${error}`)
       }
       if (pauseMs && !this.closed && !(this.idle && this.fresh)) await this.sleep(pauseMs)
     }
   }
 
-  // Pages of one origin share the storage. What others have left is sent by one page at a time; its own events each page
-  // sends by itself, since the others may be frozen. (Twice would do no harm.)
+  // One page at a time sends what other pages have left. Each page sends its own events, since others may be frozen.
   async inTurn(step) {
     if (!this.locks || this.denied > 30) {
       this.denied = 0
@@ -157,38 +164,82 @@ export class PrimetimeClient {
       return IDLE_MS
     }
     const answer = await this.post(batch)
-    if (answer.status === 204) return this.acknowledged(batch)
+    if (answer.status === 204) return this.acknowledged(batch, answer)
     if (!REFUSED.includes(answer.status)) return this.failed(batch, answer)
     if (batch.length > 1) {
-      this.most = Math.floor(batch.length / 2) // one of them is bad: halve until it is alone
+      this.most = Math.floor(batch.length / 2) // until the refused event is alone
       return 0
     }
-    // HTML is no collector's sentence but that of something between, which may say the same of every event
+    // HTML comes from a proxy, which may refuse every event
     const [{ key, event }] = batch
     if (answer.said.startsWith("<") && !this.othersPass(key)) return this.failed(batch, answer)
-    this.outbox.park(key, { event, reason: `${answer.status} ${answer.said}` })
-    this.observer?.refused(event)
-    this.saving.get(event)?.(new Error(`${answer.status} ${answer.said}`))
-    this.stubborn.delete(key)
+    const reason = `${answer.status} ${answer.said}`
+    if (!(reason.includes("than its token") && this.resend(key, reason))) this.park(key, event, reason)
     return 0
   }
 
-  // A collector may acknowledge a vote with an ended token, and not count it. performance.now() stops while a phone sleeps.
+  park(key, event, reason, unverified) {
+    this.outbox.park(key, { event, reason })
+    this.observer?.refused(event)
+    this.finish(key, event, Object.assign(new Error(reason), { unverified }))
+  }
+
+  finish(key, event, error) {
+    this.saving.get(event)?.(error)
+    this.stubborn.delete(key)
+    this.resends.delete(key)
+  }
+
+  // Whether the event is sent again with a new token. Other events do not wait for it.
+  resend(key, reason) {
+    const tries = this.resends.get(key) ?? 0
+    if (typeof this.token !== "function" || tries >= MAX_RESENDS) return false
+    this.resends.set(key, tries + 1)
+    this.stubborn.delete(key)
+    if (!this.stale) this.nextAskMs = tries && performance.now() + pauseMs(tries + 2)
+    this.stale = reason
+    return true
+  }
+
+  // performance.now() stops while a phone sleeps.
+  leftMs() {
+    return 1000 * /^v1\.(\d+)/.exec(this.pass)?.[1] - Date.now() - this.skewMs
+  }
+
   renewToken() {
-    const leftMs = 1000 * /^v1\.(\d+)/.exec(this.pass)?.[1] - Date.now() - this.skewMs
-    if (typeof this.token !== "function") return
-    if (leftMs < EXPIRING_MS) this.pass = null
-    else if (leftMs < Math.min(RENEW_MS, Date.now() - this.askedMs)) this.fetchToken().then((pass) => (this.pass = pass), () => {})
+    if (typeof this.token !== "function") return (this.pass = this.token)
+    if (this.leftMs() < EXPIRING_MS) this.pass = null
+    const missing = (!this.pass || this.stale) && this.nextAskMs <= performance.now()
+    if (missing || this.leftMs() < Math.min(RENEW_MS, Date.now() - this.askedMs)) this.fetchToken().catch(() => {})
   }
 
+  // One call at a time, unless it has timed out.
   async fetchToken() {
+    if (typeof this.token !== "function") return (this.pass = this.token)
+    if (this.asking && Math.abs(Date.now() - this.askedMs) < this.timeoutMs) return this.asking
     this.askedMs = Date.now()
-    return typeof this.token === "function" ? this.token() : this.token
+    this.nextAskMs = performance.now() + pauseMs(++this.asks) * (this.stale ? 1 : 10)
+    return (this.asking = Promise.resolve()
+      .then(() => this.token())
+      .then((answer) => this.useToken(`${answer || ""}`.trim()))
+      .finally(() => (this.asking = null)))
   }
 
-  // What to send next: events that failed alone only when there are no others, and alone again.
+  // An error page is a failed call. Any single word passes, since a gateway may check tokens of its own.
+  useToken(pass) {
+    if (/[\s<{"]/.test(pass)) throw new Error(`the token is malformed: ${pass.slice(0, 30)}`)
+    this.pass = pass
+    this.stale = null
+    if (this.leftMs() < EXPIRING_MS) this.skewMs ??= this.leftMs() - 3 * RENEW_MS // the phone's clock may be wrong
+    else if (pass) this.asks = 0
+    this.fresh = true
+    if (this.idle) this.wake?.()
+  }
+
+  // Events that failed alone are sent last, and alone again.
   batch(shared) {
-    const batch = this.outbox.next(this.most, shared, this.stubborn)
+    const has = (key) => this.stubborn.has(key) || (this.stale && this.resends.has(key))
+    const batch = this.outbox.next(this.most, shared, { has })
     if (batch.length) return batch
     for (const [key, { until }] of this.stubborn) {
       if (until > performance.now()) continue
@@ -199,14 +250,24 @@ export class PrimetimeClient {
     return []
   }
 
-  acknowledged(batch) {
-    for (const { key, event } of batch) {
+  // Only votes are sent again: other events count without a token, and would count twice.
+  acknowledged(batch, { verified }) {
+    const [digits, why] = verified.split(" ")
+    const reason = `the vote is unverified and does not count (token: ${why})`
+    if (why && why !== "stray") this.pass = null
+    for (const [place, { key, event }] of batch.entries()) {
+      if (digits[place] === "0" && JSON.parse(event).type === "vote") {
+        if (this.token) {
+          if (!this.resend(key, reason)) this.park(key, event, reason, why)
+          continue
+        }
+        this.uncounted = reason
+      }
       this.outbox.settle(key, event)
       this.observer?.acknowledged(event)
-      this.saving.get(event)?.()
-      this.stubborn.delete(key)
+      this.finish(key, event)
     }
-    // after a split, grow again; slowly where a time-out has shown how much this connection carries
+    // after a split, grow again
     this.most = this.most < this.roof ? Math.min(this.roof, this.most * 2) : Math.min(MAX_BATCH, this.most + 1)
     this.roof = Math.max(this.roof, this.most)
     this.failures = 0
@@ -214,9 +275,7 @@ export class PrimetimeClient {
     return 0
   }
 
-  // Not acknowledged, and perhaps stored: the same bytes are sent again. After a time-out they are fewer, since the uplink
-  // may be slow, and after a 429, which is about their number. So they are when it goes on, until the one event is alone
-  // that something between does not like.
+  // The next batch is smaller after a time-out or a 429, and after repeated failures, which one event may cause.
   failed(batch, { status, said, retryAfterMs, timedOut }) {
     this.observer?.failed()
     const reason = status ? `${status} ${said}` : said
@@ -239,8 +298,7 @@ export class PrimetimeClient {
     return this.stubborn.has(key) && !this.failures
   }
 
-  // The bytes of an event are what was kept, whatever they are sent with. No content type: a browser would otherwise ask
-  // the collector's leave first (a preflight), which doubles the requests of a crowd.
+  // No content type, since that would cost a preflight.
   async post(batch) {
     const tries = batch.length === 1 ? (this.stubborn.get(batch[0].key)?.tries ?? 0) : 0
     const patienceMs = this.timeoutMs * Math.min(8, (this.connected ? 1 : CONNECTING) * 2 ** tries)
@@ -249,27 +307,30 @@ export class PrimetimeClient {
     const request = { method: "POST", body: bodyOf(batch), signal: patience.signal }
     const over = new Promise((_, reject) => patience.signal.addEventListener("abort", reject))
     over.catch(() => {})
+    let asked = "`token`"
     try {
-      if (!this.pass) this.pass = await Promise.race([this.fetchToken(), over])
+      if (!this.pass) await Promise.race([this.fetchToken(), over])
+      asked = this.urls[0]
       let answer = await fetch(this.address(), request)
-      // A redirect may have made a GET of it, whose 204 says nothing of the events.
+      // A redirect may have made a GET of it.
       if (answer.redirected && answer.status === 204) answer = await fetch(answer.url, { ...request, redirect: "error" })
       const said = answer.status === 204 ? "" : (await answer.text()).trim().slice(0, 300)
       this.connected = true
       if (answer.status === 401) this.pass = null
       if (answer.status === 204) this.skewMs = Date.parse(answer.headers.get("Date")) - Date.now() || 0
-      return { status: answer.status, said, retryAfterMs: 1000 * Number(answer.headers.get("Retry-After")) || 0 }
+      const verified = answer.headers.get("Primetime-Verified") ?? ""
+      return { status: answer.status, said, verified, retryAfterMs: 1000 * Number(answer.headers.get("Retry-After")) || 0 }
     } catch (error) {
       this.connected = false
       const timedOut = patience.signal.aborted
-      const why = timedOut ? `nothing within ${patienceMs / 1000} s` : error.message
-      return { status: 0, said: `no answer from ${this.urls[0]}: ${why}`, retryAfterMs: 0, timedOut }
+      const why = timedOut ? `nothing within ${patienceMs / 1000} s` : error?.message
+      return { status: 0, said: `no answer from ${asked}: ${why}`, retryAfterMs: 0, timedOut }
     } finally {
       clearTimeout(timer)
     }
   }
 
-  // In the address, since a header would cost a preflight, and a beacon has none.
+  // A header would cost a preflight, and a beacon has none.
   address() {
     return this.urls[0] + (this.pass ? `?t=${encodeURIComponent(this.pass)}` : "")
   }
@@ -292,8 +353,7 @@ export class PrimetimeClient {
     })
   }
 
-  // The page goes, or may go: what fits is sent once more, without waiting for the answer. It stays kept: if it is
-  // acknowledged unheard, the next page sends the same bytes again, which changes nothing.
+  // A beacon has no answer, so its events stay in the storage for the next page.
   sendBeforeTheEnd() {
     const refused = new Map([...this.stubborn].filter(([, { until }]) => until)) // alone, while others got through
     const waiting = this.outbox.next(MAX_BATCH, true, refused)
@@ -306,8 +366,7 @@ export class PrimetimeClient {
   }
 }
 
-// The events that are not acknowledged: those of this page in memory and in the storage, those of others in the storage.
-// The storage may be full, fail at any call, or be cleared by the page: what this page has sent gets through nevertheless.
+// The events that are not acknowledged. The storage may be full, fail at any call, or be cleared by the page.
 class Outbox {
   constructor(storage, prefix) {
     this.storage = storage
@@ -316,7 +375,7 @@ class Outbox {
     this.own = new Map() // key → event, of this page
     this.left = null // keys of what other pages have left; null before the first look
     this.unstored = new Set() // keys whose event is only in `own`
-    this.settled = new Map() // key → event that is done with, and that the storage did not let go of
+    this.settled = new Map() // key → event that the storage did not remove
     this.refused = new Map() // key → { event, reason }, which the storage did not take
     this.unreadable = false
     this.fault = null // the storage's last error
@@ -363,7 +422,6 @@ class Outbox {
     return chosen
   }
 
-  // It is acknowledged, or parked.
   settle(key, event) {
     this.leave(key)
     if (!this.erase(key, event)) this.settled.set(key, event)
@@ -395,7 +453,7 @@ class Outbox {
     return !this.refused.has(key) && (there === null || there === value) ? key : this.free(`${key}+`, value)
   }
 
-  // Tries again what the storage refused, and keeps anew what the page has cleared, as many do at a log-out.
+  // Tries again what the storage refused, and stores again what the page has cleared.
   tidy() {
     const [oldest] = this.own.keys()
     let kept
@@ -441,7 +499,7 @@ class Outbox {
     return parked.length ? `${parked.length} events were refused, the last with ${parked.slice(-1)[0].reason}` : null
   }
 
-  // Keys of events or of refusals, oldest first: ULIDs sort by time. Values that begin otherwise belong to the page.
+  // Oldest first. Other values belong to the page.
   keys(start) {
     const written = start === this.events ? '{"id":' : '{"event":'
     const found = []
@@ -457,7 +515,6 @@ class Outbox {
     return found.sort()
   }
 
-  // An event or a refusal; null when it is not there, or cannot be read.
   read(key) {
     let value = this.own.get(key) ?? null
     if (value === null) this.attempt((storage) => (value = storage.getItem(key)))
@@ -484,7 +541,7 @@ function pauseMs(failures) {
   return most / 2 + (Math.random() * most) / 2
 }
 
-// localStorage, or one that takes nothing where a browser forbids it, which it does by throwing.
+// A browser that blocks localStorage throws.
 function pageStorage() {
   let fault = new Error("this page has no storage")
   try {

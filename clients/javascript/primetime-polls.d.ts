@@ -9,6 +9,8 @@ export interface Poll {
   /** "closing" is the grace period, in which votes on their way still count. */
   state: "unopened" | "open" | "closing" | "closed" | "final"
   final: boolean
+  /** The round, from 1. Collectors before 0.5.0 omit it. */
+  round?: number
   /** Grows with each correction of the window and each new round. Collectors before 0.5.0 omit it. */
   revision?: number
   opened_ms: number | null

@@ -16,16 +16,19 @@ export function followPoll(collectors, show, poll, onPoll, { token, everyMs = 20
 
   async function read() {
     let answer, trouble, status
+    const patience = new AbortController() // AbortSignal.timeout needs iOS 16
+    const deadline = setTimeout(() => patience.abort(), TIMEOUT_MS)
     try {
-      const response = await fetch(urls[0], { signal: AbortSignal.timeout?.(TIMEOUT_MS) })
+      const response = await fetch(urls[0], { signal: patience.signal })
       status = response.status
       if (!response.ok) throw new Error(`${response.status} ${(await response.text()).trim()}`)
       answer = await response.json()
       if (!STATES.includes(answer?.state)) throw new Error("the answer is not a poll")
     } catch (error) {
       answer = null
-      trouble = error.message
+      trouble = patience.signal.aborted ? `no answer within ${TIMEOUT_MS / 1000} s` : error.message
     }
+    clearTimeout(deadline)
     if (isStopped) return
     failures = answer || status === 404 ? 0 : failures + 1 // a list of choices is 404 until it opens
     if (!answer || answer.age_ms > OLD_MS) urls.push(urls.shift())

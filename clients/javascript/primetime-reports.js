@@ -76,8 +76,8 @@ export class ClientReports {
     const over = new Promise((resolve) => patience.signal.addEventListener("abort", () => resolve(null)))
     try {
       if (client.token && !client.pass) {
-        const pass = await Promise.race([typeof client.token === "function" ? client.token() : client.token, over])
-        client.pass ||= pass
+        const fetched = await Promise.race([client.fetchToken(), over])
+        client.pass ||= fetched // a copied client of version 0.5.0 only returns it
       }
       const { pass } = client
       const { status, headers } = await fetch(client.address(), { method: "POST", body, keepalive: true, signal: patience.signal })

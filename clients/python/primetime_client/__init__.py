@@ -32,6 +32,7 @@ from typing import Any, NamedTuple
 
 MAX_BATCH = 100  # events in one request
 MAX_BODY = 200_000  # bytes of one request; a collector takes 256 KiB
+MAX_RESENDS = 3  # of an event that its token did not verify, each time with a new token
 TIMEOUT_S = 5.0  # a collector answers within 2 s, if only with 503
 CONNECTING = 3  # times as long for a TLS handshake: in a crowd they queue
 FIRST_PAUSE_S, LAST_PAUSE_S = 0.25, 30.0
@@ -43,8 +44,12 @@ OLD_POLL_MS = 5000  # an older answer means that this collector has lost its sto
 ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
 
+class Unverified(ValueError):
+    """A vote is stored but does not count, because no token has verified it."""
+
+
 class Parked(NamedTuple):
-    """An event that collectors refuse, and what they say of it."""
+    """An event that collectors refuse, or a vote that they could not verify, with the reason."""
 
     id: str
     event: bytes
@@ -59,6 +64,7 @@ class _Answer(NamedTuple):
     retry_after_s: float = 0.0
     timed_out: bool = False
     date: str = ""  # the header
+    verified: str = ""  # the header Primetime-Verified
 
     @property
     def reason(self) -> str:
@@ -77,7 +83,8 @@ class Client:
     """`send` returns when the event is on this disk; a thread of its own takes it from there to a collector.
 
     `outbox` is an SQLite file. One client at a time uses it; after a crash the next one goes on with what is in it.
-    `token`, where collectors ask for one: called first, before the token ends, and after a 401.
+    `token` fetches the viewer's token. It is called at the start, before the token ends, and when a collector does not
+    accept the token.
     """
 
     def __init__(
@@ -94,11 +101,16 @@ class Client:
         self._timeout_s = timeout_s
         self._token, self._pass = token, ""
         self._asked_s = 0.0  # when `token` was called
-        self._skew_s = 0.0  # the collector's clock minus this machine's
+        self._asks = 0  # calls since the last good token
+        self._next_ask_s = 0.0  # the earliest call for which no request waits
+        self._resends: dict[str, int] = {}  # by id, of events that a token did not verify
+        self._stale: str | None = None  # why those events wait for a new token
+        self._uncounted: str | None = None  # why a vote of a client without `token` does not count
+        self._skew_s: float | None = None  # the collector's clock minus this machine's
         self._said: list[str | Exception] | None = None  # what it has said since; None: it is not being called
         self._outbox = _Outbox(outbox)
         self._changed = threading.Condition()
-        self._fresh = False  # whether `send` was called since the last look
+        self._fresh = False  # whether `send` was called, or `token` has returned, since the last look
         self._closed = False
         self._most = MAX_BATCH  # events in the next request
         self._roof = MAX_BATCH  # above it, that grows slowly: a request of that many has timed out
@@ -126,19 +138,22 @@ class Client:
     def save(self, event: dict[str, Any]) -> Future[str]:
         """Like `send`. The future gets the id when a collector has the event on disk, or ValueError if it is refused.
 
-        `close` cancels it, and the event stays in the outbox.
+        If the client has a `token` and a vote stays unverified, that error is `Unverified`.
+        `close` cancels the future, and the event stays in the outbox.
         """
         future: Future[str] = Future()
         with self._changed:
             self._saving.setdefault(self.send(event), []).append(future)
         return future
 
-    def _resolve(self, event_id: str, refusal: str = "") -> None:
+    def _resolve(self, event_id: str, error: ValueError | None = None) -> None:
+        self._stubborn.pop(event_id, None)
+        self._resends.pop(event_id, None)
         with self._changed:
             futures = self._saving.pop(event_id, [])
         for future in filter(Future.set_running_or_notify_cancel, futures):
-            if refusal:
-                future.set_exception(ValueError(refusal))
+            if error:
+                future.set_exception(error)
             else:
                 future.set_result(event_id)
 
@@ -147,7 +162,7 @@ class Client:
         return self._outbox.waiting()
 
     def parked(self) -> list[Parked]:
-        """Events that were refused, each alone: they stay until `take_parked`."""
+        """Events that were refused, each alone, and votes that stayed unverified. They stay until `take_parked`."""
         return self._outbox.parked()
 
     def take_parked(self) -> list[Parked]:
@@ -156,16 +171,16 @@ class Client:
 
     @property
     def trouble(self) -> str | None:
-        """Why something that `send` took is not on a collector's disk; None when all is well."""
-        if self._failure:
-            return self._failure
+        """Why something that `send` took is not on a collector's disk, or does not count; None when all is well."""
+        if reason := self._failure or self._stale or self._uncounted:
+            return reason
         for stubborn in list(self._stubborn.values()):
             return f"{len(self._stubborn)} of the events cannot be delivered: {stubborn.reason}"
         return self._outbox.trouble()
 
     @trouble.setter
     def trouble(self, seen: str | None) -> None:
-        self._failure = seen  # programs forget what they have shown
+        self._failure, self._uncounted = seen, None  # programs forget what they have shown
 
     def flush(self, timeout_s: float) -> bool:
         """Wait until nothing waits any more; False when that takes longer than `timeout_s`."""
@@ -222,7 +237,8 @@ class Client:
         """Send one batch; how long to wait before the next one, None when there was nothing to send."""
         self._outbox.tidy()
         self._renew_token()
-        batch = self._outbox.oldest(self._most, MAX_BODY, self._stubborn) or self._overdue()
+        held = {*self._stubborn, *(self._resends if self._stale else ())}
+        batch = self._outbox.oldest(self._most, MAX_BODY, held) or self._overdue()
         if not batch:
             if not self._stubborn:
                 self._failure = None
@@ -230,7 +246,7 @@ class Client:
         ids = [event_id for event_id, _ in batch]
         answer = self._post(batch)
         if answer.status == 204:
-            return self._acknowledged(ids)
+            return self._acknowledged(self._hold_unverified(batch, answer.verified))
         if answer.status not in REFUSED:
             return self._failed(ids, answer)
         if len(batch) > 1:
@@ -239,10 +255,41 @@ class Client:
         # HTML is no collector's sentence but that of something between, which may say the same of every event
         if answer.said.startswith("<") and not self._others_pass(ids[0]):
             return self._failed(ids, answer)
-        self._outbox.park(Parked(*batch[0], answer.reason))
-        self._resolve(ids[0], answer.reason)
-        self._stubborn.pop(ids[0], None)
+        if not ("than its token" in answer.said and self._resend(ids[0], answer.reason)):
+            self._park(*batch[0], ValueError(answer.reason))
         return 0
+
+    def _park(self, event_id: str, event: bytes, error: ValueError) -> None:
+        self._outbox.park(Parked(event_id, event, str(error)))
+        self._resolve(event_id, error)
+
+    def _hold_unverified(self, batch: list[tuple[str, bytes]], verified: str) -> list[str]:
+        """Keep or park the unverified votes of an acknowledged batch. Returns the ids of the other events."""
+        digits, _, why = verified.partition(" ")
+        reason, done = f"the vote is unverified and does not count (token: {why})", []
+        if why and why != "stray":  # after "stray", the token is still good for other events
+            self._pass = ""
+        for place, (event_id, event) in enumerate(batch):
+            if digits[place : place + 1] != "0" or json.loads(event).get("type") != "vote":
+                done.append(event_id)
+            elif not self._token:
+                self._uncounted = reason
+                done.append(event_id)
+            elif not self._resend(event_id, reason):
+                self._park(event_id, event, Unverified(reason))
+        return done
+
+    def _resend(self, event_id: str, reason: str) -> bool:
+        """Let an event wait for a new token, while the others go on. False if it has had all its tries."""
+        tries = self._resends.get(event_id, 0)
+        if not self._token or tries >= MAX_RESENDS:
+            return False
+        self._resends[event_id] = tries + 1
+        self._stubborn.pop(event_id, None)
+        if not self._stale:
+            self._next_ask_s = time.monotonic() + (_pause_s(tries + 2) if tries else 0)
+        self._stale = reason
+        return True
 
     def _overdue(self) -> list[tuple[str, bytes]]:
         """An event that failed alone, to be sent alone again."""
@@ -256,7 +303,6 @@ class Client:
     def _acknowledged(self, ids: list[str]) -> float:
         self._outbox.remove(ids)
         for event_id in ids:
-            self._stubborn.pop(event_id, None)
             self._resolve(event_id)
         # after a split, grow again; slowly where a time-out has shown how much this connection carries
         doubled, one_more = min(self._roof, self._most * 2), min(MAX_BATCH, self._most + 1)
@@ -295,7 +341,7 @@ class Client:
         alone = self._stubborn.get(batch[0][0]) if len(batch) == 1 else None
         patience_s = self._timeout_s * min(8, 2 ** (alone.tries if alone else 0))
         if self._token and not self._pass:
-            self._pass = self._wait_for_token(self._token)
+            self._use_token(self._wait_for_token(self._token))
         answer = self._lines[0].post(b"[" + b",".join([event for _, event in batch]) + b"]", patience_s, self._pass)
         if answer.status == 401:
             self._pass = ""
@@ -304,16 +350,31 @@ class Client:
         return answer
 
     def _renew_token(self) -> None:
-        """Replace the token before it ends: a collector may acknowledge a vote with an ended one, and not count it."""
-        if self._pass and self._said:
-            renewed, self._said = self._said[0], None
-            self._pass = renewed if isinstance(renewed, str) else self._pass
-        if self._token and (ends := re.match(r"v1\.(\d+)", str(self._pass))):
-            left_s = int(ends[1]) - time.time() - self._skew_s  # the monotonic clock stops while a machine sleeps
-            if left_s < EXPIRING_S:
-                self._pass, self._said = "", None
-            elif left_s < min(RENEW_S, time.monotonic() - self._asked_s):  # so each try waits for half of the rest
-                self._call_token(self._token)
+        """Get a token before events need it, and replace it before it ends."""
+        if not self._token:
+            return
+        if self._said:
+            answer, self._said = self._said[0], None
+            if isinstance(answer, str):
+                self._use_token(answer)
+        if self._left_s() < EXPIRING_S:
+            self._pass, self._said = "", None
+        is_missing = (not self._pass or self._stale) and self._next_ask_s <= time.monotonic()
+        # Each try to renew it waits for half of the rest.
+        if is_missing or self._left_s() < min(RENEW_S, time.monotonic() - self._asked_s):
+            self._call_token(self._token)
+
+    def _left_s(self) -> float:
+        """The time until the token ends. The monotonic clock stops while a machine sleeps."""
+        ends = re.match(r"v1\.(\d+)", self._pass)
+        return int(ends[1]) - time.time() - (self._skew_s or 0) if ends else float("inf")
+
+    def _use_token(self, token: str) -> None:
+        self._pass, self._stale = token, None
+        if token and self._left_s() >= EXPIRING_S:
+            self._asks = 0
+        elif token and self._skew_s is None:  # this machine's clock may be wrong, which the first 204 will show
+            self._skew_s = self._left_s() - 3 * RENEW_S
 
     def _call_token(self, token: Callable[[], str]) -> list[str | Exception]:
         """Call `token` in a thread, since its server may never answer. Returns the list that gets its result."""
@@ -322,13 +383,15 @@ class Client:
 
             def ask() -> None:
                 try:
-                    said.append(token())
+                    said.append(_checked_token(token()))
                 except Exception as error:
                     said.append(error)
                 with self._changed:
+                    self._fresh = True
                     self._changed.notify_all()
 
-            self._said, self._asked_s = said, time.monotonic()
+            self._said, self._asked_s, self._asks = said, time.monotonic(), self._asks + 1
+            self._next_ask_s = self._asked_s + _pause_s(self._asks) * (1 if self._stale else 10)
             threading.Thread(target=ask, name="primetime-token", daemon=True).start()
         return self._said
 
@@ -437,7 +500,8 @@ class _Line:
                 self._forget()
             seconds = float(after) if re.fullmatch("[0-9]{1,9}", after) else 0.0
             said += f" (it leads to {where})" if where else ""
-            return _Answer(answer.status, said, seconds, date=answer.headers.get("Date", ""))
+            date, verified = (answer.headers.get(name, "") for name in ("Date", "Primetime-Verified"))
+            return _Answer(answer.status, said, seconds, date=date, verified=verified)
 
 
 def _connection(url: str, timeout_s: float) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
@@ -591,6 +655,14 @@ class _Outbox:
     def _do(self, statement: str, values: Sequence[Any] = ()) -> list[Any]:
         with self._lock:
             return self._db.execute(statement, values).fetchall()
+
+
+def _checked_token(answer: object) -> str:
+    """The result of `token`, or ValueError for an error page. Any single word passes, since a gateway may check it."""
+    token = (answer.decode() if isinstance(answer, bytes) else str(answer or "")).strip()
+    if re.search(r'[^!-~]|[<{"]', token):
+        raise ValueError(f"the token is malformed: {token[:30]}")
+    return token
 
 
 def _encoded(event: dict[str, Any]) -> bytes:

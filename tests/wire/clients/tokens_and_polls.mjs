@@ -37,6 +37,7 @@ for (const [allRounds, more] of [[false, []], [true, ["open"]]]) {
     const answers = [...Array(9).fill([]), [0, "closed"], [0, "open"], [1, "open"], [0, "final"], [1, "final"], [2, "open"]]
     const seen = [], timers = []
     context.mock.method(globalThis, "setTimeout", (read, ms) => timers.push([read, ms]))
+    context.mock.method(globalThis, "clearTimeout", (number) => timers.splice(number - 1, 1))
     context.mock.method(globalThis, "fetch", async () => {
       const [revision, state] = answers.shift()
       return new Response(JSON.stringify({ revision, state, final: state === "final" }), { status: state ? 200 : 404 })
