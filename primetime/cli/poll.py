@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import math
+from datetime import tzinfo
 from functools import partial
 from pathlib import Path
 
@@ -15,10 +16,10 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.doubts import unverified_warning
 from primetime.shows.polls.results import Standing, times_as_json
 from primetime.shows.polls.stores import HBASE
-from primetime.shows.polls.times import occasion
+from primetime.shows.polls.times import format_shift, format_time, occasion
 from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, load
 from primetime.workflows import polls
@@ -51,7 +52,9 @@ def add(parser: argparse.ArgumentParser) -> None:
             action.add_argument(
                 "--at", metavar="TIME", help="set or move the time: 20:35:10 in the show's zone, now, 30s (ago) or +5m"
             )
-            action.add_argument("--yes", action="store_true", help="warn of a doubtful name instead of asking")
+            action.add_argument(
+                "--yes", action="store_true", help="warn of a doubtful name, time or new round instead of asking"
+            )
     actions["close"].add_argument(
         "--grace", type=reading(_grace_s), default=0.0, metavar="TIME", help="let votes count so much longer, as in 10s"
     )
@@ -82,11 +85,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         poll = control.open(arguments.at, again=arguments.again, given_s=console.began_s)
     else:
         poll = control.close(arguments.grace, arguments.at, given_s=console.began_s)
-    console.history_note = _period(poll)
-    console.print(_period(poll))
+    console.history_note = _period(poll, control.zone)
+    console.print(_period(poll, control.zone))
     if arguments.action == "open":
         console.print(f"choices: {', '.join(_named(poll, choice) for choice in poll.spec.choices)}")
-    _print_conditions(poll, console)
+    _print_conditions(poll, control.zone, console)
     mark = poll.closed or poll.opened
     assert mark
     _print_clocks(mark.clocks, console)
@@ -99,12 +102,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 def _result(topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console) -> int:
     standing = control.result(arguments.timeout or (math.inf if arguments.wait else 0), console.progress)
-    _print_votes(standing, console)
+    _print_votes(standing, control.zone, console)
     _print_clocks(standing.clocks, console)
     page, poll = None, standing.poll
-    _print_conditions(poll, console)
+    _print_conditions(poll, control.zone, console)
+    if standing.unverified_could_decide:
+        console.print(unverified_warning(standing.unverified_voters))
     if poll.result:
-        console.history_note = f"{_period(poll)}; ballots {poll.result.ballots_sha256}"
+        console.history_note = f"{_period(poll, control.zone)}; ballots {poll.result.ballots_sha256}"
         console.print(f"compared: {poll.result.compared[0]}")
         for reservation in poll.result.reservations:
             console.print(f"warning: votes may be missing: {reservation}")
@@ -121,7 +126,7 @@ def _result(topology: Topology, control: polls.PollControl, arguments: argparse.
     return standing.verdict.exit_code()
 
 
-def _print_votes(standing: Standing, console: Console) -> None:
+def _print_votes(standing: Standing, zone: tzinfo | None, console: Console) -> None:
     spec, tally = standing.poll.spec, standing.tally
     total = sum(tally.votes.values())
     width = max(len("votes"), len(f"{total:,}"))
@@ -129,7 +134,7 @@ def _print_votes(standing: Standing, console: Console) -> None:
         (f"{votes:{width},}", f"{100 * votes / (total or 1):5.1f} %", _named(standing.poll, choice))
         for choice, votes in sorted(tally.votes.items(), key=lambda item: -item[1])
     ]
-    console.print("\n".join(filter(None, (_period(standing.poll), spec.question))))
+    console.print("\n".join(filter(None, (_period(standing.poll, zone), spec.question))))
     console.print(table(rows, ("votes".rjust(width), "  share", "choice")))
     for place, tie in tally.shared_places.items():
         console.print(f"tie with {plural(tally.votes[tie[0]], 'vote')} each: {', '.join(tie)} (place {place})")
@@ -139,10 +144,10 @@ def _print_votes(standing: Standing, console: Console) -> None:
         console.print("these are the live counts of Redis")
 
 
-def _print_conditions(poll: Poll, console: Console) -> None:
+def _print_conditions(poll: Poll, zone: tzinfo | None, console: Console) -> None:
     for mark, from_ms, to_ms, by, given_ms in poll.corrections:
-        instead = f" instead of {utc(from_ms)}" if from_ms else ""
-        console.print(f"set by {by} at {utc(given_ms)}: {mark} {utc(to_ms)}{instead}")
+        shift = f", {format_shift(from_ms, to_ms)} than {format_time(from_ms, zone)}" if from_ms else ""
+        console.print(f"set by {by} at {format_time(given_ms, zone)}: {mark} {format_time(to_ms, zone)}{shift}")
     if poll.is_authenticated is False:
         console.print("voters are not authenticated: that needs collector_tokens: required, or marked")
 
@@ -167,11 +172,11 @@ def _named(poll: Poll, choice: str) -> str:
     return choice if label == choice else f"{label} ({choice})"
 
 
-def _period(poll: Poll) -> str:
-    start = f"from {utc(poll.opened_ms)}" if poll.opened_ms else "from the start"
+def _period(poll: Poll, zone: tzinfo | None) -> str:
+    start = f"from {format_time(poll.opened_ms, zone)}" if poll.opened_ms else "from the start"
     number = f", round {poll.round}" if poll.round > 1 else ""
     return f"poll {poll.name} of {poll.show}{number}: votes count {start}" + (
-        f" until {utc(poll.closed_ms)}" if poll.closed_ms else ""
+        f" until {format_time(poll.closed_ms, zone)}" if poll.closed_ms else ""
     )
 
 

@@ -15,8 +15,8 @@ from primetime.core.plurals import plural
 from primetime.core.poll_spec import PollSpec
 from primetime.drills import checks
 from primetime.drills.checks import STORED_S, Observations
-from primetime.shows.polls.lifecycle import utc
 from primetime.shows.polls.results import Standing
+from primetime.shows.polls.times import utc
 from primetime.workflows.polls import PollControl
 
 SPEC = PollSpec({choice: choice for choice in "abcd"})  # the choices of invented viewers

@@ -24,7 +24,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
 from primetime.inventory.warehouse_client import warehouse_of
 from primetime.ledger.shipped import Shipped, longest_commit_ms, shipped_beyond, wait_for_backlog
-from primetime.shows.polls import clocks, lifecycle, live_counts, notary, read_tokens, results, times
+from primetime.shows.polls import clocks, doubts, lifecycle, live_counts, notary, read_tokens, results, times
 from primetime.shows.polls.lifecycle import Order
 from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
@@ -32,7 +32,7 @@ from primetime.shows.vote_results import spec_of
 from primetime.storage.classify import MAX_POLL
 from primetime.storage.hbase import Hbase, HbaseUnavailable, admin
 from primetime.storage.polls import in_hbase, in_warehouse
-from primetime.storage.polls.records import Poll, parse_polls
+from primetime.storage.polls.records import CLOSED, OPENED, Poll, parse_polls
 from primetime.topology import series
 from primetime.workflows.changing import changing
 
@@ -65,6 +65,7 @@ class PollControl:
         self._inventory = current()
         self._topology = self._inventory.topology
         self._spec = spec or spec_of(self._topology, name)
+        self.zone = times.zone_of(self._topology, show)
 
     def open(self, at: str | None = None, *, again: bool = False, given_s: float | None = None) -> Poll:
         """Open the poll at `at`, or at the monotonic time `given_s`, or now. UsageError if it was closed."""
@@ -74,10 +75,12 @@ class PollControl:
                 return lifecycle.open_again(stores, poll, self._spec or poll.spec, order)
             return lifecycle.open_poll(stores, poll, order)
 
-        before, poll, order = self._give_order("open", write, at, given_s)
+        before, poll, order = self._give_order("open", write, at, given_s, again=again)
         new_round = self._command("open", "--again")
         if (poll.round, poll.opened) == (before.round, before.opened):
-            state = lifecycle.describe(replace(poll, closed=None) if at is None else poll, order.clocks.now_ms())
+            state = lifecycle.describe(
+                replace(poll, closed=None) if at is None else poll, order.clocks.now_ms(), self.zone
+            )
             notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
         if self._spec and poll.spec != self._spec:
             notices.send(f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}")
@@ -95,24 +98,30 @@ class PollControl:
                     f"without an opening, all earlier votes count, and {self._command('open', '--again')} starts anew"
                 )
                 confirm(problem, hint, is_protected=False, yes=not self._asks)
-            return lifecycle.close_poll(stores, before, replace(order, at_ms=order.at_ms + round(grace_s * 1000)))
+            return lifecycle.close_poll(stores, before, order)
 
-        before, poll, order = self._give_order("close", write, at, given_s)
+        before, poll, order = self._give_order("close", write, at, given_s, grace_s=grace_s)
         if poll.closed == before.closed:
-            wanted = self._command("close", "--at", lifecycle.utc(order.at_ms + round(grace_s * 1000)))
+            wanted = self._command("close", "--at", times.utc(order.at_ms))
             move = "" if poll.result or at else f": to move that, run {wanted}"
-            notices.send(
-                f"warning: poll {poll.name} is already {lifecycle.describe(poll, order.clocks.now_ms())}{move}"
-            )
+            state = lifecycle.describe(poll, order.clocks.now_ms(), self.zone)
+            notices.send(f"warning: poll {poll.name} is already {state}{move}")
         return poll
 
     def _give_order(
-        self, action: str, write: Callable[[Stores, Poll, Order], Poll], at: str | None, given_s: float | None
+        self,
+        action: str,
+        write: Callable[[Stores, Poll, Order], Poll],
+        at: str | None,
+        given_s: float | None,
+        *,
+        again: bool = False,
+        grace_s: float = 0,
     ) -> tuple[Poll, Poll, Order]:
         """Record an opening or closing. Returns (poll before, poll after, order). Delays do not move its time."""
         # Rounded up, so that a vote from just before the command is before it by its millisecond too.
         local_ms = int((time.time() - (time.monotonic() - given_s if given_s else 0)) * 1000) + 1
-        zone, order = times.zone_of(self._topology, self._show), None
+        zone, order, doubted = self.zone, None, None
         at_ms = local_ms if at is None else times.parse_time(at, zone, local_ms)
         with changing(self._topology, f"poll {action}"):
             self._check_on_air(asks=self._asks)
@@ -124,14 +133,36 @@ class PollControl:
                             now = self._read_clocks(stores)
                             given_ms = local_ms + now.ahead_ms
                             at_ms = given_ms if at is None else times.parse_time(at, zone, given_ms)
-                            order = Order(at_ms, given_ms, now, at is not None)
+                            order = Order(at_ms + round(grace_s * 1000), given_ms, now, at is not None, zone)
+                        if doubted is None and HBASE not in stores.failures:  # without HBase, such orders fail
+                            doubted = self._confirm_order(stores, before, action, order, again=again)
                         poll = write(stores, before, order)
+                        if doubted:
+                            undo = self._command(action, "--at", times.utc(doubted[0].undo_ms))
+                            notices.send(f"if that was a mistake, run {undo}")
                         self._warn_of_failures(stores, poll)
                         self._refill(stores, poll, now)
+                        if action == "close" and (warning := doubts.check_live_counts(stores, poll)):
+                            notices.send(warning)
                         return before, poll, order
                 except NoStore as error:
                     cause = error.message
-            raise NoStore(cause, f"start the store, then run the command again with --at '{lifecycle.utc(at_ms)}'")
+            raise NoStore(cause, f"start the store, then run the command again with --at '{times.utc(at_ms)}'")
+
+    def _confirm_order(
+        self, stores: Stores, poll: Poll, action: str, order: Order, *, again: bool
+    ) -> list[doubts.Doubt]:
+        """Ask or warn about an order that looks like a mistake, and return the reasons. Raises NotConfirmed."""
+        changed = Poll(poll.show, poll.name, self._spec or poll.spec) if again else poll
+        kind, broadcast = OPENED if action == "open" else CLOSED, series.broadcast_named(self._topology, self._show)
+        checks = (
+            doubts.check_new_round(stores, poll, order) if again else None,
+            doubts.check_stated_time(stores, changed, kind, order, broadcast),
+        )
+        found = [doubt for doubt in checks if doubt]
+        for doubt in found:
+            confirm(doubt.problem, doubt.hint, is_protected=False, yes=not self._asks)
+        return found
 
     def _refill(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> None:
         if stores.needs_refill and stores.client and REDIS not in stores.failures:
@@ -197,7 +228,7 @@ class PollControl:
 
     def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress) -> Verdict:
         """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
-        if not (reason := results.why_not_due(stores, poll, now.now_ms())):
+        if not (reason := results.why_not_due(stores, poll, now.now_ms(), self.zone)):
             with stores.recording_failure(HBASE):
                 return results.record_result(
                     stores, poll, now, self._await_shipping(stores, poll, now, until, progress)
@@ -223,7 +254,7 @@ class PollControl:
         assert standing.poll.result
         with closing(hbase_of(self._inventory)) as hbase:
             pieces = in_hbase.read_ballots(hbase, self._show, standing.poll.result.ballots_sha256)
-            return notary.write(standing, pieces, self._topology.brand, output)
+            return notary.write(standing, pieces, self._topology.brand, output, self.zone or UTC)
 
     def _selected_round(self, stores: Stores) -> Poll:
         latest = self._latest_round(stores)

@@ -7,6 +7,10 @@ READY_AND_REACHABLE = (
     'primetime_collector_ready == 1 and on (node) probe_success{group="collector"} == 1' + UNLESS_UNBALANCED
 )
 
+_UNVERIFIED = "sum by (node) (increase(primetime_collector_unverified_events_total[$window]))"
+_ACCEPTED = "sum by (node) (increase(primetime_collector_events_total[$window]))"
+MIN_UNVERIFIED = 20  # in the window, so that one phone between shows does not fire the alert
+
 ALERTS = (
     Alert(
         name="SpoolOld",
@@ -41,5 +45,16 @@ ALERTS = (
         lasts_s=30,
         severity="page",
         says="The spool of {{ $labels.node }} is {{ $value | humanizePercentage }} full. A full one accepts nothing.",
+    ),
+    Alert(
+        name="EventsUnverified",
+        expression=f"{_UNVERIFIED} / {_ACCEPTED} > $threshold and {_UNVERIFIED} >= {MIN_UNVERIFIED}",
+        threshold=0.1,
+        reason="share of events: clients get their token before they send, so few lack a valid one",
+        lasts_s=15,  # a poll may be open for only a few minutes
+        severity="ticket",  # anybody can send such events
+        says="{{ $value | humanizePercentage }} of the events on {{ $labels.node }} have no valid token. "
+        "Votes among them do not count.",
+        window_s=120,
     ),
 )

@@ -6,9 +6,10 @@ It replaces the ways to the hosts, and EC2's lists of launching members and of v
 import json
 import time
 from contextlib import ExitStack, redirect_stderr, redirect_stdout
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from io import StringIO
 from types import SimpleNamespace
+from zoneinfo import ZoneInfo
 
 from primetime import cli
 from primetime.agents.shipper import spool_survey as on_host
@@ -46,6 +47,13 @@ settings: {{hdfs_replication: 1}}
 """
 
 
+def terminal(answer):
+    """A console whose operator gives this answer to every question."""
+    console = Console(quiet=True)
+    console.can_ask, console.ask = lambda: True, lambda question: answer
+    return console
+
+
 def instant():
     """A time that differs from that of every vote."""
     time.sleep(0.003)
@@ -57,10 +65,11 @@ def instant():
 class Studio(ExitStack):
     """A weekly show is on air. A member that does not serve is launching, unless it is one of the `down`."""
 
-    def __init__(self, folder, server, patch, tokens="off"):
+    def __init__(self, folder, server, patch, tokens="off", zone="UTC"):
         super().__init__()
         self.folder, self.server, self.tokens, self.hbase = folder, server, tokens, MemoryHbase()
-        self.start = datetime.now(UTC) - timedelta(days=7, minutes=5)
+        self.zone = zone
+        self.start = datetime.now(ZoneInfo(zone)) - timedelta(days=7, minutes=5)
         self.last_week, self.show = (f"quiz-{self.start + timedelta(days):%Y%m%d}" for days in (0, 7))
         self.members, self.volumes, self.down, self.is_redis_away = {}, {}, set(), False
         self.declare("[a, b]")
@@ -85,7 +94,8 @@ class Studio(ExitStack):
         self.launch("collector-1")
 
     def declare(self, choices):
-        (self.folder / "studio.yml").write_text(TOPOLOGY.format(start=self.start, choices=choices))
+        text = TOPOLOGY.format(start=self.start, choices=choices)
+        (self.folder / "studio.yml").write_text(text.replace("time_zone: UTC", f"time_zone: {self.zone}"))
         self.topology = load(str(self.folder / "studio.yml"))
 
     def inventory(self, topology):

@@ -28,6 +28,7 @@ class Count:
 
     def __init__(self, hbase: Hbase, poll: Poll, periods: Sequence[Period] = ALL_TIME) -> None:
         self.tally = Tally(dict.fromkeys(poll.spec.choices, 0))
+        self.unverified_voters = dict.fromkeys(poll.spec.choices, 0)  # without a counted vote, by their last choice
         self.identities = bytearray()  # the digests of all events that were read
         self._opened_ms, self._voters = poll.window.opened_ms, 0
         self._fields = {choice: csv_field(choice) for choice in ("", *poll.spec.choices)}
@@ -61,6 +62,7 @@ class Count:
         """Count the votes of some voters, and return their rows."""
         tally, votes, fields, voter, rows = self.tally, self.tally.votes, self._fields, self._voters, []
         last_user, last_digest, recency, has_voted = None, b"", 0, False
+        unverified: dict[int, str] = {}  # voter → choice
         for _, user, _, _, choice, digest, in_time, received_ms, verified in receipts:
             if digest == last_digest:  # the phone has repeated it
                 continue
@@ -77,11 +79,17 @@ class Count:
                 tally.late += 1
             elif not verified:
                 tally.unverified += 1
+                if not has_voted:
+                    unverified.setdefault(voter, choice)
             elif has_voted:
                 tally.replaced += 1
             else:
                 votes[choice] += 1
                 has_voted = True
+                if unverified:
+                    unverified.pop(voter, None)
+        for choice in unverified.values():
+            self.unverified_voters[choice] += 1
         self._voters = voter
         return "".join(rows)
 

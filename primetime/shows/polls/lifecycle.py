@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from datetime import UTC, tzinfo
 
 from primetime.core import identity, program
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
+from primetime.shows.polls.times import format_time
 from primetime.storage.counts.encoding import vote_keys
 from primetime.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
 
@@ -22,20 +23,17 @@ class Order:
     given_ms: int
     clocks: Clocks
     is_stated: bool = False
+    zone: tzinfo | None = UTC  # for messages
 
 
-def utc(at_ms: int) -> str:
-    return f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}.{at_ms % 1000:03d} UTC"
-
-
-def describe(poll: Poll, now_ms: int) -> str:
+def describe(poll: Poll, now_ms: int, zone: tzinfo | None) -> str:
     """A poll's state and its time, as in "open since ..."."""
     state = poll.state(now_ms)
     if poll.closed:
         words = {"closing": "closing at", "closed": "closed since", "final": "final, and closed since"}
-        return f"{words.get(state, 'set to close at')} {utc(poll.closed.at_ms)}"
+        return f"{words.get(state, 'set to close at')} {format_time(poll.closed.at_ms, zone)}"
     if poll.opened:
-        return f"{'open since' if state == 'open' else 'set to open at'} {utc(poll.opened.at_ms)}"
+        return f"{'open since' if state == 'open' else 'set to open at'} {format_time(poll.opened.at_ms, zone)}"
     return "not opened"
 
 
@@ -44,8 +42,9 @@ def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
     is_decision = order.is_stated or _is_scheduled(poll.opened, order)
     if poll.closed and not (is_decision or _is_scheduled(poll.closed, order)):
         again = program.command("poll", "open", poll.show, poll.name, "--again")
+        closed = format_time(poll.closed.at_ms, order.zone)
         raise UsageError(
-            f"poll {poll.name} of {poll.show} was closed at {utc(poll.closed.at_ms)}, and cannot open again",
+            f"poll {poll.name} of {poll.show} was closed at {closed}, and cannot open again",
             hint=f"begin a new round with {again}{'' if poll.result else ', or move the closing with close --at TIME'}",
         )
     if is_decision or (poll.closed and not poll.opened_ms):
@@ -61,7 +60,7 @@ def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
     if order.is_stated or _is_scheduled(poll.closed, order):
         _correct_time(stores, poll, CLOSED, order)
     elif not poll.closed:
-        _require_close_after_open(poll.window.opened_ms, order.at_ms)
+        _require_close_after_open(poll, CLOSED, order)
         stores.save(_mark_records(stores, poll, CLOSED, order))
     return settle(stores, poll)
 
@@ -107,29 +106,33 @@ def _correct_time(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
             f"the result of poll {poll.name} of {poll.show} is final, so its times cannot change",
             hint=f"begin a new round with {program.command('poll', 'open', poll.show, poll.name, '--again')}",
         )
-    _require_close_after_open(
-        *((order.at_ms, poll.window.closed_ms) if kind == OPENED else (poll.window.opened_ms, order.at_ms))
-    )
+    _require_close_after_open(poll, kind, order)
     is_live = poll.round == stores.poll(poll.name, poll.spec).round
     moves_votes = kind == OPENED or min(poll.window.closed_ms, order.at_ms) < order.given_ms
     records = _mark_records(stores, poll, kind, order, stores.next_revision(poll))
     stores.decide(poll, records, _live_keys(poll) if is_live and moves_votes else ())
 
 
-def _require_close_after_open(opened_ms: int, closed_ms: int) -> None:
+def window_after(poll: Poll, kind: str, order: Order) -> tuple[int, int]:
+    """The times of the opening and the closing, if the order sets the mark of this `kind`."""
+    return (order.at_ms, poll.window.closed_ms) if kind == OPENED else (poll.window.opened_ms, order.at_ms)
+
+
+def _require_close_after_open(poll: Poll, kind: str, order: Order) -> None:
+    opened_ms, closed_ms = window_after(poll, kind, order)
     if closed_ms <= opened_ms:
+        closed, opened = format_time(closed_ms, order.zone), format_time(opened_ms, order.zone)
         raise UsageError(
-            f"the closing at {utc(closed_ms)} would not be after the opening at {utc(opened_ms)}",
+            f"the closing at {closed} would not be after the opening at {opened}",
             hint="check the time and its zone, or first move the other one with --at TIME",
         )
 
 
 def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision: int = 0) -> Records:
     unread = tuple(store for store in (HBASE, REDIS) if store in stores.failures and store not in stores.copies)
-    clocks = order.clocks
-    mark = Mark(
-        order.at_ms, poll.spec, identity.operator(), clocks.off_ms, order.given_ms, revision, unread, clocks.tokens
-    )
+    clocks, by = order.clocks, identity.operator()
+    grace = kind == CLOSED and not order.is_stated and order.at_ms > order.given_ms
+    mark = Mark(order.at_ms, poll.spec, by, clocks.off_ms, order.given_ms, revision, unread, clocks.tokens, grace)
     return poll.record(f"{kind}-{mark.at_ms}{f'-{revision}' if revision else ''}", mark)
 
 

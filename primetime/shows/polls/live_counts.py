@@ -1,4 +1,4 @@
-"""Fills a poll's live counts again after an opening or a correction has emptied them."""
+"""Reads a poll's live counts, and fills them again after an opening or a correction has emptied them."""
 
 from __future__ import annotations
 
@@ -9,13 +9,19 @@ from primetime.ledger.reconcile import wait_for_hbase
 from primetime.ledger.redis_progress import read_positions
 from primetime.shows.polls.ballots import by_voter
 from primetime.storage.counts.client import FENCED, script
-from primetime.storage.counts.encoding import encode_votes
+from primetime.storage.counts.encoding import encode_votes, vote_keys
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Poll
 from primetime.storage.tables import spool_records
 
 CATCH_UP_TIMEOUT_S = 5.0  # for HBase to store what Redis had counted
 BATCH_VOTERS = 5000  # voters
+
+
+def read(client: redis.Redis, poll: Poll, *, verified: bool = True) -> dict[str, int]:
+    """Choice → voters, of the poll's latest round. Raises Redis' errors."""
+    counts = client.hmget(vote_keys(poll.show, poll.name, verified)[1], list(poll.spec.choices))
+    return {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
 
 
 def refill(hbase: Hbase, client: redis.Redis, poll: Poll, now_ms: int) -> None:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import zlib
 from collections.abc import Iterable
+from datetime import UTC, tzinfo
+from functools import partial
 from hashlib import sha256
 from importlib import resources
 from pathlib import Path
@@ -16,19 +18,19 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import read_json
 from primetime.core.texts import Texts
 from primetime.shows.polls.counting import csv_field
-from primetime.shows.polls.lifecycle import utc
 from primetime.shows.polls.results import Standing
+from primetime.shows.polls.times import format_time
 
 RECOUNT = "sqlite3 :memory: '.import --csv ballots.csv ballots' '.import --csv poll.csv poll' '.read recount.sql'"
 _IDENTITY_KEYS = ("show", "poll", "recorded_ms", "ballots_sha256")  # of a result, in the files of every version
 
 
-def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Path) -> Path:
+def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Path, zone: tzinfo = UTC) -> Path:
     """Write the files into the folder `output`, or beside it if it names the page. Returns the page's path."""
     page = output if output.suffix.lower() in (".html", ".htm") else output / "result.html"
     folder, result = page.parent, standing.poll.result
     assert result
-    texts = _render_files(standing, brand, page.name)
+    texts = _render_files(standing, brand, page.name, zone)
     digests = {name: sha256(text.encode()).hexdigest() for name, text in texts.items()}
     digests["ballots.csv"] = result.ballots_sha256
     texts["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sorted(digests.items()))
@@ -52,7 +54,7 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     return page
 
 
-def _render_files(standing: Standing, brand: Brand, page: str) -> dict[str, str]:
+def _render_files(standing: Standing, brand: Brand, page: str, zone: tzinfo) -> dict[str, str]:
     poll, query = standing.poll, resources.files(__package__).joinpath("recount.sql").read_text()
     times = f"{poll.show},{csv_field(poll.name)},{poll.window.opened_ms},{poll.closed_ms}"
     values = {"poll": poll, "result": poll.result, "brand": brand, "query": query, "recount": RECOUNT}
@@ -63,7 +65,7 @@ def _render_files(standing: Standing, brand: Brand, page: str) -> dict[str, str]
         page: html.render(
             __package__,
             "notary.html.j2",
-            {"utc": utc, "label": poll.spec.choices.__getitem__},
+            {"time": partial(format_time, zone=zone), "label": poll.spec.choices.__getitem__},
             t=Texts(brand.language),
             **values,
         ),

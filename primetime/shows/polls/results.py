@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import UTC, tzinfo
 from typing import Any
 
 from primetime.core import program
 from primetime.core.verdict import Verdict
 from primetime.ledger.shipped import Shipped
+from primetime.shows.polls import live_counts
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.shows.polls.counting import Count
-from primetime.shows.polls.lifecycle import utc
 from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
-from primetime.storage.counts.encoding import vote_keys
+from primetime.shows.polls.times import format_time
 from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import KINDS, RESULT, FinalResult, Poll, Tally
 
@@ -28,6 +29,13 @@ class Standing:
     state: str
     clocks: dict[str, int]
     source: str = HBASE
+    unverified_voters: dict[str, int] | None = None  # those without a counted vote, by choice
+
+    @property
+    def unverified_could_decide(self) -> bool:
+        """Whether unverified votes could change the winner. An older result only has their number."""
+        at_most = dict.fromkeys(self.tally.votes, self.tally.unverified)
+        return self.tally.could_change_with(self.unverified_voters or at_most)
 
     @property
     def is_final(self) -> bool:
@@ -46,6 +54,8 @@ class Standing:
             "ties": tally.ties,
             **dict.fromkeys(KINDS),
             **(tally.uncounted if self.source == HBASE else {}),
+            "unverified_voters": self.unverified_voters,
+            "unverified_could_decide": self.unverified_could_decide,
             "source": self.source.lower(),
             "clocks_off_ms": self.clocks,
             "recorded_ms": poll.result.at_ms if poll.result else None,
@@ -66,7 +76,7 @@ def times_as_json(poll: Poll) -> dict[str, Any]:
     }
 
 
-def why_not_due(stores: Stores, poll: Poll, now_ms: int) -> str:
+def why_not_due(stores: Stores, poll: Poll, now_ms: int, zone: tzinfo | None = UTC) -> str:
     """The reason why the poll's window is not settled and over; empty if it is."""
     if HBASE in stores.failures:
         return f"HBase does not answer: {stores.failures[HBASE]}"
@@ -79,7 +89,7 @@ def why_not_due(stores: Stores, poll: Poll, now_ms: int) -> str:
         return "the poll is not closed"
     if poll.closed.at_ms < poll.window.opened_ms:  # each store had only one of the two
         return f"the poll was closed before it was opened: correct that with {_set_time_command(poll, 'close')}"
-    return f"votes count until {utc(poll.closed.at_ms)}" if now_ms < poll.closed.at_ms else ""
+    return f"votes count until {format_time(poll.closed.at_ms, zone)}" if now_ms < poll.closed.at_ms else ""
 
 
 def _why_redis_is_needed(stores: Stores, poll: Poll, mark: str, action: str) -> str:
@@ -102,7 +112,7 @@ def record_result(stores: Stores, poll: Poll, clocks: Clocks, shipped: Shipped) 
     if stores.copies[HBASE].keys() - in_hbase.read(stores.hbase, poll.show).keys():
         return Verdict.failed("the poll was deleted during the count")
     if verdict.is_proved:
-        evidence = count.sha256, verdict.compared, _clocks_off(poll, clocks), poll.marks
+        evidence = count.sha256, verdict.compared, _clocks_off(poll, clocks), poll.marks, count.unverified_voters
         result = FinalResult(poll.opened, poll.closed, count.tally, clocks.now_ms(), *evidence)
         in_hbase.add_ballots(stores.hbase, poll.show, count.sha256, count.pieces)
         try:
@@ -114,7 +124,8 @@ def record_result(stores: Stores, poll: Poll, clocks: Clocks, shipped: Shipped) 
 
 def final_standing(poll: Poll) -> Standing:
     assert poll.result
-    return Standing(poll, poll.result.tally, Verdict.proved(*poll.result.compared), "final", poll.result.clocks)
+    result, verdict = poll.result, Verdict.proved(*poll.result.compared)
+    return Standing(poll, result.tally, verdict, "final", result.clocks, HBASE, result.unverified_voters)
 
 
 def provisional_standing(stores: Stores, poll: Poll, clocks: Clocks, verdict: Verdict) -> Standing:
@@ -122,12 +133,12 @@ def provisional_standing(stores: Stores, poll: Poll, clocks: Clocks, verdict: Ve
     state, off_ms = poll.state(clocks.now_ms()), _clocks_off(poll, clocks)
     if HBASE not in stores.failures:
         with stores.recording_failure(HBASE):
-            return Standing(poll, Count(stores.hbase, poll).tally, verdict, state, off_ms)
+            count = Count(stores.hbase, poll)
+            return Standing(poll, count.tally, verdict, state, off_ms, HBASE, count.unverified_voters)
     if stores.client and poll.round == stores.poll(poll.name, poll.spec).round:
         with stores.recording_failure(REDIS):
-            counts = stores.client.hmget(vote_keys(poll.show, poll.name)[1], list(poll.spec.choices))
-            votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
-            return Standing(poll, Tally(votes), verdict, state, off_ms, REDIS)
+            votes, unverified = (live_counts.read(stores.client, poll, verified=kind) for kind in (True, False))
+            return Standing(poll, Tally(votes), verdict, state, off_ms, REDIS, unverified)
     raise NoStore(f"the votes cannot be counted: {stores.failures[HBASE]}")
 
 

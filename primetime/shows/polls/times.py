@@ -1,4 +1,4 @@
-"""Reads the time of `--at`, and relates a poll's show to the calendar."""
+"""Reads the time of `--at`, prints times, and relates a poll's show to the calendar."""
 
 from __future__ import annotations
 
@@ -15,9 +15,39 @@ MAX_AHEAD = timedelta(days=1)
 _FORMAT_HINT = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
 
 
+def utc(at_ms: int) -> str:
+    return f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}.{at_ms % 1000:03d} UTC"
+
+
+def format_time(at_ms: int, zone: tzinfo | None) -> str:
+    """The time of day as `--at` reads it, in `zone` or else this machine's, and the exact time in UTC."""
+    local = datetime.fromtimestamp(at_ms // 1000, UTC).astimezone(zone)
+    return f"{local:%H:%M:%S %Z} ({utc(at_ms)})" if local.utcoffset() else utc(at_ms)
+
+
+def format_length(length_ms: int) -> str:
+    """A duration in its two largest units, as in "1 h 5 min"."""
+    if length_ms < 1000:
+        return f"{length_ms} ms"
+    rest, parts = round(length_ms / 1000), list[tuple[int, str]]()
+    for unit, unit_s in (("d", 86400), ("h", 3600), ("min", 60), ("s", 1)):
+        number, rest = divmod(rest, unit_s)
+        if number or parts:
+            parts.append((number, unit))
+    return " ".join(f"{number} {unit}" for number, unit in parts[:2] if number)
+
+
+def format_shift(from_ms: int, to_ms: int) -> str:
+    return f"{format_length(abs(to_ms - from_ms))} {'earlier' if to_ms < from_ms else 'later'}"
+
+
 def parse_time(text: str, zone: tzinfo | None, now_ms: int) -> int:
     """Epoch ms. A time without a date is the nearest one, and without a zone it is in `zone` or else this machine's."""
-    plain, now = re.sub(r" ?UTC$", "Z", text.strip(), flags=re.IGNORECASE), datetime.fromtimestamp(now_ms / 1000, UTC)
+    now = datetime.fromtimestamp(now_ms / 1000, UTC)
+    plain = re.sub(r".*\((.* UTC)\)$", r"\1", text.strip())  # as format_time prints it
+    nearby = [(now + timedelta(days)).astimezone(zone) for days in (-1, 0, 1)]
+    for name, offset in {"UTC": "Z", **{f"{local:%Z}": f"{local:%z}" for local in nearby}}.items():
+        plain = re.sub(rf" ?{re.escape(name)}$", offset, plain, flags=re.IGNORECASE)
     try:
         if plain.lower() == "now":
             candidates = [now]

@@ -12,6 +12,7 @@ from primetime.inventory.redis_client import client_of
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.lifecycle import describe
 from primetime.shows.polls.stores import NoStore, Stores
+from primetime.shows.polls.times import zone_of
 from primetime.shows.ready.result import NotApplicable, NotChecked
 from primetime.shows.ready.services import RESPONSE_TIMEOUT_S
 from primetime.storage.polls.records import AUTHENTICATING
@@ -27,11 +28,11 @@ def list_polls(inventory: Inventory, show: str) -> str:
             stores.load()
         except NoStore as error:
             raise NotChecked(error.message) from error
-    states = []
+    states, zone = [], zone_of(topology, show)
     for name, spec in topology.poll_specs.items():
         poll = stores.poll(name, spec)
         states.append(
-            f"{name} is {describe(poll, Clocks().now_ms())}{'' if poll.spec == spec else ', not as declared'}"
+            f"{name} is {describe(poll, Clocks().now_ms(), zone)}{'' if poll.spec == spec else ', not as declared'}"
         )
         if poll.marks:
             again = topology.command("poll", "open", show, name, "--again")

@@ -49,6 +49,7 @@ class Mark(msgspec.Struct, frozen=True):
     revision: int = 0  # of a decision
     unread: tuple[str, ...] = ()  # the stores that did not answer
     tokens: tuple[str, ...] = ()  # `collector_tokens` of the collectors that answered; "" for one of version 0.4.0
+    grace: bool = False  # whether the time from `given_ms` to `at_ms` is a grace period
 
     @property
     def is_certain(self) -> bool:
@@ -91,6 +92,13 @@ class Tally(msgspec.Struct):
         most = max(self.votes.values())
         return [choice for choice, votes in self.votes.items() if votes == most > 0]
 
+    def could_change_with(self, more: Mapping[str, int]) -> bool:
+        """Whether some of these further votes, by choice, would give other leaders."""
+        most, leaders = max(self.votes.values()), self.leaders
+        return any(
+            number and leaders != [choice] and self.votes[choice] + number >= most for choice, number in more.items()
+        )
+
     @property
     def ties(self) -> list[list[str]]:
         """The groups of choices with equal numbers of votes, highest first."""
@@ -116,6 +124,7 @@ class FinalResult(msgspec.Struct, frozen=True):
     compared: tuple[str, ...]
     clocks: dict[str, int]
     marks: Marks = ()
+    unverified_voters: dict[str, int] | None = None  # by choice; results up to version 0.5.0 lack it
 
     @property
     def reservations(self) -> tuple[str, ...]:
@@ -180,7 +189,7 @@ class Poll:
             return "final"
         if self.closed and now_ms >= self.closed.at_ms:
             return "closed"
-        if self.closed and not self.closed.revision:  # a stated closing has no grace period
+        if self.closed and (self.closed.grace or not self.closed.revision):  # a stated closing has no grace period
             return "closing"
         return "open" if self.opened and now_ms >= self.opened.at_ms else "unopened"
 

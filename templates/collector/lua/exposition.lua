@@ -62,6 +62,7 @@ end
 local function writing(lines)
     one(lines, "events_total", "counter", "Events written and synced to the spool.", get("written events"))
     one(lines, "event_bytes_total", "counter", "Their bytes.", get("written bytes"))
+    one(lines, "unverified_events_total", "counter", "Events written as unverified.", get("written unverified"))
     histogram(lines, "commit_seconds", "How long a group took to be on disk.", "by_seconds", counters.SECONDS,
               get("written micros") / 1e6)
     histogram(lines, "commit_events", "Events in a group that one sync put on disk.", "by_events", counters.EVENTS,
@@ -104,7 +105,6 @@ local function ready()
 end
 
 local function tokens(lines)
-    one(lines, "unverified_events_total", "counter", "Events written as unverified.", get("written unverified"))
     family(lines, "tokens_total", "counter", "Requests by what their token was worth.")
     for _, word in ipairs { "good", "none", "wrong", "ended", "stray", "limited" } do
         sample(lines, ('tokens_total{result="%s"}'):format(word), get("tokens " .. word))

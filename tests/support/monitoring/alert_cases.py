@@ -55,6 +55,13 @@ SHOW = {"job": "monitoring_calendar", "node": "watch-1", "show": "quiz"}
 TOO_FEW = "quiz starts within 15 minutes or is on air, and needs 2 collectors: fewer are ready, according to watch-1."
 
 
+def unverified(accepted: str, marked: str) -> dict[str, str]:
+    return {
+        f"primetime_collector_events_total{SPOOL}": accepted,
+        f"primetime_collector_unverified_events_total{SPOOL}": marked,
+    }
+
+
 def of_member(metric: str, **labels: str) -> str:
     """A series of a member of a group that scales."""
     told = ",".join(f'{label}="{value}"' for label, value in {**MEMBER, **labels}.items())
@@ -129,6 +136,17 @@ CASES: dict[str, tuple[Case, ...]] = {
     "AppVersionFailing": worse_than_others(
         "failing",
         "In app version b, 50% of the reports have errors or refused events, far more than in the other versions.",
+    ),
+    "EventsUnverified": (
+        Case("a few tokens have ended", unverified("0+9000x20", "0+90x20"), "4m"),
+        Case("one phone has no token between shows", unverified("0+1x20", "0+1x20"), "4m"),
+        Case(
+            "a quarter of one burst has no valid token",
+            unverified("0x8 40000x12", "0x8 10000x12"),
+            "3m",
+            {"node": "collector-1"},
+            "25% of the events on collector-1 have no valid token. Votes among them do not count.",
+        ),
     ),
     "DuplicatesRising": (
         Case("a few pages close while they send", duplicates("0+90000x40", "0+900x40"), "8m"),

@@ -6,8 +6,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.shows.polls.lifecycle import utc
-from primetime.shows.polls.times import parse_time, why_not_on_air
+from primetime.shows.polls.times import format_shift, format_time, parse_time, utc, why_not_on_air
 from primetime.topology import parse, series
 from tests.support.poll_studio import TOPOLOGY
 
@@ -28,6 +27,8 @@ NOW_MS = int(NOW.timestamp()) * 1000
         "2026-11-22 00:00": -30,
         "2026-11-21T18:00:31-05:00": 1,
         utc(NOW_MS + 250): 0.25,
+        format_time(NOW_MS + 250, BERLIN): 0.25,
+        "00:00:40 CET": 10,
     }.items(),
 )
 def test_a_time_is_the_nearest_one_in_the_shows_zone(text, after_s):
@@ -38,6 +39,19 @@ def test_a_time_is_the_nearest_one_in_the_shows_zone(text, after_s):
 def test_a_doubtful_time_is_refused(text):
     with pytest.raises(UsageError, match="write it like"):
         parse_time(text, BERLIN, NOW_MS)
+
+
+@pytest.mark.parametrize("zone", ["Europe/Berlin", "Europe/Istanbul", "Asia/Kathmandu", "America/Sao_Paulo"])
+def test_a_printed_time_of_day_can_be_typed_again(zone):
+    clock, name, *_ = format_time(NOW_MS, ZoneInfo(zone)).split()
+    assert {parse_time(text, ZoneInfo(zone), NOW_MS + 9000) for text in (clock, f"{clock} {name}")} == {NOW_MS}
+
+
+@pytest.mark.parametrize(
+    ("shift_ms", "text"), {-3_600_700: "1 h earlier", 90_000: "1 min 30 s later", -250: "250 ms earlier"}.items()
+)
+def test_a_correction_is_printed_as_a_shift(shift_ms, text):
+    assert format_shift(NOW_MS, NOW_MS + shift_ms) == text
 
 
 def test_a_broadcast_is_on_air_from_its_lead_time_to_its_overrun():

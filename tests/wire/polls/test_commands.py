@@ -3,9 +3,9 @@
 import pytest
 
 from primetime.core.console import Console
-from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.times import utc
 from primetime.shows.ready.polls import list_polls
-from tests.support.poll_studio import Studio, instant
+from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 
 pytestmark = pytest.mark.quick
@@ -15,12 +15,6 @@ pytestmark = pytest.mark.quick
 def studio(tmp_path, server, monkeypatch):
     with Studio(tmp_path, server, monkeypatch) as studio:
         yield studio
-
-
-def terminal(answer):
-    console = Console(quiet=True)
-    console.can_ask, console.ask = lambda: True, lambda question: answer
-    return console
 
 
 def test_the_start_of_a_command_is_its_time_and_can_be_moved(studio, tmp_path):

@@ -13,15 +13,16 @@ import pytest
 from primetime.archive.places import Folder
 from primetime.backup.vault import Vault
 from primetime.shows import forget_viewer
-from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.times import utc
 from primetime.storage.polls.records import KINDS
 from primetime.storage.tables import forgotten
 from tests.support import backups
 from tests.support.ledger_checks import checked, drop_events, kinds, restore
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount
+from tests.support.viewers import viewer
 
-USERS = [f"u-{number}" for number in range(25)]
+USERS = [viewer(number) for number in range(25)]
 
 
 class Evening:

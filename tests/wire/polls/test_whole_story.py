@@ -18,7 +18,7 @@ from primetime.drills import feature, runner
 from primetime.drills.changes import Changes
 from primetime.drills.cluster import connect
 from primetime.inventory.live import live
-from primetime.shows.polls.lifecycle import utc
+from primetime.shows.polls.times import utc
 from primetime.topology import load
 from primetime.workflows.control.session_state import DRILL, StateFile
 from tests.support.browser import chromium

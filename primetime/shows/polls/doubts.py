@@ -1,0 +1,101 @@
+"""Finds orders that look like mistakes, and results that unverified votes put in doubt."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+
+import redis
+
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import page
+from primetime.core.plurals import plural
+from primetime.shows.polls import live_counts
+from primetime.shows.polls.ballots import by_voter
+from primetime.shows.polls.lifecycle import Order, window_after
+from primetime.shows.polls.stores import REDIS, Stores
+from primetime.shows.polls.times import format_length, format_time
+from primetime.storage.polls.records import OPENED, Poll, Tally
+from primetime.topology.schedule import Broadcast
+
+
+@dataclass(frozen=True)
+class Doubt:
+    """A reason to ask before an order. The same command with `--at` and the time `undo_ms` takes back its effect."""
+
+    problem: str
+    hint: str
+    undo_ms: int
+
+
+def check_new_round(stores: Stores, poll: Poll, order: Order) -> Doubt | None:
+    """Doubt a new round if it ends an open one and leaves out a part of its time."""
+    if not poll.opened_ms or not poll.window.includes(order.given_ms) or order.at_ms <= poll.opened_ms:
+        return None
+    live = None if order.is_stated else _read_live(stores, poll, verified=True)  # faster than HBase
+    votes = plural(sum(live.values()), "vote") if live else _count_stored(stores, poll, poll.opened_ms, order.at_ms)
+    age = format_length(order.given_ms - poll.opened_ms)
+    return Doubt(
+        f"round {poll.round} of poll {poll.name} has been open for {age}, and a new round leaves out {votes} so far",
+        "each --again ends the open round",
+        poll.opened_ms,
+    )
+
+
+def check_stated_time(stores: Stores, poll: Poll, kind: str, order: Order, broadcast: Broadcast | None) -> Doubt | None:
+    """Doubt a time of `--at` before the broadcast, or after its longest overrun."""
+    present_ms = (poll.opened_ms if kind == OPENED else poll.closed_ms) or order.given_ms
+    opened_ms, closed_ms = window_after(poll, kind, order)
+    is_refused = poll.result or closed_ms <= opened_ms
+    if not (order.is_stated and broadcast) or order.at_ms == present_ms or is_refused:
+        return None
+    begins_ms, ends_ms, until_ms = (
+        round(at.timestamp() * 1000) for at in (broadcast.begins, broadcast.ends, broadcast.until)
+    )
+    if order.at_ms < begins_ms:
+        distance = f"{format_length(begins_ms - order.at_ms)} before the start"
+    elif order.at_ms > until_ms:
+        distance = f"{format_length(order.at_ms - ends_ms)} after the end"
+    else:
+        return None
+    effect = "adds" if (order.at_ms < present_ms) == (kind == OPENED) else "leaves out"
+    votes = _count_stored(stores, poll, min(order.at_ms, present_ms), max(order.at_ms, present_ms))
+    return Doubt(
+        f"{format_time(order.at_ms, order.zone)} is {distance} of {poll.show}, and that time {effect} {votes} so far",
+        f"--at reads a time of day in {order.zone}",
+        present_ms,
+    )
+
+
+def check_live_counts(stores: Stores, poll: Poll) -> str | None:
+    """The warning if unverified votes could change the winner, by the live counts."""
+    votes, unverified = (_read_live(stores, poll, verified=kind) for kind in (True, False))
+    is_doubtful = votes and unverified and Tally(votes).could_change_with(unverified)
+    return unverified_warning(unverified) if is_doubtful else None
+
+
+def unverified_warning(voters: Mapping[str, int] | None) -> str:
+    ranked = sorted((voters or {}).items(), key=lambda item: -item[1])
+    numbers = ", ".join(f"{number:,} for {choice}" for choice, number in ranked if number)
+    return (
+        f"warning: unverified votes could change the winner{f' ({numbers})' if numbers else ''}. They had no valid "
+        f"token and do not count: see {page('runbooks/EventsUnverified.md')}"
+    )
+
+
+def _read_live(stores: Stores, poll: Poll, *, verified: bool) -> dict[str, int] | None:
+    if stores.client and REDIS not in stores.failures and poll.round == stores.poll(poll.name, poll.spec).round:
+        with suppress(PrimetimeError, redis.RedisError):
+            return live_counts.read(stores.client, poll, verified=verified)
+    return None
+
+
+def _count_stored(stores: Stores, poll: Poll, since_ms: int, until_ms: int) -> str:
+    """The valid votes that HBase has from a period, one for each viewer, in words."""
+    try:
+        parts = by_voter(stores.hbase, poll, [(since_ms, until_ms)], bytearray())
+        voters = ({user for _, user, _, _, choice, *_, verified in part if choice and verified} for part in parts)
+        return plural(sum(map(len, voters)), "vote")
+    except PrimetimeError:  # a slow scan must not prevent the order
+        return "an unknown number of votes"

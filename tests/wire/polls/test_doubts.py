@@ -1,0 +1,90 @@
+"""No correction and no missing token voids votes without a word to the operator."""
+
+import re
+import shlex
+
+import pytest
+
+from primetime.storage.polls.records import Tally
+from tests.support.poll_studio import Studio, instant, terminal
+from tests.support.polls import ballot
+from tests.support.viewers import viewer
+
+
+@pytest.fixture
+def studio(tmp_path, server, monkeypatch):
+    with Studio(tmp_path, server, monkeypatch, "marked", "Africa/Lagos") as studio:  # UTC+1 all year
+        yield studio
+
+
+def vote(studio, choice, numbers, token_s=3600):
+    instant()
+    studio.send([ballot(viewer(number), choice, show=studio.show) for number in numbers], token_s=token_s)
+    studio.ship()
+    instant()
+
+
+def undo(studio, done):
+    """Run the command that an output names as the way back."""
+    words = shlex.split(re.search("if that was a mistake, run (.*)", done.text)[1])
+    undone = studio.run(*words[words.index("poll") :])
+    assert undone.code == 0 and "warning" not in undone.text
+
+
+@pytest.mark.parametrize("is_redis_away", [False, True])
+def test_a_repeated_new_round_asks_first_and_can_be_undone(studio, is_redis_away):
+    for words in (["open"], ["close"], ["open", "--again"]):
+        assert studio.poll(*words, console=terminal("")).code == 0
+    vote(studio, "a", range(100))
+    studio.is_redis_away = is_redis_away
+    stopped = studio.poll("open", "--again", console=terminal(""))
+    assert re.search("stopped, because round 2 of poll final has been open for .* leaves out 100 votes", stopped.text)
+    studio.is_redis_away = False
+    done = studio.poll("open", "--again")
+    assert (done.code, done.data["round"]) == (0, 3) and re.search("warning: .* 100 votes", done.text)
+    vote(studio, "b", range(100, 105))
+    undo(studio, done)
+    studio.poll("close")
+    assert studio.poll("result").data["votes"] == studio.live() == {"a": 100, "b": 5}
+
+
+def test_a_time_before_the_broadcast_asks_first_and_can_be_undone(studio):
+    vote(studio, "b", range(50))
+    in_utc = re.search(r"from [\d:]{8} WAT \(\S+ (\S+) UTC\)", studio.poll("open").text)[1]
+    vote(studio, "a", range(50, 60))
+    stopped = studio.poll("open", "--at", in_utc, console=terminal(""))
+    assert re.search(f"stopped, because .* before the start of {studio.show}, .* adds 50 votes", stopped.text)
+    done = studio.poll("open", "--at", in_utc, console=terminal("y"))
+    assert "1 h earlier" in done.text and studio.live() == {"a": 10, "b": 50}
+    undo(studio, done)
+    assert studio.live() == {"a": 10}
+    assert re.search("warning: .* after the end", studio.poll("close", "--at", "+20h").text)
+
+
+def test_a_grace_period_after_a_planned_closing_has_the_state_closing(studio):
+    studio.poll("open")
+    assert "warning" not in studio.poll("close", "--at", "+30m").text
+    studio.poll("close", "--grace", "5m")
+    assert studio.poll("result").data["state"] == "closing"
+
+
+@pytest.mark.parametrize(("unverified", "is_warned"), [(2, False), (3, True)])
+def test_close_and_result_warn_if_unverified_votes_could_change_the_winner(studio, unverified, is_warned):
+    studio.poll("open")
+    vote(studio, "b", range(2), token_s=-5)  # their verified votes follow
+    vote(studio, "a", range(3))
+    vote(studio, "b", range(2, 3 + unverified), token_s=-5)
+    for action in ("result", "close", "result", "result"):
+        done = studio.poll(action)
+        assert (f"could change the winner ({unverified} for b)" in done.text) == is_warned
+    assert done.code == 0
+    assert done.data["unverified_voters"] == {"a": 0, "b": unverified}
+    assert done.data["unverified_could_decide"] == is_warned
+
+
+@pytest.mark.parametrize(
+    ("a", "b", "more", "could"),
+    [(3, 1, {"a": 9}, False), (2, 2, {"a": 1}, True), (2, 2, {"a": 0}, False), (0, 0, {"b": 1}, True)],
+)
+def test_further_votes_matter_only_if_they_change_the_leaders(a, b, more, could):
+    assert Tally({"a": a, "b": b}).could_change_with(more) == could
