@@ -5,17 +5,19 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import datetime
 from typing import Any, TypeVar
 
 from primetime.core import identity, notices
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.cluster_state import ClusterState, state_of
+from primetime.inventory.origins import KEY, SHOW, Origin
 from primetime.topology import Topology
 from primetime.topology.shows import Show
 
-T = TypeVar("T", "GuardRecord", Show)
+T = TypeVar("T", "GuardRecord", Show, Origin)
 
 NAME, FORMAT = "guards", 1
 _BACKUP_SETTINGS = ("backup_to", "backup_keep", "backup_keep_days")
@@ -39,10 +41,21 @@ class GuardRecord:
     has_operators: bool
     protect_shows: bool
     protect_data: bool
+    operators: Mapping[str, str] = field(default_factory=dict)  # fingerprint → name
+    revoked: Mapping[str, str] = field(default_factory=dict)  # the same for former keys
+    knows_keys: bool = True  # otherwise only the hosts' authorized_keys have the complete lists
+    origins: Mapping[str, Origin] = field(default_factory=dict)  # by the names of `values`
+
+    @classmethod
+    def blank(cls, topology: Topology, is_demo: bool = False) -> GuardRecord:
+        """Stands in for the missing or damaged record of a cluster that exists, and whose hosts may have keys."""
+        return replace(cls.declared_by(replace(topology, operators={}), is_demo=is_demo), knows_keys=False)
 
     @classmethod
     def declared_by(cls, topology: Topology, earlier: GuardRecord | None = None, is_demo: bool = False) -> GuardRecord:
         """The record after applying a topology. `is_demo` counts only for a cluster's first record."""
+        listed, revoked = (earlier.operators, earlier.revoked) if earlier else ({}, {})
+        operators = fingerprints(topology.operators) or listed  # a topology without operators revokes no key
         return cls(
             id=earlier.id if earlier else os.urandom(8).hex(),
             created_by=earlier.created_by if earlier else identity.operator(),
@@ -54,10 +67,37 @@ class GuardRecord:
             has_operators=bool(topology.operators),
             protect_shows=topology.protect_shows,
             protect_data=topology.protect_data,
+            operators=operators,
+            revoked={key: name for key, name in {**revoked, **listed}.items() if key not in operators},
+            knows_keys=earlier.knows_keys if earlier else True,
+            origins=earlier.origins if earlier else {},
         )
 
+    @property
+    def values(self) -> dict[str, object]:
+        """All that a file can take back, by name. The value of a revoked key is False."""
+        switches = {
+            "protect_data": self.protect_data,
+            "protect_shows": self.protect_shows,
+            "operators": self.has_operators,
+        }
+        shows = (*self.shows, *(show.name for show in self.timed))
+        return {
+            **{KEY + key: key in self.operators for key in (*self.revoked, *self.operators)},
+            **{name: True for name, is_on in switches.items() if is_on},
+            "keep_shows": self.keep_shows,
+            "backup": self.backup,
+            **{SHOW + name: {show for show in self.timed if show.name == name} for name in shows},
+        }
+
+    def differences(self, other: GuardRecord) -> list[str]:
+        """The names of the values in which two records differ."""
+        own, others = self.values, other.values
+        return [name for name in others | own if own.get(name) != others.get(name)]
+
     def tightened_by(self, topology: Topology) -> GuardRecord:
-        """This record with a topology's further shows and protections. Its retention never becomes shorter."""
+        """This record with a topology's further shows, protections and new keys. It takes nothing back."""
+        new_keys = {key: name for key, name in fingerprints(topology.operators).items() if key not in self.revoked}
         return replace(
             self,
             shows=tuple(dict.fromkeys((*self.shows, *topology.shows))),
@@ -66,6 +106,7 @@ class GuardRecord:
             has_operators=self.has_operators or bool(topology.operators),
             protect_shows=self.protect_shows or topology.protect_shows,
             protect_data=self.protect_data or topology.protect_data,
+            operators={**self.operators, **new_keys},
         )
 
     def imposed_on(self, topology: Topology) -> Topology:
@@ -87,10 +128,11 @@ def read(topology: Topology, state: ClusterState | None = None) -> GuardRecord |
     try:
         text = (state or state_of(topology)).read_if_any(NAME)
     except Exception as error:  # also libcloud's
-        raise PrimetimeError(f"the guard record of {topology.name} cannot be read: {error}") from error
+        kind = NotAsDeclared if isinstance(error, NotAsDeclared) else PrimetimeError
+        raise kind(f"the guard record of {topology.name} cannot be read: {error}") from error
     try:
         return _decode(json.loads(text), topology.name) if text else None
-    except (ValueError, TypeError, KeyError):
+    except (ValueError, TypeError, KeyError, AttributeError):
         hint = f"replace it with {topology.command('up', '--yes')}"
         raise DamagedRecord(f"the guard record of {topology.name} is damaged", hint) from None
 
@@ -120,8 +162,10 @@ def _decode(data: dict[str, Any], name: str) -> GuardRecord:
     if data["format"] > FORMAT:
         raise PrimetimeError(f"a newer primetime wrote the guard record of {name}", hint="update primetime")
     timed = (_from_known_keys(Show, show | {"start": datetime.fromisoformat(show["start"])}) for show in data["timed"])
-    return _from_known_keys(GuardRecord, data | {"shows": tuple(data["shows"]), "timed": tuple(timed)})
+    origins = {value: _from_known_keys(Origin, origin) for value, origin in data.get("origins", {}).items()}
+    decoded = {"shows": tuple(data["shows"]), "timed": tuple(timed), "origins": origins}
+    return _from_known_keys(GuardRecord, {"knows_keys": not data["has_operators"]} | data | decoded)
 
 
 def _from_known_keys(cls: type[T], data: dict[str, Any]) -> T:
-    return cls(**{field.name: data[field.name] for field in fields(cls) if field.name in data})
+    return cls(**{key.name: data[key.name] for key in fields(cls) if key.name in data})

@@ -12,7 +12,7 @@ from primetime import artifacts
 from primetime.core import distributions
 from primetime.core.errors import UsageError, joined
 from primetime.core.project_file import default_topology
-from primetime.inventory import plain_pyinfra, prometheus_targets
+from primetime.inventory import guard_record, plain_pyinfra, prometheus_targets, revocations
 from primetime.inventory.ec2 import discovery
 from primetime.inventory.firewall import into
 from primetime.inventory.live import live
@@ -55,7 +55,8 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "cluster": inventory.cluster,
         "network": inventory.network,
         "ssh_config": where.ssh_config,
-        "operators": dict(inventory.topology.operators),
+        "operators": inventory.operator_keys.admitted,
+        "revoked_keys": inventory.operator_keys.revoked,
         "is_hardened": inventory.topology.hardened,
         "is_member": node.name in inventory.members,
         "flows_in": [asdict(flow) for flow in into(inventory.flows, where.address)],
@@ -118,7 +119,11 @@ def pyinfra_groups(name: str = "") -> dict[str, Sequence[Any]]:
             "plain pyinfra would not keep the originals of the files that it changes on the servers",
             hint=f"run {topology.command('converge')}",
         )
-    groups = groups_of(live(topology))
+    inventory = live(topology)
+    if topology.operators and (record := guard_record.read(topology)):  # plain pyinfra passes no guard
+        hint = f"run git pull, or admit it again with {topology.command('converge')}"
+        revocations.require_none_listed(topology, revocations.with_hosts_keys(topology, record, inventory.logins), hint)
+    groups = groups_of(inventory)
     return {**groups, "all": [(node, plain_pyinfra.with_proxy(node, data)) for node, data in groups["all"]]}
 
 

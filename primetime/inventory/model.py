@@ -13,7 +13,7 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.processes.node import ProcessNode
 from primetime.drivers.ssh.login import NO_LOGIN
-from primetime.inventory import app_release
+from primetime.inventory import app_release, revocations
 from primetime.inventory.firewall import Flow, flows, out_of
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.endpoints import Endpoint
@@ -160,6 +160,17 @@ class Inventory:
     def app_release(self) -> dict[str, str]:
         """`version` and `tar` (a local file) of the release for the app's hosts; empty before the first deploy."""
         return app_release.recorded(self.topology)
+
+    @cached_property
+    def operator_keys(self) -> revocations.OperatorKeys:
+        """The keys that the hosts must admit and refuse."""
+        return revocations.keys_for_hosts(self.topology, self.logins)
+
+    @property
+    def logins(self) -> revocations.Logins:
+        """Each host that has an ssh login, or None while it is down."""
+        names = [name for name, access in self.located.items() if access.ssh_config]
+        return [None if name in self.down else self.host(name) for name in names]
 
     def host(self, name: str) -> ssh.Host:
         """The host, for running scripts on it."""

@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.history import Entry
 from primetime.drivers.ssh import history as on_servers
 from primetime.drivers.ssh import releases
 from primetime.drivers.ssh.login import folder_of
-from primetime.drivers.ssh.site import OURS, Site, newest
+from primetime.drivers.ssh.site import OURS, UNREACHABLE, Site, newest
 from primetime.inventory.local_state import LocalState
 
 if TYPE_CHECKING:
@@ -32,8 +32,12 @@ class ServersState(LocalState):
         return self._site.read(name).strip()
 
     def read_if_any(self, name: str) -> str:
-        """Also asks released servers, which still have data."""
-        return newest(server for server in self._site.survey() if server.keeps_state).get(name, (0, ""))[1].strip()
+        """Also asks released servers, which still have data. NotAsDeclared if only a silent server may have it."""
+        servers = self._site.survey()
+        keepers = [server for server in servers if server.keeps_state]
+        if not keepers and (silent := [server for server in servers if server.state == UNREACHABLE]):
+            raise NotAsDeclared(f"no claimed server answers, and {silent[0].server} {silent[0].problem}")
+        return newest(keepers).get(name, (0, ""))[1].strip()
 
     def exists(self) -> bool:
         return any(server.state == OURS for server in self._site.survey())

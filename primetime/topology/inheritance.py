@@ -6,7 +6,8 @@ Files are merged as YAML nodes, so that a message can name the file and the line
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -65,6 +66,20 @@ def text_of(path: Path) -> str:
 def self_contained(text: str, merged: Source) -> str:
     """`text_of` for a file that has been read."""
     return str(yaml.serialize(merged.root)) if merged.root and merged.bases else text
+
+
+def read_data(name: str, read: Callable[[str], str]) -> Any:
+    """The unchecked data of a file with what it inherits, as in an old commit. `read` returns "" for a missing file."""
+    texts, roots = [read(name)], []
+    while texts[-1] not in texts[:-1] and isinstance(
+        root := yaml.compose(texts[-1], yaml.SafeLoader), yaml.MappingNode
+    ):
+        yaml.SafeLoader("").construct_document(root)  # resolves `<<` in the nodes
+        roots.append(root)
+        base = next((re.sub(r"\.ya?ml$", "", value.value) for key, value in root.value if key.value == KEY), "")
+        texts.append(base and (read(f"{base}.yml") or read(f"{base}.yaml")))
+    data = yaml.SafeLoader("").construct_document(reduce(_merged, reversed(roots))) if roots else {}
+    return {key: value for key, value in data.items() if key != KEY}
 
 
 def differences(first: Any, second: Any, key: str = "") -> Iterator[tuple[str, Any, Any]]:

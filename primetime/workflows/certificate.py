@@ -14,6 +14,7 @@ from primetime.core.paths import home, page
 from primetime.core.progress import Reporter
 from primetime.core.refusals import CheckoutBehind
 from primetime.inventory import phones
+from primetime.inventory.revocations import require_none_listed
 from primetime.machines.maintenance import collector_certificates
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
@@ -72,8 +73,10 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         change.check_commit()
     except CheckoutBehind as error:
         return str(error)
-    _make_ticket_key(change.provider.topology)
-    report = converge(change.provider.topology, limit=[collector], progress=reporter.progress)
+    topology = change.provider.topology
+    require_none_listed(topology, change.record, f"admit it again with {topology.command('converge')} first")
+    _make_ticket_key(topology)
+    report = converge(topology, limit=[collector], progress=reporter.progress)
     change.record_commit()
     return report.complaint() if report.failures else None
 

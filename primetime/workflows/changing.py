@@ -6,19 +6,21 @@ It first goes by the topology file. Under the lock it reads the cluster's guard 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from contextvars import ContextVar
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import cached_property
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import SILENT, Progress
-from primetime.core.refusals import EmptySelector, Frozen, Refusal, ShowOnAir, is_empty_variable
-from primetime.inventory import guard_record, protection
-from primetime.inventory.applied_commit import Checkout
+from primetime.core.refusals import CheckoutBehind, EmptySelector, Frozen, Refusal, ShowOnAir, is_empty_variable
+from primetime.inventory import guard_record, protection, revocations
+from primetime.inventory.applied_commit import OPTION, Checkout
 from primetime.inventory.cluster_state import ClusterState, state_of
 from primetime.inventory.guard_record import GuardRecord
+from primetime.inventory.record_review import Review
 from primetime.machines.local import ownership
 from primetime.machines.provider import Provider
 from primetime.machines.providers import provider_for
@@ -47,7 +49,8 @@ class Change:
         self._checkout: Checkout | None = None
         self.record: GuardRecord | None = None  # after `read_record`
         self._strictest = self._topology  # with the record's shows and protections
-        self._is_record_unknown = self._is_foreign_file = False
+        self._read_error: PrimetimeError | None = None  # why the record is unknown
+        self._is_foreign_file = False
 
     @cached_property
     def _state(self) -> ClusterState:
@@ -71,7 +74,7 @@ class Change:
         except PrimetimeError as error:
             if self.policy.effect is Effect.DESTROYS:
                 raise
-            self._is_record_unknown = not isinstance(error, guard_record.DamagedRecord)
+            self._read_error = error
             notices.send(f"warning: {error}")
         if self.record:
             self._strictest = self.record.tightened_by(self._topology).imposed_on(self._topology)
@@ -89,23 +92,41 @@ class Change:
 
     def applying(self, *, has_saved_plan: bool = False) -> AbstractContextManager[None]:
         """Record the topology that the block applies. Only the cluster's own, current file can loosen the record."""
-        topology, stored = self._topology, self.record
-        if self._is_record_unknown:
-            if topology.protect_data:
-                raise PrimetimeError(f"protect_data needs the guard record of {topology.name}, which cannot be read")
-            return nullcontext()
-        wanted = GuardRecord.declared_by(topology, stored, is_demo=self._action == "demo")
-        if stored and wanted != (tightened := stored.tightened_by(topology)) and not self._may_loosen():
-            wanted = tightened
+        if error := self._read_error:
+            if not isinstance(error, guard_record.DamagedRecord):
+                return record_update.leaving_unknown(self._state, error, writes_keys=bool(self._checkout))
+            self._review.checkout.check(is_allowed=self._overrides.allow_behind, is_required=True)
         return record_update.updating(
-            self._state, stored, wanted, has_saved_plan=has_saved_plan, has_failed=lambda: self.exit_code == 1
+            self._state,
+            self.record,
+            self._review,
+            may_loosen=self._may_loosen(),
+            has_saved_plan=has_saved_plan,
+            has_failed=lambda: self.exit_code == 1,
         )
 
+    @cached_property
+    def _review(self) -> Review:
+        topology, record, is_demo = self._topology, self.record, self._action == "demo"
+        if isinstance(self._read_error, guard_record.DamagedRecord):
+            record = replace(GuardRecord.blank(topology, is_demo), has_operators=True) if topology.operators else None
+        elif not (record or self._read_error) and topology.operators and self._state.exists():
+            record = GuardRecord.blank(topology, is_demo)
+        return Review(topology, record, is_demo)
+
+    def _is_own_file(self) -> bool:
+        return not (self._is_foreign_file or ownership.is_generated(self._topology))
+
     def _may_loosen(self) -> bool:
-        if self._is_foreign_file or ownership.is_generated(self._topology):
+        review = self._review
+        if review.dropped and not self._is_own_file():
             return False
-        harm = "the recorded shows, retention and protections stay, unless you add --allow-behind"
-        return self._overrides.allow_behind or not Checkout(self._topology).check(is_allowed=True, harm=harm)
+        if self._overrides.allow_behind or not review.is_behind:
+            return True
+        harm = f"the recorded keys, shows, retention and protections stay, unless you add {OPTION}"
+        if not review.checkout.check(is_allowed=True, harm=harm):
+            notices.send(f"warning: {review.problem}: {harm}")
+        return False
 
     def renew(self) -> None:
         """Extend the lock now."""
@@ -129,10 +150,20 @@ class Change:
             notices.send(f"warning: {obstacle.message}: to refuse this, add protect_shows: true to {topology.given}")
 
     def check_commit(self, *, dry: bool = False) -> None:
-        """Warn, or raise CheckoutBehind, if the checkout lacks the last applied commit."""
-        checkout = Checkout(self._topology)
-        is_required = self._strictest.protect_data or bool(self.record and self.record.has_operators)
-        self.lacks_commit = checkout.check(is_allowed=self._overrides.allow_behind, dry=dry, is_required=is_required)
+        """Warn, or raise CheckoutBehind, if the checkout lacks the last applied commit or a guarded value."""
+        review, is_allowed = self._review, self._overrides.allow_behind
+        checkout, is_required = review.checkout, review.tightened.protect_data or review.tightened.has_operators
+        self.lacks_commit = checkout.check(is_allowed=is_allowed, dry=dry, is_required=is_required)
+        if review.problem and is_required and not is_allowed:
+            if not dry:
+                raise CheckoutBehind(review.problem, f"get the change with git pull, or add {OPTION} to undo it")
+            notices.send(f"warning: {review.problem}: without {OPTION}, this is refused")
+        elif review.problem and (dry or is_allowed):  # otherwise `applying` warns
+            notices.send(f"warning: {review.problem}")
+        elif not (review.problem or self.lacks_commit):
+            checkout.warn_of_lacking_edit()
+        if review.dropped and not (dry or self._is_own_file()):
+            revocations.require_none_listed(self._topology, review.stored, "only the cluster's own file can admit it")
         self._checkout = None if dry else checkout
 
     def record_commit(self) -> None:

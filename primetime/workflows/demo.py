@@ -257,7 +257,8 @@ def reset(
         ThreadPoolExecutor(max_workers=1) as pool,
     ):
         seeded = pool.submit(Seeded.of, topology.seeded, seed, _suggestions(topology))
-        inventory, result = recipe_for(topology).reset(topology, seeded, reporter)
+        with change.applying():
+            inventory, result = recipe_for(topology).reset(topology, seeded, reporter)
         with reporter.stage("compare"):
             unexpected = demo_reset.unexpected_data(inventory) if result.planted else {}
         change.exit_code = 3 if unexpected else 0

@@ -7,38 +7,44 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 
 from primetime.core import notices
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.inventory import guard_record
 from primetime.inventory.cluster_state import ClusterState
 from primetime.inventory.guard_record import GuardRecord
+from primetime.inventory.record_review import Review
 
 
 @contextmanager
 def updating(
     state: ClusterState,
     stored: GuardRecord | None,
-    wanted: GuardRecord,
+    review: Review,
     *,
+    may_loosen: bool,
     has_saved_plan: bool,
     has_failed: Callable[[], bool],
 ) -> Iterator[None]:
     """Add the new shows and protections before the block, and remove the old ones after it, unless it has failed.
 
-    `protect_data` is removed first, so that a cluster that is beyond repair can be deleted. Not so with a saved plan,
-    which may yet be refused as a whole.
+    Keys change first, because a failed block may have reached some hosts. So does `protect_data`, so that a cluster
+    that is beyond repair can be deleted. A saved plan may yet be refused as a whole, so it loosens neither first.
     """
 
     def store(record: GuardRecord) -> None:
         nonlocal stored
         if record != stored and state.exists():
             guard_record.write(state, record)
-            if stored and stored.protect_data and not record.protect_data:
-                notices.send(f"warning: protect_data is now off, so the data of {state.topology.name} can be deleted")
+            for sentence in _describe_loosening(state.topology.name, review.stored or record, record):
+                notices.send(f"warning: {sentence}")
             stored = record
 
-    during = stored.tightened_by(state.topology) if stored else wanted
+    wanted, during = review.declared if may_loosen else review.tightened, review.tightened
+    revoked = {**(during.revoked if has_saved_plan else {}), **wanted.revoked}
+    operators = {key: name for key, name in wanted.operators.items() if key not in revoked}
+    protect_data = (during if has_saved_plan else wanted).protect_data
+    during = review.with_origins(replace(during, operators=operators, revoked=revoked, protect_data=protect_data))
+    wanted = review.with_origins(wanted)
     if not has_saved_plan:
-        during = replace(during, protect_data=wanted.protect_data)
         with suppress(Exception):  # the next attempt reports it
             store(during)
     try:
@@ -53,6 +59,31 @@ def updating(
         store(wanted)
     except Exception as error:  # also libcloud's
         problem = f"the guard record of {state.topology.name} was not updated: {error}"
-        if wanted.protect_data != bool(stored and stored.protect_data):
+        if (wanted.protect_data, wanted.revoked) != ((stored.protect_data, stored.revoked) if stored else (False, {})):
             raise PrimetimeError(problem, hint="run the same command again") from error
         notices.send(f"warning: {problem}")
+
+
+def _describe_loosening(cluster: str, before: GuardRecord, after: GuardRecord) -> Iterator[str]:
+    for key in sorted(before.revoked.keys() & after.operators.keys()):
+        yield f"the revoked key of {before.revoked[key]} is admitted to {cluster} again ({key})"
+    if before.has_operators and not after.has_operators:
+        yield f"operators is now off, so the hosts of {cluster} are no longer checked for revoked keys"
+    if before.protect_data and not after.protect_data:
+        yield f"protect_data is now off, so the data of {cluster} can be deleted"
+    if before.protect_shows and not after.protect_shows:
+        yield f"protect_shows is now off, so {cluster} can be changed on air"
+
+
+@contextmanager
+def leaving_unknown(state: ClusterState, cause: PrimetimeError, *, writes_keys: bool) -> Iterator[None]:
+    """Run the block without a readable record, unless the topology has a key that needs one.
+
+    If no server answers, the block has the better message, so it may fail first.
+    """
+    topology = state.topology
+    key = "protect_data" if topology.protect_data else "operators" if topology.operators and writes_keys else ""
+    if not key or isinstance(cause, NotAsDeclared):
+        yield
+    if key:
+        raise PrimetimeError(f"{key} needs the guard record of {topology.name}, which cannot be read") from cause

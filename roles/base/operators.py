@@ -13,9 +13,10 @@ from pyinfra.facts.server import Command
 from primetime.converge.guest import new_login
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import scale_by_load
+from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, BEGIN, with_block
-from roles.base import guest, revoked_keys
-from roles.base.revoked_keys import REVOKED, keys_in
+from primetime.drivers.ssh.revoked_keys import REVOKED, keys_in
+from roles.base import guest
 
 DISABLED_PREFIX = "# off while the topology has operators: "
 TRIAL = "primetime_keys_trial"  # the timer that restores the earlier keys
@@ -37,7 +38,7 @@ def keep_keys() -> None:
     login = str(host.get_fact(Command, command="echo $SUDO_USER") or "root") if guest.is_guest() else "root"
     users = list(dict.fromkeys((login, *(revoked_keys.accounts(_run) if guest.is_guest() else ()))))
     declared = host.data.get("operators", {})
-    revoked = revoked_keys.revoked(map(_read_keys_file, users), declared)
+    revoked = revoked_keys.revoked([*map(_read_keys_file, users)], declared, host.data.get("revoked_keys", {}))
     for user in users:
         operators = declared if user == login else {}
         if operators or BEGIN in _read_keys_file(user):

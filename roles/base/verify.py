@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, CHRONY, OUR_FOLDERS
 from primetime.drivers.ssh.packaged_services import has_java
 from primetime.rolespec.settings import settings_classes
@@ -14,7 +15,7 @@ from primetime.verify.host import Host
 from primetime.verify.listeners import listeners
 from primetime.verify.readiness import awaited
 from primetime.verify.ssh_backend import read
-from roles.base import loaded_rules, revoked_keys
+from roles.base import loaded_rules
 from roles.base.settings import Base, BaseExporter, is_managed
 
 GROUP = "base"
@@ -149,7 +150,7 @@ def test_the_active_firewall_rules_match_the_file(host: Host) -> None:
 def test_no_revoked_key_is_authorized(host: Host, node: LiveNode) -> None:
     users = revoked_keys.accounts(host.check_output) if node.data.get("is_guest") else ["root"]
     texts = [host.run(f"cat ~%s/{AUTHORIZED_KEYS}", user).stdout_bytes.decode(errors="replace") for user in users]
-    revoked = revoked_keys.revoked(texts, node.data.get("operators", {}))
+    revoked = revoked_keys.revoked(texts, node.data.get("operators", {}), node.data.get("revoked_keys", {}))
     remaining = revoked_keys.still_authorized(host.check_output, users, revoked)
     assert not remaining, "; ".join(remaining)
 

@@ -1,7 +1,7 @@
 """How to make the checks of base fail."""
 
 from primetime.drivers.ssh.on_server import BEGIN, END
-from roles.base.revoked_keys import REVOKED, fingerprint
+from primetime.drivers.ssh.revoked_keys import REVOKED, fingerprint
 from roles.base.settings import Base
 from tests.checks.breaking import (
     CONVERGED,

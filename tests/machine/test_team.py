@@ -205,7 +205,9 @@ def test_a_key_that_the_company_has_also_authorized_is_reported(team: Team) -> N
     team.declare(team.second, second=team.second.key)
     for _ in range(2):
         assert "first can still log in" in team.second.run("converge", "--node", "cache-1", code=1)
+    assert "would admit the revoked key of first" in team.first.run("converge", code=3)
     team.declare_both(team.second)
+    assert "the revoked key of first is admitted" in team.second.run("converge", "--node", "cache-1")
 
 
 def test_removing_a_line_revokes_the_key(team: Team) -> None:

@@ -177,6 +177,7 @@ def _install_on_a_collector_without_https(collectors, bundle, set_up_https, prog
 
 
 _BEFORE_THE_GUARD = {
+    "inventory.record_review._find_logins": lambda *_: [],
     "machines.ec2.up_down.services": lambda _: None,
     "machines.ec2.up_down.scale": _shrink,
     "machines.ec2.provider.Ec2Provider.rehearsal_lock": lambda *_: nullcontext(),

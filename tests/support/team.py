@@ -13,9 +13,9 @@ from typing import Any
 from primetime.core.paths import REPO, cache
 
 
-def git(folder: Path, *words: str) -> str:
+def git(folder: Path, *words: str, **variables: str) -> str:
     """The output of git, which reads no configuration of this machine."""
-    own = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1"}
+    own = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1", **variables}
     command = ["git", "-C", str(folder), "-c", "user.name=test", "-c", "user.email=test@example.org", *words]
     return subprocess.run(command, env=own, check=True, capture_output=True, text=True).stdout.strip()
 

@@ -14,7 +14,7 @@ from primetime.drivers.ssh.site import FOREIGN, UNREACHABLE, Found, in_parallel
 from primetime.inventory.model import advice_for_down
 from primetime.inventory.servers_locator import why_down
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding
-from primetime.machines.servers import effects
+from primetime.machines.servers import effects, new_server_keys
 from primetime.machines.servers import subject as subjects
 from primetime.machines.servers.subject import Subject
 from primetime.topology import NodeSpec, Topology
@@ -40,11 +40,13 @@ def check(topology: Topology, surveys: Sequence[Found], is_doctor: bool = False)
     """The findings of all declared servers, each with its node's name in `check`."""
     by_name = {each.server.name: each for each in surveys}
     answering = [each.server.address for each in surveys if each.state != UNREACHABLE]
+    revoked = new_server_keys.read_revoked(topology, surveys)
 
     def of_node(node: NodeSpec) -> list[Finding]:
         findings = _check_server(
             topology, node, by_name[node.name], [peer for peer in answering if peer != node.address], is_doctor
         )
+        findings += new_server_keys.check(by_name[node.name], revoked)
         return [replace(finding, check=f"{node.name} {finding.check}") for finding in findings]
 
     return [finding for findings in in_parallel(of_node, topology.nodes) for finding in findings]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -12,13 +13,17 @@ from primetime.drivers.aws.iam import POLICY
 from primetime.drivers.aws.metadata import Metadata
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import ADOPTED_DEVICES, NAME, OWNER, SHIPPED, SPOOL_DEVICE
-from primetime.inventory import app_release, cluster_record
+from primetime.drivers.ssh.revoked_keys import fingerprints
+from primetime.inventory import app_release, cluster_record, guard_record
+from primetime.inventory.cluster_state import state_of
 from primetime.inventory.ec2 import live
+from primetime.inventory.guard_record import GuardRecord
 from primetime.machines.ec2 import bootstrap
 from primetime.topology import Topology, ec2_names
 from tests.support.aws.account import ADMINISTRATOR, TEXT, StrictAccount
 from tests.support.aws.metadata_server import metadata_server
 from tests.support.aws.moto_server import REGION
+from tests.support.guarded_cluster import KEY
 from tests.support.simulated_ec2.hooks import CONFIGURE
 
 WEB = "  web: {roles: [app/web], size: m6i.large, cores: 1, memory_mb: 512, count: 1}\n"
@@ -43,6 +48,17 @@ def test_a_namenode_reads_and_writes_the_records_of_its_cluster(account: StrictA
     cluster_record.write(topology, "hdfs-journal", "an id")
     assert cluster_record.read(topology, "hdfs-journal") == "an id"
     assert account.authority.refused == []
+
+
+def test_instances_read_the_revoked_keys_but_cannot_change_them(account: StrictAccount) -> None:
+    topology = account.up(f"{TEXT}operators: {{first: {KEY}}}\n")
+    revoked = fingerprints(topology.operators)
+    guard_record.write(state_of(topology), replace(GuardRecord.declared_by(topology), operators={}, revoked=revoked))
+    for group in ("collector", "master"):
+        services, _ = account.as_instance(topology, group)
+        assert live.inventory(topology, services, here=True).operator_keys == ({"first": ()}, revoked)
+        with pytest.raises(PermissionMissing):
+            cluster_record.write(topology, guard_record.NAME, "")
 
 
 def test_a_host_of_the_app_sees_that_there_is_no_release_yet(account: StrictAccount) -> None:

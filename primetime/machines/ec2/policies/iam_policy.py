@@ -8,6 +8,7 @@ from typing import Any
 from primetime.archive.places import bucket_of
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, NEW, OWNER, SHIPPED
+from primetime.inventory import guard_record
 from primetime.machines.ec2.policies import key_policy, renewal_policy
 from primetime.topology import Topology, app, cloud_of, ec2_names, inventory_groups
 from primetime.topology.ec2_account import SSM
@@ -62,8 +63,10 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         statements.append(_allow(_DESCRIBE_SCHEDULE, ["*"]))
     if cloud_of(topology).access.kind == SSM:
         statements.append(_allow(_SSM_AGENT, ["*"]))
+    if topology.operators:  # its bundle may list a key that has been revoked since
+        statements.append(_allow(["s3:GetObject"], [f"{bucket}/{ec2_names.record(guard_record.NAME)}"]))
     if {"hdfs/namenode", "hdfs/journalnode"} & set(group.roles):  # records whether HDFS was ever formatted
-        statements.append(_allow(["s3:GetObject", "s3:PutObject"], [f"{bucket}/{ec2_names.RECORDS}/*"]))
+        statements.append(_allow(["s3:GetObject", "s3:PutObject"], [f"{bucket}/{ec2_names.RECORDS}/hdfs*"]))
     if app.ROLE in inventory_groups(list(group.roles)):
         statements.append(_allow(["s3:GetObject"], [f"{bucket}/{ec2_names.APPS}/*"]))
         statements += _app_statements(topology, account)

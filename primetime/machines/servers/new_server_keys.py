@@ -1,0 +1,45 @@
+"""Looks for revoked keys on a server before it is claimed, because a claim copies the secrets to it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from primetime.core.errors import PrimetimeError
+from primetime.drivers.ssh import revoked_keys
+from primetime.drivers.ssh.site import FREE, RELEASED, Found
+from primetime.inventory import guard_record
+from primetime.inventory.guard_record import DamagedRecord, GuardRecord
+from primetime.inventory.record_review import Review
+from primetime.machines.doctor.checks import BROKEN, Finding
+from primetime.topology import Topology
+
+
+def read_revoked(topology: Topology, servers: Sequence[Found]) -> Mapping[str, str]:
+    """Fingerprint → name of the keys that are revoked after `up`. Empty unless a server joins an existing cluster."""
+    if not (any(server.keeps_state for server in servers) and any(map(_is_new, servers))):
+        return {}
+    try:
+        record = guard_record.read(topology)
+    except DamagedRecord:
+        record = None
+    review = Review(topology, record or GuardRecord.blank(topology))
+    record = review.tightened if review.is_behind else review.declared
+    return record.revoked if record.has_operators else {}
+
+
+def check(server: Found, revoked: Mapping[str, str]) -> list[Finding]:
+    """A refusal for each file by which a new server admits a revoked key, as root or as the login."""
+    if not (revoked and _is_new(server)):
+        return []
+    try:
+        users = sorted({"root", *server.run("echo $SUDO_USER").split()})
+        # An image of a converged server has the block too. That of a released server is for `converge` to update.
+        logins = revoked_keys.still_authorized(server.run, users, revoked, in_block=server.state == FREE)
+    except PrimetimeError as error:
+        return [Finding("keys", f"cannot be read: {error}", BROKEN, "run the command again")]
+    fix = "that key is revoked, so delete its line there and in the server's image"
+    return [Finding("keys", login, BROKEN, fix) for login in logins] or [Finding("keys", "no revoked key")]
+
+
+def _is_new(server: Found) -> bool:
+    return server.state in (FREE, RELEASED)

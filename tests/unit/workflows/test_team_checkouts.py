@@ -1,0 +1,269 @@
+"""Which checkouts may take back a revocation or a protection. Git and the guard are real, and there are no hosts."""
+
+import json
+import shutil
+from contextlib import suppress
+from types import SimpleNamespace
+
+import pytest
+import yaml
+
+from primetime.core import notices
+from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.git_checkout import contains, head
+from primetime.core.refusals import CheckoutBehind
+from primetime.drivers.ssh.revoked_keys import fingerprints
+from primetime.inventory import cluster_record, guard_record, host_data, revocations
+from primetime.topology import load
+from primetime.workflows.changing import changing
+from primetime.workflows.policy import Overrides
+from roles.base.operators import updated_keys_file
+from tests.support.aws.guarded import without_history
+from tests.support.guarded_cluster import KEY, GuardedCluster, declaration
+from tests.support.team import commit, git
+
+OTHER = KEY[:-1] + "B"
+ONE, BOTH = {"first": KEY}, {"first": KEY, "second": OTHER}
+REVOKED = fingerprints({"second": [OTHER]})
+READMITS = "so it would admit the revoked key of second"
+
+
+class Clone:
+    def __init__(self, folder):
+        self.folder, self.file = folder, folder / "cluster.yml"
+
+    def declare(self, operators=ONE, **keys):
+        self.file.write_text(yaml.safe_dump(declaration("nspawn") | {"operators": operators, **keys}))
+
+    @property
+    def topology(self):
+        return load(str(self.folder / "cluster.yml"))
+
+    @property
+    def record(self):
+        return guard_record.read(self.topology)
+
+    def apply(self, action="converge", **overrides):
+        """Returns the warnings."""
+        notices.listen((warnings := []).append)
+        guard = changing(self.topology, action, Overrides(**overrides), checks_commit=action != "up")
+        with guard as change, change.applying():
+            change.record_commit()
+        return "\n".join(warnings)
+
+    def clone(self, *options):
+        git(self.folder, "clone", *options, self.folder.as_uri(), "../colleague")
+        return Clone(self.folder.with_name("colleague"))
+
+
+@pytest.fixture
+def own(tmp_path, monkeypatch, capsys, no_local_hosts):
+    """A clone that has committed and applied both operators."""
+    GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)
+    for function in (head, contains):
+        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
+    git(tmp_path, "init", "-b", "main", "own")
+    clone = Clone(tmp_path / "own")
+    clone.declare(BOTH)
+    commit(clone.folder)
+    with without_history():
+        clone.apply()
+        yield clone
+    notices.listen(lambda _: None)
+
+
+@pytest.mark.parametrize("is_committed_first", [False, True])
+@pytest.mark.parametrize("action", ["up", "converge"])
+def test_a_colleague_must_pull_before_taking_a_change_back(own, action, is_committed_first):
+    colleague = own.clone()
+    own.declare(protect_data=True, protect_shows=True)
+    if is_committed_first:
+        commit(own.folder)
+    own.apply(action)
+    applied = own.record
+    colleague.declare(BOTH, settings={"redis_maxmemory_mb": 100})
+    for _ in range(2):
+        assert "stay, unless you add --allow-behind" in colleague.apply("up")
+        with pytest.raises(CheckoutBehind):
+            colleague.apply()
+        commit(colleague.folder)
+    assert own.record == applied and applied.revoked == REVOKED
+    commit(own.folder)
+    git(colleague.folder, "pull", "--rebase", "-Xours")
+    colleague.declare(BOTH)
+    warnings = colleague.apply()
+    assert "key of second is admitted" in warnings and warnings.count("is now off") == 2
+    assert not (own.record.revoked or own.record.protect_data)
+
+
+def test_allow_behind_admits_the_key_and_prints_that(own):
+    colleague = own.clone()
+    own.declare()
+    own.apply()
+    notices.listen((warnings := []).append)
+    with changing(colleague.topology, "converge", dry=True):
+        assert warnings[0].endswith(f"{READMITS}: without --allow-behind, this is refused")
+    assert "key of second is admitted" in colleague.apply(allow_behind=True)
+
+
+@pytest.mark.parametrize("steps", ["stash", "reset --hard", "commit -am Revoke; checkout HEAD~1"])
+def test_a_clone_from_which_git_has_taken_the_edit_is_behind(own, steps):
+    own.declare()
+    own.apply()
+    for step in steps.split(";"):
+        git(own.folder, *step.split())
+    with pytest.raises(CheckoutBehind, match=READMITS):
+        own.apply()
+
+
+@pytest.mark.parametrize("history", ["uncommitted", "other commit", "untracked", "no git"])
+def test_an_operator_takes_back_their_own_edit(own, history):
+    if history == "no git":
+        shutil.rmtree(own.folder / ".git")
+        cluster_record.write(own.topology, "applied", "")
+    if history == "untracked":
+        git(own.folder, "rm", "--cached", "cluster.yml")
+        git(own.folder, "commit", "-m", "Generate the file")
+    own.declare(protect_data=True)
+    own.apply(allow_behind=True)
+    if history == "other commit":
+        git(own.folder, "commit", "--allow-empty", "-m", "Another file")
+    own.declare(BOTH)
+    assert "key of second is admitted" in own.apply() and not own.record.protect_data
+
+
+def test_a_version_from_before_the_key_was_added_is_no_knowledge_of_its_revocation(own):
+    for operators in (ONE, BOTH):
+        own.declare(operators)
+        commit(own.folder)
+        own.apply()
+    colleague = own.clone()
+    own.declare()
+    own.apply()
+    with pytest.raises(CheckoutBehind, match=READMITS):
+        colleague.apply()
+
+
+def test_a_squashed_change_counts_as_had(own):
+    git(own.folder, "checkout", "-b", "revoke")
+    own.declare()
+    commit(own.folder)
+    own.apply("up")
+    git(own.folder, "checkout", "main")
+    git(own.folder, "merge", "--squash", "revoke")
+    git(own.folder, "commit", "-m", "Squashed", GIT_COMMITTER_DATE="2090-01-01T00:00:00Z")
+    colleague = own.clone("--single-branch")
+    colleague.declare(BOTH)
+    assert "key of second is admitted" in colleague.apply()
+
+
+def test_a_change_of_an_extended_file_counts(own):
+    own.file.write_text(f"extends: base\nname: {own.topology.name}\n")
+    own.file = own.folder / "base.yml"
+    own.declare(BOTH, name="base")
+    commit(own.folder)
+    colleague = own.clone()
+    colleague.file = colleague.folder / "base.yml"
+    assert own.apply() == colleague.apply() == ""
+    own.declare(name="base")
+    own.apply()
+    with pytest.raises(CheckoutBehind, match=READMITS):
+        colleague.apply()
+    commit(own.folder)
+    git(colleague.folder, "pull")
+    colleague.declare(BOTH, name="base")
+    assert "key of second is admitted" in colleague.apply()
+
+
+@pytest.mark.parametrize(
+    ("keys", "effect"),
+    [
+        ({"operators": BOTH | {"third": KEY[:-1] + "C"}}, "revoke the key of third"),
+        ({"shows": ["quiz", "final"]}, "remove the show final"),
+        ({"protect_data": True}, "turn off protect_data"),
+    ],
+)
+def test_the_refusal_names_what_would_be_undone(own, keys, effect):
+    colleague = own.clone()
+    own.declare(**{"operators": BOTH} | keys)
+    own.apply()
+    with pytest.raises(CheckoutBehind, match=f"so it would {effect}: "):
+        colleague.apply()
+
+
+def test_another_uncommitted_edit_is_a_warning(own):
+    colleague = own.clone()
+    for megabytes in (100, 200):
+        own.declare(BOTH, settings={"redis_maxmemory_mb": megabytes})
+        assert own.apply() == ""
+    assert "lacks uncommitted edits" in colleague.apply()
+
+
+def test_a_failed_command_records_a_revocation_but_a_refused_plan_no_admission(own):
+    for operators, has_plan in ((ONE, False), (BOTH, True)):
+        own.declare(operators)
+        with suppress(NotAsDeclared), changing(own.topology, "up") as up, up.applying(has_saved_plan=has_plan):
+            raise NotAsDeclared("it has failed")
+        assert own.record.revoked == REVOKED
+
+
+def host_with(authorized_keys):
+    return SimpleNamespace(run=lambda _: authorized_keys)
+
+
+@pytest.mark.parametrize("record", ["of 0.5.0", "{", ""])
+def test_without_a_list_the_hosts_tell_the_revoked_keys(own, monkeypatch, record):
+    colleague = own.clone()
+    own.declare()
+    own.apply()
+    stored = json.loads(cluster_record.read(own.topology, "guards"))
+    old = {key: stored[key] for key in stored.keys() - {"operators", "revoked", "knows_keys", "origins"}}
+    cluster_record.write(own.topology, "guards", json.dumps(old) if record == "of 0.5.0" else record)
+    hosts = [None, host_with("")]
+    monkeypatch.setattr("primetime.inventory.record_review._find_logins", lambda *_: hosts)
+    assert "has told which keys are revoked" in colleague.apply("up")
+    hosts[0] = host_with(updated_keys_file("", own.topology.operators, "", REVOKED))
+    with pytest.raises(CheckoutBehind, match=READMITS):
+        colleague.apply()
+    own.apply()
+    assert own.record.knows_keys and own.record.revoked == REVOKED
+
+
+def test_no_key_is_written_while_the_record_is_unreadable(own):
+    cluster_record.write(own.topology, "guards", '{"format": 2}')
+    with pytest.raises(PrimetimeError, match="operators needs the guard record"):
+        own.apply()
+    with pytest.raises(PrimetimeError, match="guard record"):
+        revocations.keys_for_hosts(own.topology, [])
+
+
+def test_an_old_checkout_does_not_replace_a_damaged_record(own):
+    colleague = own.clone()
+    commit(own.folder)
+    own.apply()
+    cluster_record.write(own.topology, "guards", "{")
+    with pytest.raises(CheckoutBehind):
+        colleague.apply("up")
+
+
+def test_hosts_get_the_same_keys_in_a_dry_run_and_from_an_old_bundle(own):
+    bundled = own.topology
+    own.declare()
+    planned = revocations.keys_for_hosts(own.topology, [host_with("")])
+    own.apply()
+    assert planned == revocations.keys_for_hosts(own.topology, [host_with("")]) == ({"first": (KEY,)}, REVOKED)
+    member = revocations.keys_for_hosts(bundled, [])
+    assert updated_keys_file("", member.admitted, "", member.revoked) == updated_keys_file("", planned[0], "", REVOKED)
+
+
+def test_neither_plain_pyinfra_nor_a_second_file_admits_a_revoked_key(own, monkeypatch, tmp_path):
+    own.declare()
+    own.apply()
+    own.declare(BOTH)
+    monkeypatch.setattr(host_data.plain_pyinfra, "prepare", lambda: None)
+    monkeypatch.setattr(host_data, "live", lambda _: SimpleNamespace(logins=[]))
+    with pytest.raises(PrimetimeError, match="lists the revoked key of second"):
+        host_data.pyinfra_groups(str(own.file))
+    (tmp_path / "made-from.json").write_text(json.dumps({"file": __file__}))
+    with pytest.raises(PrimetimeError, match="lists the revoked key of second"):
+        own.apply(allow_behind=True)
