@@ -29,6 +29,7 @@ ABOUT = "Provision, scale and verify a cluster for bursts of second-screen updat
 NEWER_OPTIONS = {
     "demo": {"--during-show": 5},
     "events": {"--follow": 4},
+    "rehearse": {"--direct": 4},
     "restore": {"--during-show": 4},
     "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5, "--lint": 6},
     "verify": {"--junit": 5},
