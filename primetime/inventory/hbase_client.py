@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 from primetime.inventory.answering import answering
 from primetime.inventory.availability import CONNECT_S
 from primetime.inventory.model import Inventory
@@ -10,7 +12,7 @@ from primetime.storage.hbase.reading_client import ReadingHbase
 
 
 def hbase_of(inventory: Inventory, timeout_s: float = 60, *, keep_silent: bool = False) -> Hbase:
-    """A client for the topology's gateways, which tries the next one after a failure.
+    """A client for the topology's gateways, which works as long as one of them does.
 
     It reads directly from the RegionServers. Gateways on hosts that do not answer are left out, unless a call times out
     sooner than a probe, or with `keep_silent`, for a caller that waits for them. Raises the errors of `answering`.
@@ -24,5 +26,6 @@ def hbase_of(inventory: Inventory, timeout_s: float = 60, *, keep_silent: bool =
 
 
 def gateway_of(inventory: Inventory) -> tuple[str, int]:
-    """(address, port) of the first gateway whose host answers. Raises the errors of `answering`."""
-    return inventory.endpoints_on(answering(inventory, "hbase_thrift"), "hbase_thrift", "thrift")[0]
+    """(address, port) of a working gateway, to change tables. Raises HbaseUnavailable, and errors of `answering`."""
+    with closing(hbase_of(inventory)) as hbase:
+        return hbase.answering_address()

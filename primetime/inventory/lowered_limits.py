@@ -17,7 +17,6 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.protection import confirm_risk
 from primetime.rolespec.settings import from_data, settings_classes
 from primetime.topology import NodeSpec, Topology
-from primetime.topology.secrets import topology as secrets
 
 AT_ONCE = 32
 
@@ -131,11 +130,9 @@ def _folder_mb(output: Callable[..., str], limit: Limit, text: str) -> float | N
 def _redis_mb(inventory: Inventory, node: NodeSpec) -> float | None:
     from redis import RedisError  # imported late: few changes need it
 
-    from primetime.storage.counts.client import Login, connect
+    from primetime.inventory.redis_client import client_on
 
-    [(host, port)] = inventory.endpoints_on([node], "redis", "redis")
-    login = Login("controller", lambda: secrets.value(inventory.topology, "redis_controller").text)
-    with suppress(RedisError, PrimetimeError), connect(login, host=host, port=port) as client:
+    with suppress(RedisError, PrimetimeError), client_on(inventory, node) as client:
         memory: Any = client.info("memory")
         return float(memory["used_memory"] - memory["mem_not_counted_for_evict"]) / (1 << 20)
     return None

@@ -11,24 +11,34 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import stretch
 from primetime.inventory.model import HostsDown, Inventory
+from primetime.rolespec.settings import value
 from primetime.storage.counts.client import Login, connect, through_sentinels
+from primetime.topology import NodeSpec, Topology
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
+
+SECRET = "redis_controller"
 
 
 def client_of(inventory: Inventory, timeout_s: float | None = None) -> redis.Redis | None:
     """A client for the topology's Redis; None if it has none. Nothing is sent before the first command.
 
-    `timeout_s`: limit for each answer.
+    `timeout_s`: limit for each answer. Without it, the client also waits while the Sentinels replace a primary.
     """
     if not inventory.topology.in_group("redis"):
         return None
-    login = Login("controller", lambda: secrets.value(inventory.topology, "redis_controller").text)
+    login = _login(inventory.topology)
     sentinels = inventory.topology.in_group("redis_sentinel")
     needed = sentinels or inventory.topology.in_group("redis")[:1]  # without Sentinels, only the first host counts
     if len(down := inventory.down_among(needed)) == len(needed):
         return _failing(HostsDown(inventory.topology, down))
     if sentinels:
-        client = through_sentinels(login, inventory.running_endpoints("redis_sentinel", "sentinel"))
+        settings = inventory.settings(sentinels[0])
+        election_ms = sum(value("redis_sentinel", name, settings) for name in ("down_after_ms", "failover_timeout_ms"))
+        election_s = election_ms / 1000 if timeout_s is None else 0
+        client = through_sentinels(
+            login, inventory.running_endpoints("redis_sentinel", "sentinel"), election_s=election_s
+        )
     else:
         host, port = inventory.endpoint("redis", "redis")
         client = connect(login, host=host, port=port)
@@ -36,6 +46,18 @@ def client_of(inventory: Inventory, timeout_s: float | None = None) -> redis.Red
         timeout_s = stretch(timeout_s)
         client.connection_pool.connection_kwargs.update(socket_timeout=timeout_s, socket_connect_timeout=timeout_s)
     return client
+
+
+def client_on(inventory: Inventory, node: NodeSpec) -> redis.Redis:
+    """A client for the Redis of one host, be it the primary or a replica."""
+    if down := inventory.down_among([node]):
+        return _failing(HostsDown(inventory.topology, down))
+    [(host, port)] = inventory.endpoints_on([node], "redis", "redis")
+    return connect(_login(inventory.topology), host=host, port=port)
+
+
+def _login(topology: Topology) -> Login:
+    return Login("controller", lambda: secrets.value(topology, SECRET).text, lambda: earlier.values(topology, SECRET))
 
 
 def _failing(cause: HostsDown) -> redis.Redis:
@@ -53,6 +75,8 @@ def translate_redis_errors() -> Iterator[None]:
     """Raise Redis' errors as PrimetimeError, or as HostsDown if that is their cause."""
     try:
         yield
+    except redis.AuthenticationError as error:
+        raise PrimetimeError(f"Redis: {error}", hint=f"a converge gives it the secret {SECRET}") from error
     except redis.RedisError as error:
         if isinstance(error.__cause__, HostsDown):
             raise error.__cause__ from None

@@ -7,7 +7,7 @@ import math
 import shlex
 import subprocess
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from primetime.core import connections, program
@@ -17,6 +17,8 @@ from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import stretch
 from primetime.inventory.answering import answering, using
 from primetime.inventory.model import Inventory
+from primetime.topology import Topology
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 
 if TYPE_CHECKING:
@@ -37,11 +39,10 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
     from psycopg.types.json import set_json_loads
 
     host, port = _endpoint(inventory)
-    password = secrets.value(inventory.topology, f"warehouse_{login}").text
     wait_s = round(stretch(CONNECT_S))
     where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={wait_s}"
     try:
-        with closing(psycopg.connect(where, password=password, autocommit=True)) as connection:
+        with closing(_log_in(where, inventory.topology, f"warehouse_{login}")) as connection:
             set_json_loads(loads, connection)
             yield connection
     except psycopg.OperationalError as error:
@@ -51,6 +52,20 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
         raise PrimetimeError(
             f"PostgreSQL at {host}: {reason}", hint=f"check {program.command('status')}, then run the command again"
         ) from error
+
+
+def _log_in(where: str, topology: Topology, secret: str) -> psycopg.Connection[Any]:
+    """Connect with the secret's value, or with an earlier one if no converge has applied it yet."""
+    import psycopg
+
+    try:
+        return psycopg.connect(where, password=secrets.value(topology, secret).text, autocommit=True)
+    except psycopg.OperationalError as error:
+        if "password authentication failed" in str(error):  # libpq gives no SQLSTATE for a failed connection
+            for password in earlier.values(topology, secret):
+                with suppress(psycopg.OperationalError):
+                    return psycopg.connect(where, password=password, autocommit=True)
+        raise
 
 
 def _endpoint(inventory: Inventory) -> tuple[str, int]:

@@ -13,11 +13,14 @@ from primetime.core.paths import program_beside
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_until
 from primetime.inventory.model import Inventory
-from primetime.storage.counts.client import Login, connect
-from primetime.topology.secrets import topology as secrets
+from primetime.inventory.redis_client import client_on
 
 REDIS_S, POSTGRES_S = 600.0, 3600.0
 CLEAR_POSTGRES = program_beside(__file__, "clear_postgres.sql")
+
+
+class _NotReached(PrimetimeError):
+    """Some servers do not answer."""
 
 
 def clear(inventory: Inventory, progress: Progress) -> list[str]:
@@ -28,6 +31,8 @@ def clear(inventory: Inventory, progress: Progress) -> list[str]:
             progress(f"clearing {name}'s files")
             try:
                 action(inventory)
+            except _NotReached as error:
+                failures.append(f"not cleared from {name}'s files {error}: run this command again when it is back")
             except (PrimetimeError, redis.RedisError) as error:
                 again = f"run {inventory.topology.command('converge')}, then this command again"
                 failures.append(f"not cleared from {name}'s files: {error}: {again}")
@@ -69,14 +74,22 @@ def _wait_until_idle(server: redis.Redis, offset: int) -> None:
 
 
 def _clear_redis(inventory: Inventory) -> None:
-    topology = inventory.topology
-    login = Login("controller", lambda: secrets.value(topology, "redis_controller").text)
+    """Clear the servers that answer, and then raise an error that names the others."""
+    topology, servers, silent = inventory.topology, {}, []
     with ExitStack() as stack:
-        endpoints = inventory.every_endpoint("redis", "redis")
-        rewrite_append_only_files([stack.enter_context(closing(connect(login, host=h, port=p))) for h, p in endpoints])
-    if topology.in_group("redis_sentinel"):  # a replica keeps the copy that it first got, and never reads it again
         for node in topology.in_group("redis"):
-            inventory.host(node.name).run("rm -f /var/lib/primetime-redis/dump.rdb")
+            server = stack.enter_context(closing(client_on(inventory, node)))
+            try:
+                server.ping()
+                servers[node.name] = server
+            except redis.RedisError as error:
+                silent.append(f"on {node.name} ({error})")
+        rewrite_append_only_files(list(servers.values()))
+    if topology.in_group("redis_sentinel"):  # a replica keeps the copy that it first got, and never reads it again
+        for name in servers:
+            inventory.host(name).run("rm -f /var/lib/primetime-redis/dump.rdb")
+    if silent:
+        raise _NotReached(", ".join(silent))
 
 
 def _clear_postgres(inventory: Inventory) -> None:

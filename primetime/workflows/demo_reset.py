@@ -185,7 +185,8 @@ def clear_data(inventory: Inventory, should_give_up: ShouldGiveUp, progress: Pro
     with ThreadPoolExecutor(max_workers=4) as pool:
         cleared = pool.submit(_clear_counts, inventory, should_give_up)
         if inventory.topology.in_group("hbase_thrift"):
-            host, port = inventory.endpoint("hbase_thrift", "thrift")
+            with closing(hbase_of(inventory, keep_silent=True)) as hbase:
+                host, port = retry_until_available(hbase.answering_address, should_give_up)
             there = retry_until_available(functools.partial(admin.tables, host, port), should_give_up)
 
             def truncate(name: str) -> None:

@@ -47,7 +47,7 @@ def forget(topology: Topology, viewers: Iterable[str], *, dry: bool = False, rep
     """Erase the viewers permanently. Live counts go on meanwhile. Can be repeated after an interruption."""
     names = require_names([viewers] if isinstance(viewers, str) else viewers)
     inventory = using(live(topology), "hbase_thrift", "shipper", "redis", "warehouse")
-    inventory.require("shipper", "redis", "warehouse")  # a second run could not correct the counts
+    inventory.require("shipper", "warehouse", *([] if topology.in_group("redis_sentinel") else ["redis"]))
     with changing(topology, "forget", dry=dry) as change, erasure.connected(inventory) as stores:
         if dry:
             with reporter.stage("look"):
@@ -55,6 +55,8 @@ def forget(topology: Topology, viewers: Iterable[str], *, dry: bool = False, rep
                 unseen = forget_viewer.without_data(stores.hbase, stores.postgres, names, events)
                 return replace(_survey(stores, names, events), without_data=unseen)
         with reporter.stage("announce"):
+            if stores.redis:
+                stores.redis.ping()  # a second run could not correct the counts
             spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
             counts = LiveCounts(stores.redis, spools) if stores.redis else None
             erasure_records.create_table(inventory)

@@ -168,7 +168,7 @@ class PollControl:
         if stores.needs_refill and stores.client and REDIS not in stores.failures:
             try:
                 with closing(
-                    _connect(self._inventory, SHORT_TIMEOUT_S if stores.failures else LONG_TIMEOUT_S)
+                    hbase_of(self._inventory, SHORT_TIMEOUT_S if stores.failures else LONG_TIMEOUT_S)
                 ) as hbase:
                     live_counts.refill(hbase, stores.client, poll, now.now_ms() + clocks.TOLERANCE_MS)
             except (PrimetimeError, redis.RedisError) as error:
@@ -334,22 +334,12 @@ def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:
 def _stores(inventory: Inventory, show: str, timeout_s: float) -> Iterator[Stores]:
     if not inventory.topology.in_group("hbase_thrift"):
         raise UsageError(f"polls need HBase, which {inventory.topology.given} lacks", hint="choose another topology")
-    with closing(Stores(show, lambda: _connect(inventory, timeout_s), client_of(inventory, SHORT_TIMEOUT_S))) as stores:
+    with closing(Stores(show, lambda: hbase_of(inventory, timeout_s), client_of(inventory, SHORT_TIMEOUT_S))) as stores:
         stores.load()
         if HBASE in stores.copies:
             with stores.recording_failure(HBASE):
                 upgrade_tables(stores.hbase)
         yield stores
-
-
-def _connect(inventory: Inventory, timeout_s: float) -> Hbase:
-    """A client that has moved on to a gateway that answers, if there is one."""
-    hbase = hbase_of(inventory, timeout_s)
-    for _ in inventory.running("hbase_thrift")[1:]:
-        with suppress(HbaseUnavailable):
-            hbase.has_table(in_hbase.TABLE)
-            break
-    return hbase
 
 
 def upgrade_tables(hbase: Hbase) -> None:

@@ -9,6 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.progress import SILENT, Reporter
 from primetime.inventory import backup_places
 from primetime.topology import Topology
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.changing import changing
 
@@ -33,7 +34,11 @@ class Rotation:
 
 def list_secrets(topology: Topology) -> list[SecretInfo]:
     """The declared secrets, then stored ones that no role uses."""
-    since = {name: entry.since for name, entry in secrets.store(topology).entries().items()}
+    since = {
+        name: entry.since
+        for name, entry in secrets.store(topology).entries().items()
+        if not name.endswith(earlier.SUFFIX)
+    }
     declared = secrets.declared(topology)
     used = [SecretInfo(name, owner, secret.purpose, since.get(name)) for name, (owner, secret) in declared.items()]
     return used + [
@@ -51,7 +56,7 @@ def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SI
         size = f"{len(text.encode())} bytes are too long for its hash function, which takes {secret.most_bytes}"
         raise UsageError(f"{name} was not set: {size}", hint="use a shorter value")
     with changing(topology, "secret set"):
-        secrets.store(topology).set({name: text})
+        earlier.replace(topology, {name: text})
         if name == backup_places.SECRET and (saved := backup_places.keep_copy(topology)):
             reporter.print(saved)
 
@@ -88,5 +93,5 @@ def rotate(
         if key:
             reporter.print(f"{store.change_key()}; the old key no longer works")
         if chosen:
-            store.set({name: declared[name].make() for name in chosen})
+            earlier.replace(topology, {name: declared[name].make() for name in chosen})
     return Rotation(chosen, left)

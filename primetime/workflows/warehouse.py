@@ -24,7 +24,6 @@ from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
 from primetime.storage.polls import in_hbase, in_warehouse
 from primetime.storage.tables.events import events
-from primetime.topology.secrets import topology as secrets
 from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
@@ -64,7 +63,8 @@ def psql(inventory: Inventory) -> int:
     """Run psql with the read-only login. Its password is in a temporary file that only this user can read."""
     prerequisites.require(prerequisites.missing({"psql": "postgresql-client"}), "warehouse sql")
     host, port = using(inventory, "warehouse").endpoint("warehouse", "postgresql")
-    password = secrets.value(inventory.topology, f"warehouse_{READER}").text
+    with warehouse_of(inventory, READER) as postgres:  # finds the password that the host has
+        password = postgres.info.password.replace("\\", "\\\\").replace(":", "\\:")
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "password"
         file.touch(mode=0o600)

@@ -99,20 +99,26 @@ def hbase_thrift_runs() -> None:
 
 @deploy("HBase tables")
 def hbase_tables() -> None:
-    """Create the tables, only on the first master and through the first gateway. The operation runs on this machine."""
+    """Create the tables, only on the first master and through one gateway. The operation runs on this machine."""
     gateways = this_host.peers("hbase_thrift")
     if this_host.name() != this_host.peers("hbase_master")[0].name or not gateways:
         return
     servers = len(this_host.peers("hbase_regionserver"))
     create_tables(
         name="Create the missing tables",
-        gateway=gateways[0].address,
+        gateway=_first_running(gateways).address,
         port=this_host.settings(HbaseThrift).port,
         wanted=tables(servers, this_host.settings(Hbase).regions_per_server),
         masters=[
             f"{each.address}:{this_host.settings(HbaseMaster).http_port}" for each in this_host.peers("hbase_master")
         ],
     )
+
+
+def _first_running(peers: list[this_host.Peer]) -> this_host.Peer:
+    with suppress(KeyError):  # a host that converges itself cannot ask others
+        return next((peer for peer in peers[:-1] if this_host.asked(peer, "true") is not None), peers[-1])
+    return peers[0]
 
 
 def _is_new() -> bool:

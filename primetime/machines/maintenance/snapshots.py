@@ -51,11 +51,10 @@ class Snapshots:
 def on_master(inventory: Inventory) -> Callable[..., str]:
     """Return a function that runs the program on the first master's host that answers."""
     topology = inventory.topology
-    nodes = [node.name for node in topology.in_group("hbase_master")]
-    if not nodes:
+    if not topology.in_group("hbase_master"):
         raise UsageError(f"topology {topology.name} has no hbase/master", hint="add it to a group's roles")
     errors = []
-    for node in nodes:
+    for node in (each.name for each in inventory.running("hbase_master")):
         host = inventory.host(node)
         try:
             is_installed = host.run(f"test ! -e {PROGRAM} || echo yes").strip()

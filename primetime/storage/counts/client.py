@@ -3,30 +3,40 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
 from importlib import resources
 from typing import Any
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
-from redis.sentinel import Sentinel, SentinelManagedConnection
+from redis.sentinel import MasterNotFoundError, Sentinel, SentinelManagedConnection
 
 from primetime.core import connections
-from primetime.core.waiting import stretch
+from primetime.core.waiting import pause, stretch
 from primetime.storage import REDIS_PRIMARY
 from primetime.storage.spool.segment_stream import QUARTER_MS
 
 RETENTION_S = 2 * QUARTER_MS // 1000  # a client may send an event again until the end of the next quarter of an hour
 SENTINEL_S = 0.5
+ELECTION_POLL_S = 0.3
 FENCED, POLLS_CHANGED = 2, 3  # results of apply.lua
 
 
 class Login(redis.CredentialProvider):
-    """A Redis user. `read` returns its password at each login, so that a new password needs no restart."""
+    """A Redis user. `read` returns its password at each login, so that a new password needs no restart.
 
-    def __init__(self, user: str, read: Callable[[], str]) -> None:
-        self._user, self._read = user, read
+    `earlier` returns the passwords to try on a server that does not have that one yet.
+    """
+
+    def __init__(self, user: str, read: Callable[[], str], earlier: Callable[[], Sequence[str]] = tuple) -> None:
+        self._user, self._read, self._earlier = user, read, earlier
+
+    def candidates(self) -> Iterator[redis.CredentialProvider]:
+        yield self
+        for password in self._earlier():
+            yield redis.UsernamePasswordCredentialProvider(self._user, password)
 
     def get_credentials(self) -> tuple[str, str]:
         try:
@@ -35,8 +45,27 @@ class Login(redis.CredentialProvider):
             raise redis.AuthenticationError(f"no password for {self._user}: {error}") from error
 
 
+class _NoSentinel(MasterNotFoundError):
+    """No Sentinel answers, so none will promote a replica."""
+
+
 class _Connection(redis.Connection):
-    """A connection that goes through ssh if the inventory says so."""
+    """A connection that tries each password of its login, and goes through ssh if the inventory says so."""
+
+    def connect_check_health(self, *words: Any, **named: Any) -> None:
+        login = self.credential_provider
+        for candidate in login.candidates() if isinstance(login, Login) else [login]:
+            self.credential_provider = candidate
+            try:
+                super().connect_check_health(*words, **named)
+                return
+            except redis.AuthenticationError as error:
+                if isinstance(error.__cause__, OSError):  # there was no password to send
+                    raise
+                refusal = error
+            finally:
+                self.credential_provider = login
+        raise redis.AuthenticationError(f"{self.host}:{self.port} refuses the password") from refusal
 
     def _connect(self) -> socket.socket:
         if not connections.is_forwarded(self.host):
@@ -48,6 +77,39 @@ class _Connection(redis.Connection):
 
 class _PrimaryConnection(SentinelManagedConnection, _Connection):
     """A connection to the primary that the Sentinels report, through ssh if the inventory says so."""
+
+    def connect(self) -> None:
+        until = time.monotonic() + self.connection_pool.sentinel_manager.election_s
+        while True:
+            try:
+                super().connect()  # type: ignore[no-untyped-call]
+                return
+            except (redis.ConnectionError, redis.TimeoutError) as error:
+                if isinstance(error, redis.AuthenticationError | _NoSentinel) or time.monotonic() >= until:
+                    raise
+            pause(ELECTION_POLL_S)
+
+
+class _Sentinels(Sentinel):
+    """Says why there is no primary. The library's own error lists its objects, and hides a refused password."""
+
+    election_s = 0.0
+
+    def discover_master(self, service_name: str) -> tuple[str, int]:
+        errors = []
+        for sentinel in self.sentinels:
+            try:
+                state = sentinel.sentinel_masters().get(service_name)
+            except (redis.ConnectionError, redis.TimeoutError) as error:
+                errors.append(error)
+                continue
+            if state and self.check_master_state(state, service_name):
+                self.sentinels = sorted(self.sentinels, key=lambda other: other is not sentinel)  # ask it first
+                return state["ip"], state["port"]
+        if len(errors) < len(self.sentinels):
+            raise MasterNotFoundError("the primary is down, and the Sentinels have not promoted a replica")
+        refusals = (error for error in errors if isinstance(error, redis.AuthenticationError))
+        raise next(refusals, _NoSentinel(f"no Sentinel answers: {errors[0]}"))
 
 
 def routed(client: redis.Redis) -> redis.Redis:
@@ -71,14 +133,17 @@ def connect(login: Login, **address: Any) -> redis.Redis:
     return routed(client)
 
 
-def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answers_s: float = 10) -> redis.Redis:
+def through_sentinels(
+    login: Login, sentinels: Sequence[tuple[str, int]], answers_s: float = 10, election_s: float = 0
+) -> redis.Redis:
     """A client without retries that queries the Sentinels for the primary at each new connection.
 
-    Sentinels get no retries either: the library would query a dead one for 8 s.
+    Sentinels get no retries either: the library would query a dead one for 8 s. While the primary is down, a new
+    connection waits up to `election_s` for the next one.
     """
     common = {"credential_provider": login, "retry": Retry(NoBackoff(), 0), "decode_responses": True}
     for_sentinels = {**common, "socket_timeout": stretch(SENTINEL_S), "socket_connect_timeout": stretch(SENTINEL_S)}
-    library: Any = Sentinel
+    library: Any = _Sentinels
     manager = library(
         sentinels,
         sentinel_kwargs=for_sentinels,
@@ -86,6 +151,7 @@ def through_sentinels(login: Login, sentinels: Sequence[tuple[str, int]], answer
         socket_connect_timeout=stretch(2),
         **common,
     )
+    manager.election_s = stretch(election_s)
     for sentinel in manager.sentinels:
         routed(sentinel)
     client: redis.Redis = manager.master_for(REDIS_PRIMARY, connection_class=_PrimaryConnection)

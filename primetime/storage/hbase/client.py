@@ -29,21 +29,31 @@ from primetime.storage.hbase.thrift_gateway import Address, Gateway, HbaseUnavai
 
 
 class Hbase:
-    """A client with one connection to a gateway. It connects at the first call, and after an error to the next one of
-    the `others`.
+    """A client with one connection to a gateway. It connects at the first call, and fails over to the `others`.
 
     Not thread-safe. Every method raises HbaseUnavailable if a retry may succeed: there is no connection, no response
     for `timeout_s` (a stalled RegionServer blocks a call for about 40 s), or HBase reports an error.
     """
 
     def __init__(self, host: str, port: int, timeout_s: float = 60, others: Iterable[Address] = ()) -> None:
-        self._arguments = (host, port, timeout_s, tuple(others))
-        self._gateway = Gateway(*self._arguments)
+        self._gateway_timeout_s = timeout_s
+        self._gateway = Gateway(host, port, timeout_s, others)
+
+    @property
+    def _arguments(self) -> tuple[str, int, float, list[Address]]:
+        """For a further client, which need not find a working gateway again."""
+        (host, port), *others = self._gateway.addresses
+        return host, port, self._gateway_timeout_s, others
 
     @property
     def address(self) -> Address:
         """The gateway that gets the next call."""
         return self._gateway.address
+
+    def answering_address(self) -> Address:
+        """A gateway that answers, or the only one."""
+        self._gateway.find_answering()
+        return self.address
 
     def another(self) -> Hbase:
         """Return a client of the same gateways with its own connection."""
@@ -182,7 +192,7 @@ class Hbase:
         finally:  # also if the caller stops early; the gateway closes abandoned scanners after 60 s
             if self._gateway.is_connected(connection):
                 with suppress(HbaseUnavailable):
-                    self._gateway.call("closeScanner", scanner=scanner)
+                    self._gateway.call_on(connection, "closeScanner", scanner=scanner)
 
     def delete(self, table: str, row: bytes, qualifier: bytes | None = None) -> None:
         """Delete one cell, or the complete row.

@@ -25,6 +25,8 @@ from primetime.storage.hbase import gateway_api as api
 
 CONNECT_S = 5  # a gateway in the same network accepts at once, or is down
 READ_BUFFER = 256 * 1024  # thriftpy2's own 4 KiB means a system call for each 20 cells of a scan
+# A repetition of these calls has the same effect and result. Cells have their times, so that includes puts.
+_REPEATABLE = ("get", "getScannerResults", "openScanner", "putMultiple", "deleteSingle", "deleteMultiple")
 
 Address = tuple[str, int]
 
@@ -35,6 +37,10 @@ class HbaseUnavailable(PrimetimeError):
 
 class NoSuchTable(HbaseUnavailable):
     """hbase:meta has no region of the table."""
+
+
+class _GatewayDown(HbaseUnavailable):
+    """The gateway accepts no connection, or has closed it."""
 
 
 class _Transport:
@@ -83,6 +89,7 @@ class Gateway:
         self._timeout_s = timeout_s
         self._client: _Client | None = None
         self._is_calling = False
+        self._close_count = 0
 
     @property
     def where(self) -> str:
@@ -94,9 +101,37 @@ class Gateway:
     def address(self) -> Address:
         return self._addresses[0]
 
+    @property
+    def addresses(self) -> list[Address]:
+        """All gateways, the current one first."""
+        return list(self._addresses)
+
     def call(self, method: str, **arguments: Any) -> Any:
-        """Make a call and return its result. Raises HbaseUnavailable if a retry may succeed."""
-        return self._exchange(method, lambda client: client.send(method, arguments))
+        """Make a call and return its result. Raises HbaseUnavailable if a retry may succeed.
+
+        Gateways that are down are skipped. After silence or an error, only one more is asked, because the cause is
+        usually HBase itself. A call that cannot be repeated is sent once, to a gateway that has answered before.
+        """
+        if method not in _REPEATABLE:
+            self.find_answering()
+            return self._exchange(method, lambda client: client.send(method, arguments))
+        close_count, errors = self._close_count, []
+        while True:
+            try:
+                return self._exchange(method, lambda client: client.send(method, arguments))
+            except HbaseUnavailable as error:
+                errors.append(error)
+                of_running = [each for each in errors if not isinstance(each, _GatewayDown)]
+                if self._close_count != close_count or len(of_running) > 1 or len(self._addresses) == 1:
+                    raise
+                if len(errors) == len(self._addresses):
+                    all_down = HbaseUnavailable(f"{error}, and no other gateway answers")
+                    raise (of_running[0] if of_running else all_down) from error.__cause__
+
+    def find_answering(self) -> None:
+        """Move on to a gateway that answers, if there is a choice. Through ssh, only a call shows a closed port."""
+        if len(self._addresses) > 1 and not self.is_connected(self.connections):
+            self.call("get", table=b"hbase:meta", get=api.Get(b"events", [api.Column(b"table", b"state")]))
 
     def call_on(self, connection: int, method: str, **arguments: Any) -> Any:
         """Like `call`, but only on the connection with this number.
@@ -113,6 +148,11 @@ class Gateway:
         return self._client is not None and self.connections == connection
 
     def close(self) -> None:
+        """Close the connection. A call of another thread fails, and asks no other gateway."""
+        self._close_count += 1
+        self._disconnect()
+
+    def _disconnect(self) -> None:
         client, self._client = self._client, None
         if client is not None:
             with suppress(OSError):
@@ -135,11 +175,11 @@ class Gateway:
         except TimeoutError as error:
             raise self._unavailable(method, f"no answer for {stretch(self._timeout_s):g} s") from error
         except (OSError, TException, ProtocolError) as error:
-            raise self._unavailable(method, f"lost the connection ({_summary(error)})") from error
+            raise self._unavailable(method, f"lost the connection ({_summary(error)})", _GatewayDown) from error
         finally:
             self._is_calling = False
             if not has_response:  # the rest of this response must not be read as the next one
-                self.close()
+                self._disconnect()
 
     def _connect(self, method: str) -> _Client:
         self._discard_if_closed()
@@ -147,7 +187,7 @@ class Gateway:
             try:
                 sock = connections.connect(self._addresses[0], stretch(min(CONNECT_S, self._timeout_s)))
             except OSError as error:
-                raise self._unavailable(method, f"cannot connect ({error})") from error
+                raise self._unavailable(method, f"cannot connect ({error})", _GatewayDown) from error
             sock.settimeout(stretch(self._timeout_s))
             self._client = _Client(sock)
             self.connections += 1
@@ -155,7 +195,7 @@ class Gateway:
 
     def _discard_if_closed(self) -> None:
         if self._client is not None and self._client.is_closed():
-            self.close()
+            self._disconnect()
 
     def _classify(self, method: str, error: Exception) -> PrimetimeError:
         if isinstance(error, TApplicationException) and error.type == TApplicationException.UNKNOWN_METHOD:
@@ -164,10 +204,12 @@ class Gateway:
         # can never succeed raise ValueError before they are sent.
         return self._unavailable(method, _summary(error))
 
-    def _unavailable(self, method: str, reason: str) -> HbaseUnavailable:
-        error = HbaseUnavailable(f"HBase's gateway at {self.where}: {method}: {reason}")
+    def _unavailable(
+        self, method: str, reason: str, kind: type[HbaseUnavailable] = HbaseUnavailable
+    ) -> HbaseUnavailable:
+        error = kind(f"HBase's gateway at {self.where}: {method}: {reason}")
         if len(self._addresses) > 1:  # also after an error from HBase, which this gateway may be unable to reach
-            self.close()
+            self._disconnect()
             self._addresses.rotate(-1)
         return error
 

@@ -172,7 +172,7 @@ def test_with_protected_data_an_emptied_place_is_refused_but_not_one_whose_first
 @pytest.mark.usefixtures("no_local_hosts")
 @pytest.mark.parametrize("witness", ["the place", "this machine", "a later backup"])
 def test_a_restore_brings_back_a_valid_read_token_but_no_revoked_one(cluster, monkeypatch, tmp_path, witness):
-    monkeypatch.setattr(polls, "_connect", lambda *_: cluster.store)
+    monkeypatch.setattr(polls, "hbase_of", lambda *_: cluster.store)
     for module in (polls, restoring):
         monkeypatch.setattr(module, "upgrade_tables", quiet)
     in_hbase.add(cluster.store, {f"{SHOWS[0]}::token-{'a' * 64}": "{}"})

@@ -107,7 +107,7 @@ def test_clients_leave_out_a_host_that_hangs_and_wait_for_it_once(monkeypatch: p
     silence = Silence(monkeypatch)
     hosts = silence.inventory("ha", "store-1", "collector-1")
     for _ in range(2):
-        assert gateway_of(hosts) == hosts.every_endpoint("hbase_thrift", "thrift")[1]
+        assert hbase_of(hosts).address == hosts.every_endpoint("hbase_thrift", "thrift")[1]
         assert phones.way_in(hosts)[0] == hosts.entrance()[1:]
     assert sorted(silence.asked) == ["collector-1", "collector-2", "store-1", "store-2", "third-1"]
 

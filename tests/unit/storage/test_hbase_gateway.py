@@ -6,7 +6,7 @@ import select
 import socket
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 from typing import Any
 
@@ -283,8 +283,6 @@ def test_after_a_failure_the_next_gateway_is_asked_and_kept(gateway: Start, fail
     second, _ = gateway(FOUND, FOUND)
     addresses = [("127.0.0.1", scripted.port) for scripted in (first, second)]
     hbase = Hbase(*addresses[0], 1, addresses[1:])
-    with pytest.raises(HbaseUnavailable, match=f"127.0.0.1:{first.port}: "):
-        hbase.get("events", b"row")
     assert [hbase.get("events", b"row") for _ in range(2)] == [{b"q": b"v"}] * 2
     assert (len(first.calls), len(second.calls), second.connections) == (1, 2, 1)
     hbase.close()
@@ -295,11 +293,38 @@ def test_the_first_gateway_is_asked_again_after_the_last(gateway: Start) -> None
     with socket.create_server(("127.0.0.1", 0)) as taken:
         nobody = taken.getsockname()
     hbase = Hbase("127.0.0.1", first.port, 1, [nobody])
-    for _ in range(2):
-        with pytest.raises(HbaseUnavailable):
-            hbase.get("events", b"row")
+    with pytest.raises(HbaseUnavailable, match="no other gateway answers"):
+        hbase.get("events", b"row")
     assert hbase.get("events", b"row") == {b"q": b"v"}
     hbase.close()
+
+
+def client_of(*gateways):
+    first, *others = [("127.0.0.1", scripted.port) for scripted in gateways]
+    return closing(Hbase(*first, 600, others))
+
+
+def test_an_error_of_hbase_itself_is_not_awaited_from_every_gateway(gateway):
+    gateways = [gateway(reply("get", io=api.IoError("no master")))[0] for _ in range(3)]
+    with client_of(*gateways) as hbase, pytest.raises(HbaseUnavailable, match="no master"):
+        hbase.get("events", b"row")
+    assert [len(scripted.calls) for scripted in gateways] == [1, 1, 0]
+
+
+def test_a_conditional_put_is_sent_once_to_a_gateway_that_has_answered(gateway):
+    gateways = [gateway(*answers)[0] for answers in ([HANG_UP], [FOUND, HANG_UP], [])]
+    with client_of(*gateways) as hbase, pytest.raises(HbaseUnavailable, match="checkAndPut: lost the connection"):
+        hbase.put_if("polls", [(b"row", [(b"q", b"v", 1)], b"q", None)])
+    assert [scripted.calls for scripted in gateways] == [["get"], ["get", "checkAndPut"], []]
+
+
+def test_a_client_that_is_closed_during_a_call_asks_no_other_gateway(gateway):
+    (first, _), (second, _) = gateway(SILENCE), gateway(FOUND)
+    with client_of(first, second) as hbase, side_by_side([hbase]) as pool:
+        asked = pool.submit(hbase.get, "events", b"row")
+        wait_for(lambda: first.calls, "the call")
+        hbase.close()
+    assert (isinstance(asked.exception(), HbaseUnavailable), second.calls) == (True, [])
 
 
 def test_ctrl_c_waits_for_no_answer_on_other_connections(gateway: Start) -> None:

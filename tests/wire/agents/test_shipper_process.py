@@ -246,7 +246,7 @@ def test_a_new_password_is_taken_without_a_restart_and_nothing_is_lost(shipper: 
     with closing(shipper.redis.client()) as client:
         client.client_kill_filter(user="shipper")
     Writer(shipper.spool, 2).write(*(event(number) for number in range(50, 100))).seal()
-    wait_for(lambda: "invalid username-password" in (shipper.status()["sinks"]["redis"]["last_error"] or ""))
+    wait_for(lambda: "refuses the password" in (shipper.status()["sinks"]["redis"]["last_error"] or ""))
     assert shipper.counted() == 50
     shipper.redis.set_password("another one")
     wait_for(lambda: shipper.counted() == 100)
