@@ -15,7 +15,7 @@ from primetime.core import architectures, distributions
 from primetime.core.parallel import in_parallel
 from primetime.core.paths import REPO
 from primetime.core.progress import Progress
-from primetime.rolespec.settings import packages
+from primetime.rolespec.settings import local_host_packages
 
 Make = Callable[[Progress, str, Collection[str], str], Path]
 # The programs that timers run on hosts (converge/scheduled_job.py), with all libraries of the control machine.
@@ -83,5 +83,5 @@ def ensure_debs(
     hosts: Iterable[tuple[str, ...]], image: str, image_root: Path, progress: Progress = lambda _: None
 ) -> None:
     """Fetch the Debian packages for hosts of one image, each given by its groups. Damaged sets are fetched again."""
-    wanted = {DebSet.of(packages(groups, distributions.release(image)), image_root) for groups in hosts}
+    wanted = {DebSet.of(local_host_packages(groups, distributions.release(image)), image_root) for groups in hosts}
     in_parallel(lambda debset: debs.ensure(debset, progress, check=True), wanted)

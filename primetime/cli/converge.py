@@ -65,11 +65,13 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.save and not report.errors:
         limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
         console.print(f"plan saved; apply it with {topology.command('converge', *limited, '--plan', arguments.save)}")
+    declared = [{"node": node, "operation": operation} for node, operation in report.always_runs]
     console.result(
         {
             "topology": topology.name,
             "changed": report.changed,
             "changes": [{"node": node, "operation": operation} for node, operation in report.changes],
+            **({"always_runs": declared} if declared else {}),
             "failed": [vars(failure) for failure in report.failures],
             "down": list(report.down),
             "undeclared": undeclared,

@@ -72,6 +72,8 @@ def print_checks(console: Console, report: VerifyReport) -> None:
         console.print_wrapped(
             f"failed as a consequence: {node}: {group}: {', '.join(finding.check for finding in following)}"
         )
+    for note in report.notes:
+        console.print(f"note: {note}")
     failed, skipped = len(report.failed) + len(report.following), len(report.skipped)
     summary = f"{plural(report.checked - failed - skipped, 'check')} passed"
     if failed:

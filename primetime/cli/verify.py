@@ -18,7 +18,7 @@ from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
 from primetime.verify import Finding
-from primetime.verify.drift import exceptions_file
+from primetime.verify.drift import exceptions_file, notes
 from primetime.workflows.verify import find_drift, verify
 
 
@@ -57,6 +57,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             "failed": [_as_json(finding) for finding in report.failed],
             "following": [_as_json(finding) for finding in report.following],
             "rendered": [_as_json(finding) for finding in report.skipped],
+            **({"notes": list(report.notes)} if report.notes else {}),
             "verdict": report.verdict.as_json(),
         }
     )
@@ -74,11 +75,17 @@ def _drift(topology: Topology, selection: Selection, console: Console) -> int:
         console.print(f"{accepted}: {planned.node}: {planned.operation}")
     for unused in drift.unused:
         console.print(f"{path}: unused exception, remove it: {unused.node}: {unused.operation}")
+    for note in notes(report.plan):
+        console.print(f"note: {note}")
+    errors = [f"{host}: {role or 'deploy.py'}: {message}" for host, role, message in report.role_errors]
+    for error in errors:
+        console.print_error(f"primetime: not checked: {error}")
     console.print(f"{plural(len(drift.differing), 'difference')}, {plural(report.operations, 'operation')} checked")
     if report.down:
         console.print_error(f"primetime: not checked: {', '.join(report.down)}")
     console.result(
         {
+            **({"error": "\n".join(errors)} if errors else {}),
             "down": list(report.down),
             "drift": [vars(planned) for planned, _ in drift.differing],
             "accepted": [
@@ -87,7 +94,7 @@ def _drift(topology: Topology, selection: Selection, console: Console) -> int:
             ],
         }
     )
-    return 3 if drift.differing or report.down else 0
+    return 1 if errors else 3 if drift.differing or report.down else 0
 
 
 def _as_json(finding: Finding) -> dict[str, str]:

@@ -256,8 +256,26 @@ def full_name(data: StateOperationHostData) -> str:
 def has_known_effects(data: StateOperationHostData) -> bool:
     """Whether an operation is an idempotent one of pyinfra or primetime, or only reloads systemd."""
     name = full_name(data)
-    is_idempotent = _closure(data)["func"].is_idempotent or name.endswith(".daemon_reload")
-    return name.startswith(("pyinfra.", "primetime.")) and bool(is_idempotent)
+    return name.startswith(("pyinfra.", "primetime.")) and (is_idempotent(data) or name.endswith(".daemon_reload"))
+
+
+def is_idempotent(data: StateOperationHostData) -> bool:
+    """Whether an operation's decorator calls it idempotent."""
+    return bool(_closure(data)["func"].is_idempotent)
+
+
+@contextmanager
+def switched_off(data: StateOperationHostData, names: Iterable[str]) -> Iterator[bool]:
+    """Set these keyword arguments of an operation to False for a while. Yields whether any of them was on."""
+    call = _closure(data)
+    given, parameters = dict(call["kwargs"]), list(_signature(call["func"]).parameters.values())[len(call["args"]) :]
+    on = [each.name for each in parameters if each.name in names and given.get(each.name, each.default)]
+    call["kwargs"].update(dict.fromkeys(on, False))
+    try:
+        yield bool(on)
+    finally:
+        call["kwargs"].clear()
+        call["kwargs"].update(given)
 
 
 def _closure(data: StateOperationHostData) -> dict[str, Any]:

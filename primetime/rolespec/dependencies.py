@@ -35,13 +35,12 @@ def has_no_service(group: str) -> bool:
     classes = settings_classes()
     if group not in classes or any(cls.services for name, cls in classes.items() if role(name) == role(group)):
         return False
-    return not role_folders.refusal(group) and role_folders.deploy_file(group).is_file()
+    return role_folders.is_own(group)
 
 
 def needs_no_line(name: str) -> bool:
     """Whether a converge applies this role even if the project's deploy.py does not."""
-    is_own = name in settings_classes() and not role_folders.refusal(name)
-    return is_own and daemons(name) == [name] and role_folders.deploy_file(name).is_file()
+    return name in settings_classes() and role_folders.is_own(name) and daemons(name) == [name]
 
 
 def needs(group: str) -> list[str]:

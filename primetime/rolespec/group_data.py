@@ -17,6 +17,7 @@ from primetime.core.paths import search_path
 from primetime.core.text_files import decoded
 from primetime.rolespec.settings import problems
 
+ALWAYS_RUNS = "primetime_always_runs"  # see always_runs.py
 _LIKE = "write lines like redis_maxmemory_mb = 64"
 
 
@@ -47,6 +48,11 @@ def _variables(folders: tuple[Path, ...]) -> Mapping[str, Mapping[str, Any]]:
             values = _run(path)
             if found := problems(_public(values), str(path)):
                 raise UsageError(joined(found))
+            names = values.get(ALWAYS_RUNS, ())
+            if not (isinstance(names, list | tuple | set) and all(isinstance(name, str) for name in names)):
+                raise UsageError(
+                    f"{path}: {ALWAYS_RUNS} is not a list of names", 'write it like ["Web | Clear the cache"]'
+                )
             merged.setdefault(path.stem, {}).update(values)
     return merged
 

@@ -17,6 +17,11 @@ def deploy_file(role: str) -> Path:
     return project() / "roles" / role / "deploy.py"
 
 
+def is_own(role: str) -> bool:
+    """Whether a name is that of a project's role with a deploy.py."""
+    return not refusal(role) and deploy_file(role).is_file()
+
+
 def without_settings() -> list[str]:
     """The project's roles that have a deploy.py, but no settings.py."""
     folders = [file.parent for file in sorted(project().glob("roles/*/deploy.py"))]

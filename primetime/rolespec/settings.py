@@ -28,6 +28,11 @@ from primetime.rolespec.role_settings import RoleSettings, adopted
 __all__ = ["from_data", "known", "settings_classes"]
 
 S = TypeVar("S", bound=RoleSettings)
+# Deploys take these for granted, because an ordinary Debian server has them. The image of local hosts does not.
+ORDINARY_PACKAGES = (
+    *("bzip2", "cron", "curl", "file", "iputils-ping", "kmod", "less", "locales", "logrotate", "lsb-release"),
+    *("netbase", "sudo", "tzdata", "wget", "xz-utils"),
+)
 _OTHER_SOURCES = ("controller", "public")  # of Endpoint.open_to, besides roles and groups
 
 
@@ -93,6 +98,12 @@ def packages(groups: Iterable[str], release: str) -> tuple[str, ...]:
     """Packages of all roles in these groups, by their names in a release."""
     classes = (settings_classes()[group] for group in groups if group in settings_classes())
     return tuple(dict.fromkeys(name for cls in classes for name in packages_of(cls, release)))
+
+
+def local_host_packages(groups: Collection[str], release: str) -> tuple[str, ...]:
+    """The same, and the ordinary packages for a project's role. Built-in roles must declare all that they need."""
+    has_own = any(role_folders.is_own(group.partition("_")[0]) for group in groups)
+    return tuple(dict.fromkeys((*packages(groups, release), *(ORDINARY_PACKAGES if has_own else ()))))
 
 
 def packages_of(cls: type[RoleSettings], release: str) -> tuple[str, ...]:

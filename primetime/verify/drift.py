@@ -20,7 +20,9 @@ from pathlib import Path
 
 from primetime.converge.engine.report import Planned
 from primetime.core.errors import Problem, UsageError, prefixed
+from primetime.core.plurals import plural
 from primetime.core.text_files import read_text
+from primetime.rolespec import always_runs
 from primetime.topology import yaml_source
 
 
@@ -103,6 +105,8 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: d
         node_role = (planned.node, planned.operation.partition(" | ")[0])
         if planned.outcome == "same" or planned.follows or (_only_restarts(planned) and node_role in written):
             continue
+        if planned.repeats and not any(each.covers(planned) and each.until >= today for each in exceptions):
+            continue
         if planned.files:
             written.add(node_role)
         covering = sorted((each for each in exceptions if each.covers(planned)), key=lambda each: each.until)
@@ -112,6 +116,18 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: d
         else:
             differing.append((planned, covering[-1] if covering else None))
     return Drift(tuple(differing), tuple(accepted), tuple(each for each in exceptions if each not in used))
+
+
+def notes(plan: Sequence[Planned]) -> tuple[str, ...]:
+    """A sentence for each deploy with operations that always run, and are not declared so."""
+    by_deploy: dict[str, dict[str, None]] = {}
+    for planned in plan:
+        if planned.repeats == "undeclared":
+            by_deploy.setdefault(planned.operation.partition(" | ")[0], {})[planned.operation] = None
+    return tuple(
+        f"every converge runs {plural(len(names), 'operation')} of {title} again: {always_runs.remedy(names)}"
+        for title, names in by_deploy.items()
+    )
 
 
 def _only_restarts(planned: Planned) -> bool:

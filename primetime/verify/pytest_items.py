@@ -16,6 +16,8 @@ from primetime.verify.check_files import VERIFY, check_text, groups_of
 from primetime.verify.cluster_backend import ClusterBackend
 from primetime.verify.pytest_job import CHECK_TIMEOUT_S
 
+_KNOWN_MARKS = {"daemon", "filterwarnings", "parametrize", "skip", "skipif", "timeout", "usefixtures", "xfail"}
+
 
 def parameter(item: pytest.Item, name: str) -> Any:
     """The value with which a test is parametrized, or None."""
@@ -26,6 +28,11 @@ def backend_of(item: pytest.Item) -> ClusterBackend | None:
     """The backend of a test's host. None if it has no host, or one of another kind."""
     backend = getattr(parameter(item, "_testinfra_host"), "backend", None)
     return backend if isinstance(backend, ClusterBackend) else None
+
+
+def has_own_mark(item: pytest.Item) -> bool:
+    """Whether a test has a mark by which the project may switch it off."""
+    return any(mark.name not in _KNOWN_MARKS for mark in item.iter_markers())
 
 
 def has_own_host(item: pytest.Item) -> bool:

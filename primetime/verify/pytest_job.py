@@ -29,6 +29,7 @@ class Job:
     routes: dict[str, Route] = field(default_factory=dict)
     only_verify_py: bool = False
     is_isolated: bool = False  # without the configuration and conftest.py outside of roles/
+    switched_off: tuple[str, ...] = ()  # checks that this configuration has deselected by their marks
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ import traceback
 import warnings
 from collections.abc import Generator, Sequence
 from dataclasses import asdict, replace
+from itertools import filterfalse
 from pathlib import Path
 from typing import IO, Any
 
@@ -18,7 +19,7 @@ from primetime.core.masking import masked
 from primetime.core.paths import PACKAGE, project
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
-from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, limit_of, text_of
+from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, has_own_mark, limit_of, text_of
 from primetime.verify.pytest_job import ALL_DESELECTED, CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
 from primetime.verify.result import Result, evidence
 
@@ -57,11 +58,15 @@ class ResultWriter:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
-        for item in () if items else self._deselected:
+        for item in () if items else filterfalse(has_own_mark, self._deselected):
             self._send(Event(item.nodeid, self._results(item, is_error=True, why=ALL_DESELECTED)))
         items[:] = filter(self._results, items)
         for item in items:
             self._send(Event(item.nodeid, self._results(item, **UNFINISHED)))
+            if self._may_be_switched_off(item):
+                item.add_marker(
+                    pytest.mark.skip("it has a mark, and the project's configuration of pytest is not read")
+                )
             if has_own_host(item):
                 self._send(Event(warning=f"{item.nodeid} gets the project's own fixture host, not the cluster's"))
         if not self._has_tests:
@@ -124,6 +129,12 @@ class ResultWriter:
     def pytest_timeout_set_timer(self, item: pytest.Item) -> bool | None:
         """Keeps pytest-timeout, if it is installed, from acting on the same mark."""
         return True if item.get_closest_marker("timeout") else None
+
+    def _may_be_switched_off(self, item: pytest.Item) -> bool:
+        """An instance on EC2, which runs only verify.py, lacks the project's configuration too."""
+        job = self._job
+        is_marked = has_own_mark(item) or masked(text_of(item, job.folder)) in job.switched_off
+        return is_marked and (job.is_isolated or job.only_verify_py)
 
     def _time_out(self, *_: object) -> None:
         __tracebackhide__ = True

@@ -87,6 +87,7 @@ def run(job: Job) -> list[Result]:
         output = masked((scratch / "output").read_text(errors="replace"))
     has_failure = any(not (result.passed or result.skipped) for result in results)
     if any(result.why == ALL_DESELECTED for result in results) and _can_isolate(job):
+        job = replace(job, switched_off=tuple(result.check for result in results if result.skipped))
         return _run_isolated(job, ALL_DESELECTED)
     if is_collected and (process.returncode in (OK, NO_TESTS) or (process.returncode == TESTS_FAILED and has_failure)):
         return results

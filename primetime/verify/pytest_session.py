@@ -50,7 +50,7 @@ class RoleFolder:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_cmdline_main(self, config: pytest.Config) -> Generator[None, int, int]:
-        config.args = [str(self._job.folder)]
+        config.args = [_as_argument(self._job.folder)]
         config.option.hosts = ",".join(SCHEME + node.name for node in self._job.nodes)
         config.option.numprocesses = 0  # xdist's workers would not have the job
         config.addinivalue_line("python_files", f"roles/*/{VERIFY}")
@@ -85,11 +85,16 @@ class RoleFolder:
         return VerifyModule.from_parent(parent, path=module_path) if is_ours else None
 
 
+def _as_argument(folder: Path) -> str:
+    """pytest takes a `[` in an argument for the start of a test's parameters, so such a path must be relative."""
+    return os.path.relpath(folder) if "[" in str(folder) else str(folder)
+
+
 def _arguments(job: Job, scratch: Path) -> list[str]:
     # By module instead of by entry point, which a checkout lacks.
     plugins = ("no:pytest11.testinfra", "no:primetime", "testinfra.plugin", "primetime.pytest_plugin")
     return [
-        str(job.folder),
+        _as_argument(job.folder),
         *(word for name in plugins for word in ("-p", name)),
         *(f"--rootdir={project()}", f"--basetemp={scratch / 'tmp'}"),
         *("-o", f"cache_dir={scratch / 'cache'}"),  # no earlier run may select tests

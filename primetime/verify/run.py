@@ -4,21 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from itertools import dropwhile
 
 from primetime.converge import ConvergeReport, converge
+from primetime.converge.engine.report import RoleError
+from primetime.converge.facts.unchanged import has_only_built_in_roles
+from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.core.verdict import Verdict
 from primetime.inventory.model import Inventory
 from primetime.inventory.selection import require_roles
+from primetime.rolespec import always_runs
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.verify.check_files import BUILT_IN, role_groups
-from primetime.verify.result import Result
+from primetime.verify.drift import notes
+from primetime.verify.result import Result, evidence
 from primetime.verify.runner import SSH_CHECK, run_checks
 
 BASE = "base"
+DEPLOY_CHECK = "its deploy runs without an error"
 IN_SYNC = "matches the declaration"
 
 
@@ -48,6 +55,7 @@ class VerifyReport:
     following: tuple[Finding, ...] = ()
     skipped: tuple[Finding, ...] = ()
     results: tuple[Result, ...] = field(default=(), repr=False, compare=False)  # of every check
+    notes: tuple[str, ...] = ()  # about operations that always run
 
     @property
     def verdict(self) -> Verdict:
@@ -78,17 +86,30 @@ def verify(
     def wanted(role: str) -> bool:
         return not roles or role in roles or role.partition("/")[0] in roles
 
+    def is_reported(role: str) -> bool:
+        has_own = any(name.partition("/")[0] not in BUILT_IN for name in roles)  # its deploy may have any title
+        return wanted(role) or (has_own and not role_groups(role.partition("/")[0]))
+
+    def dry_run() -> ConvergeReport:
+        try:
+            return converge(topology, dry=True, limit=nodes, here=here, listed=False, confine_errors=True)
+        except PrimetimeError as error:
+            if has_only_built_in_roles(inventory.topology):
+                raise
+            # Built-in roles read the project's code too, such as alerts.py. No operation has been compared.
+            errors = (RoleError(names[0], role, str(error)) for role in roles or (BASE,))
+            return ConvergeReport(0, 0, (), (), role_errors=tuple(errors))
+
     with ThreadPoolExecutor(max_workers=1) as pool:
-        drift = pool.submit(converge, topology, dry=True, limit=nodes, here=here, listed=False)
+        drift = pool.submit(dry_run)
         results = run_checks(inventory, names, wanted, here, before_pytest=drift.result)
-        groups = {group for node in inventory.topology.nodes for group in node.groups}
-        has_own = any(role.partition("/")[0] not in BUILT_IN for role in roles)  # its deploy may have any title
-        drifts = [
-            result
-            for result in drift_results(drift.result(), groups)
-            if wanted(result.role) or is_unreachable(result) or (has_own and not role_groups(result.role.split("/")[0]))
-        ]
-        return summarise(results + drifts + ([] if here or nodes else group_sizes(inventory, wanted)))
+    groups = {group for node in inventory.topology.nodes for group in node.groups}
+    results += [
+        each for each in drift_results(drift.result(), groups) if is_reported(each.role) or is_unreachable(each)
+    ]
+    results += [] if here or nodes else group_sizes(inventory, wanted)
+    plan = [each for each in drift.result().plan if is_reported(_role(each.operation.partition(" | ")[0], groups))]
+    return replace(summarise(results), notes=notes(plan))
 
 
 def group_sizes(inventory: Inventory, wanted: Callable[[str], bool]) -> list[Result]:
@@ -111,10 +132,38 @@ def is_unreachable(result: Result) -> bool:
 def drift_results(drift: ConvergeReport, groups: Collection[str]) -> list[Result]:
     """Results of a dry converge: one for each operation, which fails if it would change something."""
     results = [Result(failure.host, BASE, SSH_CHECK, False, failure.said) for failure in drift.failures]
-    for host, operation in drift.changes:
+    for host, role, message in drift.role_errors:
+        error = Result(
+            host, role or "deploy.py", DEPLOY_CHECK, False, evidence(message), is_error=True, details=message
+        )
+        results.append(error)
+    differences = _differences(drift)
+    for host, operation in differences:
         title, _, name = operation.partition(" | ")
-        results.append(Result(host, _role(title, groups), f"{IN_SYNC}: {name or operation}", False))
-    return results + [Result("", BASE, IN_SYNC, True)] * (drift.operations - len(drift.changes))
+        role = _role(title, groups)
+        why = (
+            ""
+            if role.partition("/")[0] in BUILT_IN
+            else f"if a converge does not end this, {always_runs.remedy([operation])}"
+        )
+        results.append(Result(host, role, f"{IN_SYNC}: {name or operation}", False, why))
+    uncompared = sum(bool(planned.repeats) for planned in drift.plan) + len(drift.role_errors)
+    return results + [Result("", BASE, IN_SYNC, True)] * (drift.operations - len(differences) - uncompared)
+
+
+def _differences(drift: ConvergeReport) -> list[tuple[str, str]]:
+    """The changes, without operations that always run and those that only follow them.
+
+    After such an operation, the dry run leaves most outcomes open. Those with something to do already are differences.
+    """
+    differences = list(drift.changes)
+    for planned in dropwhile(lambda planned: not planned.repeats, drift.plan):
+        is_drift = not (planned.repeats or planned.follows)
+        if planned.outcome == "changes" and not is_drift:
+            differences.remove((planned.node, planned.operation))
+        elif planned.outcome == "depends" and is_drift:
+            differences.append((planned.node, planned.operation))
+    return differences
 
 
 def _role(title: str, groups: Collection[str]) -> str:

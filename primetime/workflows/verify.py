@@ -49,9 +49,9 @@ def find_drift(topology: Topology, selection: Selection, reporter: Reporter) -> 
     nodes = selected(topology, selection)
     exceptions = read(exceptions_file(live(topology).topology.file))
     with changing(topology, "verify"), reporter.stage("verify"):
-        report = converge(topology, dry=True, limit=nodes, progress=reporter.progress)
+        report = converge(topology, dry=True, limit=nodes, progress=reporter.progress, confine_errors=True)
     if report.errors:
         raise PrimetimeError(report.complaint())
     differences = drift(report.plan, exceptions, datetime.now().astimezone().date())
-    is_partial = nodes or report.down  # then another host may need an exception
+    is_partial = nodes or report.down or report.role_errors  # then another host may need an exception
     return replace(differences, unused=()) if is_partial else differences, report

@@ -18,7 +18,7 @@ from primetime.converge.operations import (
 from primetime.converge.restart import UNITS, is_active, reapply, reload_due, restart_due
 from primetime.core.errors import NotAsDeclared
 from primetime.inventory.firewall import ANY
-from primetime.rolespec.settings import packages, settings_classes
+from primetime.rolespec.settings import local_host_packages, packages, settings_classes
 from roles.base import cloud_init, guest, loaded_rules, operators, outgoing, sshd, system
 from roles.base.disk import DISK_PACKAGES, mount_data_disk
 from roles.base.loaded_rules import RULES
@@ -42,7 +42,7 @@ def base() -> None:
     if image_root := this_host.image_root():  # all at once; otherwise each role fetches its packages from the mirror
         install_debs(
             name="Install the packages of all roles from the controlling machine's cache",
-            packages=packages(host.groups, this_host.release()),
+            packages=local_host_packages(host.groups, this_host.release()),
             image_root=image_root,
         )
     elif not is_firewall_first:
@@ -68,7 +68,7 @@ def base() -> None:
         _refresh_lists(settings)
     system.synchronise_clock(settings)
     if not guest.is_guest():  # the owner may start it by a socket
-        sshd.keep()
+        sshd.keep(settings.keep_root_login)
     operators.keep_keys()
 
 

@@ -1,19 +1,24 @@
 """Base: sshd on the hosts that primetime creates. A server's sshd belongs to its owner."""
 
+from collections.abc import Generator
+
 from pyinfra import host
+from pyinfra.api import StringCommand, operation
 from pyinfra.facts.files import File
 from pyinfra.facts.server import Command
 from pyinfra.operations import files, systemd
 
-from primetime.converge.restart import restart_due
+from primetime.converge.restart import UNITS, reload_due, restart_due
 from primetime.core.errors import NotAsDeclared
 
 FOLDER = "/etc/ssh/sshd_config.d"
 DROP_IN = f"{FOLDER}/00-primetime.conf"  # sshd keeps the first value that it reads
+ROOT_LOGIN = f"{UNITS}/ssh.service.d/primetime.conf"
 
 
-def keep() -> None:
+def keep(root_login: bool) -> None:
     """Keep sshd running, with the restrictions of `hardened` if the topology has that key."""
+    _keep_root_login(root_login)
     change = None
     if host.data.get("is_hardened"):
         if not host.get_fact(Command, command="grep -i '^ *include.*sshd_config.d/' /etc/ssh/sshd_config || true"):
@@ -27,3 +32,26 @@ def keep() -> None:
             name="Restart sshd", service="ssh", restarted=True, _if=restart_due("ssh", change, reads=DROP_IN)
         )
     systemd.service(name="Keep sshd running", service="ssh", running=True, enabled=True)
+
+
+def _keep_root_login(is_wanted: bool) -> None:
+    if is_wanted:
+        source = "templates/base/sshd-root-login.conf"
+        change = files.put(name="Keep root's login with a key", src=source, dest=ROOT_LOGIN, mode="644")
+    elif host.get_fact(File, path=ROOT_LOGIN):
+        change = _remove_unless_needed(name="Leave root's login to sshd_config")
+    else:
+        return
+    systemd.daemon_reload(name="Read the changed unit of sshd", _if=reload_due("ssh", change))
+    is_due = restart_due("ssh", change, reads=ROOT_LOGIN)
+    systemd.service(name="Restart sshd on its new unit", service="ssh", restarted=True, _if=is_due)
+
+
+@operation()
+def _remove_unless_needed() -> Generator[StringCommand]:
+    """A role's edit of sshd_config may outlast both the role and the setting."""
+    command = "sshd -T -f /etc/ssh/sshd_config | grep -E '^permitrootlogin (yes|.*-password)' || true"
+    if host.get_fact(Command, command=command):
+        yield StringCommand("rm", "-f", ROOT_LOGIN)
+    else:
+        host.noop("sshd_config forbids root's login")

@@ -1,5 +1,7 @@
 """Runs a project's role `trial` on two hosts that are this machine."""
 
+from itertools import product
+
 from pyinfra.api import Config
 from pyinfra.api.connect import connect_all
 from pyinfra.api.state import StateStage
@@ -8,16 +10,18 @@ from pyinfra.context import ctx_host, ctx_inventory, ctx_state
 from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
 from primetime.converge.facts.fast_ssh import NamedLocalConnector
-from primetime.converge.project_code import loading, running
+from primetime.converge.project_code import applied_roles, loading, running
 from primetime.converge.project_code.prediction import ProjectPredictor
 from primetime.converge.project_code.state import Hosts, ProjectState
 
 HEAD = "from pyinfra import host; from pyinfra.operations import files, python, server\n"
 
 
-def prepared(project, *lines):
+def prepared(project, *lines, confines_errors=False):
     project.write("roles/trial/deploy.py", HEAD + "\n".join(lines))
-    state, hosts = ProjectState(), Hosts((["a", "b"], {}), trial=(["a", "b"], {}))
+    groups = {file.parent.name: (["a", "b"], {}) for file in project.folder.glob("roles/*/deploy.py")}
+    state, hosts = ProjectState(), Hosts((["a", "b"], {}), **groups)
+    state.confines_errors = confines_errors
     for host in hosts:
         host.connector_cls = NamedLocalConnector
     state.init(hosts, Config())
@@ -26,6 +30,10 @@ def prepared(project, *lines):
     connect_all(state)
     state.set_stage(StateStage.Prepare)
     with state.plain():
+        with applied_roles.observed(state):
+            for file, host in product(project.folder.glob("deploy.py"), hosts):
+                with ctx_host.use(host):
+                    exec(compile(file.read_text(), file, "exec"), {})
         for apply in loading.remaining_roles(state):
             for host in hosts:
                 with ctx_host.use(host):

@@ -43,6 +43,7 @@ def planned_operations(state: State, predictions: Sequence[Prediction], masks: M
             "outcome": each.outcome,
             "on": each.on,
             "follows": each.follows,
+            "repeats": each.repeats,
             "files": files(each),
             "services": differences.services(each.commands),
             "digest": next(digests[hosts[each.host]]),

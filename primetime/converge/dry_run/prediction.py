@@ -32,7 +32,7 @@ MAX_BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is
 class Prediction:
     """The predicted outcome of an operation on a host. With `depends`, `on` names the operation that decides.
 
-    An operation that `follows` has nothing to do unless an earlier one changes something.
+    An operation that `follows` has nothing to do unless an earlier one changes something. `repeats` is as in Planned.
     """
 
     host: str
@@ -41,6 +41,7 @@ class Prediction:
     on: str = ""
     follows: bool = False
     commands: tuple[PyinfraCommand, ...] = field(default=(), repr=False)
+    repeats: str = ""
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,7 @@ class Evaluation:
     commands: tuple[PyinfraCommand, ...]
     deciding: str
     runs_alone: bool
+    repeats: str = ""
 
 
 class _Assumptions(threading.local):
@@ -131,7 +133,7 @@ class Predictor:
         own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
         follows = (outcome == "depends" and own <= self._planned) or not evaluated.runs_alone
         self._planned |= own
-        return Prediction(host.name, name, outcome, on, follows, commands)
+        return Prediction(host.name, name, outcome, on, follows, commands, evaluated.repeats)
 
     def _holds_without_changes(self, conditions: Sequence[Callable[[], bool]]) -> bool:
         """Whether `_if` would hold if no earlier operation changed anything."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from primetime.core.errors import HostRefusal
 
@@ -26,6 +27,14 @@ class Failure:
         return f"{self.host}: {self.operation} failed{':' if said else ''}{said}"
 
 
+class RoleError(NamedTuple):
+    """An error in a project's code during a dry run. `role` is empty for code outside of roles."""
+
+    host: str
+    role: str
+    message: str
+
+
 @dataclass(frozen=True)
 class NotTried:
     """A role, or one of its operations, that was skipped on a host because of a failure elsewhere."""
@@ -44,6 +53,7 @@ class Planned:
 
     `outcome`: `changes`, `same`, or `depends` if the earlier operation `on` decides. An operation that `follows` runs
     only after an earlier change. `files` are diffs, `services` are actions such as `restart primetime-redis`.
+    `repeats` is `declared` or `undeclared` for a project's operation that runs in every converge, and is no drift.
     """
 
     node: str
@@ -54,8 +64,11 @@ class Planned:
     files: tuple[str, ...] = ()
     services: tuple[str, ...] = ()
     digest: str = ""  # of its commands, and of its files as declared and as on the host
+    repeats: str = ""
 
     def __str__(self) -> str:
+        if self.repeats:
+            return f"{'may' if self.outcome == 'depends' else 'would'} change {self.described('always runs')}"
         if self.outcome == "depends":
             return f"may change {self.described(f'depends on: {self.on}' if self.on else '')}"
         return f"{'no change' if self.outcome == 'same' else 'would change'} {self.described()}"
@@ -72,7 +85,8 @@ class ConvergeReport:
     """`changed` counts operations that changed something, or would in a dry run; `changes` are (host, operation).
 
     `plan` has all operations of a dry run in execution order. Hosts that are `down` were left out, and each is among
-    the `failures`. `left` has the `node`, `role` and `path` of data that removed roles have left.
+    the `failures`. `left` has the `node`, `role` and `path` of data that removed roles have left. `always_runs` are
+    the `changes` that the project has declared in `primetime_always_runs`.
     """
 
     changed: int
@@ -83,6 +97,8 @@ class ConvergeReport:
     plan: tuple[Planned, ...] = ()
     down: tuple[str, ...] = ()
     left: tuple[Mapping[str, str], ...] = ()
+    always_runs: tuple[tuple[str, str], ...] = ()
+    role_errors: tuple[RoleError, ...] = ()
 
     @property
     def errors(self) -> list[Failure]:

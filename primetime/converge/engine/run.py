@@ -12,8 +12,9 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
-from primetime.converge.engine.report import ConvergeReport, Failure, NotTried, Planned, refusal
+from primetime.converge.engine.report import ConvergeReport, Failure, NotTried, Planned, RoleError, refusal
 from primetime.converge.facts import unchanged
+from primetime.core import notices
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.paths import REPO, child_environment
 from primetime.core.progress import Progress
@@ -61,6 +62,7 @@ def converge(
     runner: Runner | None = None,
     use_cache: bool = True,
     output: Progress | None = None,
+    confine_errors: bool = False,
 ) -> ConvergeReport:
     """Run deploy.py on the live hosts of a topology (loaded, or its name or path).
 
@@ -73,6 +75,7 @@ def converge(
     not `listed` reports it among the changes.
     Without `use_cache`, nothing that this or an earlier converge has read from a host is reused.
     `output` gets the lines that roles print or log; by default `progress` does.
+    With `confine_errors`, a dry run goes on after an error in a project's code, and reports it in `role_errors`.
     """
     declared = load(topology) if isinstance(topology, str) else topology
     is_local, refused = declared.can(Ability.RUN_HERE), []
@@ -91,6 +94,7 @@ def converge(
     arguments += [*(["--dry"] if dry else []), *(["--purge"] if purge else [])]
     arguments += ["--limit", ",".join(limit)] if limit else []
     arguments += [] if use_cache else ["--no-cache"]
+    arguments += ["--confine-errors"] if dry and confine_errors else []
     arguments += ["--remember"] if may_skip else []
     arguments += ["--here", here] if here else []
     arguments += ["--plan", str(Path(plan).resolve())] if plan else []
@@ -113,6 +117,8 @@ def converge(
             cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
         }
         raise kinds[result["exit_code"]](result["error"], result.get("hint", ""))
+    for warning in result["warnings"]:
+        notices.send(f"warning: {warning}")
     if may_skip:
         unchanged.remember(declared, sources, result["operations"], result["depends_on"])
     refused += map(HostRefusal._make, result["refused"])
@@ -126,6 +132,8 @@ def converge(
         changes=tuple(changes),
         down=tuple(result["down"]),
         left=tuple(result["left"]),
+        always_runs=tuple((host, operation) for host, operation in result["always_runs"]),
+        role_errors=tuple(map(RoleError._make, result["role_errors"])),
         failures=tuple(Failure(**failure) for failure in result["failures"]),
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
         plan=tuple(Planned(**planned) for planned in result["plan"]),

@@ -50,7 +50,8 @@ from primetime.converge.facts.prefetch import Prefetcher  # noqa: E402
 from primetime.converge.facts.server_ssh import ServerSSH, UncachedServerSSH  # noqa: E402
 from primetime.converge.facts.uncached import UncachedSSH  # noqa: E402
 from primetime.converge.guest import ServerSafetyNet  # noqa: E402
-from primetime.converge.project_code import loading, running  # noqa: E402
+from primetime.converge.login_guard import LoginGuard  # noqa: E402
+from primetime.converge.project_code import loading, repetition, running  # noqa: E402
 from primetime.converge.project_code.prediction import ProjectPredictor  # noqa: E402
 from primetime.converge.project_code.state import Hosts, ProjectState  # noqa: E402
 from primetime.converge.removal.operations import Removals  # noqa: E402
@@ -83,6 +84,7 @@ def main() -> None:
             limit = arguments.limit.split(",") if arguments.limit else []
             inventory.topology.require_nodes(limit)
             state = _state(inventory, limit, arguments.here, use_cache=not arguments.no_cache)
+            state.confines_errors = arguments.confine_errors
             stack.callback(disconnect_all, state)
             if loading.has_deploys(state):
                 stack.enter_context(messages.showing_log(lambda: state.is_plain))
@@ -107,6 +109,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("topology")
     parser.add_argument("loaded")  # from handover.encode
     parser.add_argument("--dry", action="store_true")
+    parser.add_argument("--confine-errors", action="store_true")
     parser.add_argument("--purge", action="store_true")
     parser.add_argument("--limit", default="")
     parser.add_argument("--plan", default="")
@@ -180,7 +183,7 @@ def _converge(
     number = sum(len(ops) for ops in state.ops.values())
     needs_plan = dry or bool(arguments.plan)  # otherwise the project's operations are evaluated only in their turn
     parts = {name: part for name, part in parts_of(state).items() if needs_plan or name not in state.declared_at}
-    predictions = ProjectPredictor(state, parts).predict()
+    predictions = ProjectPredictor(state, parts, has_converged=dry and bool(arguments.here)).predict()
     tracker.note_unreachable(state, "read its state")
     prefetcher.remember()
     wanted = changes(predictions)
@@ -194,9 +197,13 @@ def _converge(
     failures = [*tracker.failures, *undone, *([] if dry else removals.record_end())]
     failures += [{"host": name, "operation": "connect", "said": f"it {why}"} for name, why in down.items()]
     is_settled = not (wanted or failures or removals.refused or removals.has_written or removals.left())
+    changed = wanted if dry else performed_changes(state)
     return {
         "operations": number,
-        "changes": wanted if dry else performed_changes(state),
+        "changes": changed,
+        "always_runs": repetition.declared_among(changed, state),
+        "role_errors": state.role_errors,
+        "warnings": state.warnings,
         "plan": plan,
         "failures": failures,
         "down": list(down),
@@ -215,9 +222,9 @@ def _execute(
     dependants: Dependants,
 ) -> list[dict[str, str]]:
     """Run the operations. Returns a failure for each change that had to be undone."""
-    safety_net = ServerSafetyNet(state, predictions)
+    safety_net, login_guard = ServerSafetyNet(state, predictions), LoginGuard(state)
     safety_net.begin()
-    state.before_command = safety_net.before_command
+    state.before_command = [safety_net.before_command, login_guard.before_command]
     removals.record_beginning()
     state.set_stage(StateStage.Execute)
     state.is_executing = True
@@ -237,7 +244,7 @@ def _execute(
                 break
     tracker.collect_failures(state)
     tracker.save_durations()
-    return safety_net.end()
+    return login_guard.end()
 
 
 def _prepare(state: ProjectState) -> None:

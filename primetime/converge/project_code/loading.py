@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import re
 from collections.abc import Callable, Iterator
 from functools import cache, partial
 from operator import call
@@ -11,10 +10,10 @@ from pathlib import Path
 from types import CodeType
 from typing import Any
 
-from pyinfra import logger
 from pyinfra.context import ctx_host
 
-from primetime.converge.project_code.mistakes import cause_of, describe
+from primetime.converge.project_code import applied_roles
+from primetime.converge.project_code.mistakes import cause_of, describe, role_of
 from primetime.converge.project_code.state import ProjectState
 from primetime.core import project_modules
 from primetime.core.errors import PrimetimeError, UsageError
@@ -34,14 +33,27 @@ def has_deploys(state: ProjectState) -> bool:
 
 def load(state: ProjectState) -> None:
     """Add the project's operations, without evaluating them. Raises PrimetimeError with file and line."""
+    state.spares_hosts = state.confines_errors
+    try:
+        _load(state)
+    except PrimetimeError as error:
+        for host in state.inventory.get_active_hosts():
+            state.fail_role(host, "", error)
+    finally:
+        state.spares_hosts = False
+
+
+def _load(state: ProjectState) -> None:
     from pyinfra_cli.util import exec_file, load_func  # imported late: it lets gevent patch the process
 
     load_config(state)
     deploy = project() / "deploy.py"
     with state.plain():
-        if deploy.is_file():
-            state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
-            load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
+        _run(state, deploy, role_folders.named_in_deploy)  # reports a syntax error once
+        with applied_roles.observed(state):
+            if deploy.is_file():
+                state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
+                load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
         for apply in remaining_roles(state):
             load_func(state, call, apply)
 
@@ -58,29 +70,29 @@ def load_config(state: ProjectState) -> None:
 def remaining_roles(state: ProjectState) -> Iterator[Callable[[], None]]:
     """A function for each role that deploy.py leaves out, to call for every host. Sorted by `needs`, then by name."""
     groups = set(filter(needs_no_line, {group for host in state.active_hosts for group in host.groups}))
-    named = groups & role_folders.named_in_deploy()
-    for role in sorted(named.difference(*(applied.values() for applied in state.role_of.values()))):
-        if not re.search(rf"""["']{role}["'] in """, (project() / "deploy.py").read_text(errors="replace")):
-            remedy = "apply the role there, or move that text out of the file"
-            logger.warning(f'warning: the role {role} is not applied, because deploy.py has "{role}": {remedy}')
-    roles = sorted(groups - named)
+    roles = sorted(groups - role_folders.named_in_deploy())
     for number, role in enumerate(sorted(roles, key=lambda role: -len(needing(role, roles))), DEPLOY_NUMBER + 1):
         file = role_folders.deploy_file(role)
         state.folders[number] = file.parent
         state.current_deploy_filename, state.current_op_file_number = __file__, number
-        yield partial(_run, state, file, partial(_apply, state, role, cache(partial(_read, role))))
+        yield partial(_run, state, file, partial(_apply, state, role, cache(partial(_read, role))), role)
 
 
-def _run(state: ProjectState, file: Path, code: Callable[[], object]) -> None:
+def _run(state: ProjectState, file: Path, code: Callable[[], object], role: str = "") -> None:
     """Run a project's code, and name file and line in its errors. Errors on a host that has failed are ignored."""
     try:
         code()
     except (Exception, SystemExit) as error:
-        cause = cause_of(error)
+        cause, host = cause_of(error), ctx_host.get()
+        failure = cause if isinstance(cause, PrimetimeError) else PrimetimeError(describe(cause, str(file)))
         if isinstance(cause, SyntaxError):
-            raise UsageError(f"{cause.filename}:{cause.lineno}: syntax error: {cause.msg}") from None
-        if ctx_host.get() not in state.failed_hosts:
-            raise (cause if isinstance(cause, PrimetimeError) else PrimetimeError(describe(cause, str(file)))) from None
+            failure = UsageError(f"{cause.filename}:{cause.lineno}: syntax error: {cause.msg}")
+        if host is None:
+            raise failure from None
+        if host not in state.failed_hosts:
+            state.fail_role(host, role or role_of(cause), failure)
+            host.in_deploy = False  # after an exception, pyinfra stays within the deploy
+            host.current_deploy_name = host.current_deploy_kwargs = host.current_deploy_data = None
 
 
 def _read(role: str) -> tuple[CodeType, str]:

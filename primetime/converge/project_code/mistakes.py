@@ -16,6 +16,12 @@ def calling_lines() -> list[str]:
     return _project_lines(traceback.walk_stack(sys._getframe()))[::-1]
 
 
+def role_of(error: BaseException) -> str:
+    """The first of the project's roles in an error's traceback, or an empty string."""
+    top, lines = f"{project()}/roles/", _project_lines(traceback.walk_tb(error.__traceback__))
+    return next((line.removeprefix(top).partition("/")[0] for line in lines if line.startswith(top)), "")
+
+
 def cause_of(error: BaseException) -> BaseException:
     """The error without the wrapper that pyinfra adds for each included file."""
     while isinstance(inner := getattr(error, "exception", None), BaseException):

@@ -19,6 +19,7 @@ from primetime.converge.dry_run.prediction import (
     operation_name,
 )
 from primetime.converge.masked_secrets import MaskedSecret
+from primetime.converge.project_code import repetition
 from primetime.converge.project_code.mistakes import describe
 from primetime.converge.project_code.state import ProjectState
 from primetime.core.errors import PrimetimeError
@@ -28,12 +29,14 @@ class ProjectPredictor(Predictor):
     """A Predictor that also evaluates a project's operations.
 
     An operation that cannot be evaluated depends on the last earlier change. Without one, that is an error.
+    With `has_converged`, a converge has just succeeded, so all that would change again does so every time.
     """
 
     _state: ProjectState
 
-    def __init__(self, state: ProjectState, parts: Mapping[str, str]) -> None:
+    def __init__(self, state: ProjectState, parts: Mapping[str, str], has_converged: bool = False) -> None:
         super().__init__(state, parts)
+        self._has_converged = has_converged
         self._opaque = ""  # the project's last operation whose commands do not show its effects, such as a script
 
     def _predict_all(self, order: Sequence[str]) -> Iterator[Prediction]:
@@ -46,7 +49,7 @@ class ProjectPredictor(Predictor):
                     yield from self._predict_own(op_hash)
 
     def _predict_own(self, op_hash: str) -> list[Prediction]:
-        self._state.spares_hosts = bool(self._earlier)
+        self._state.spares_hosts = bool(self._earlier) or self._state.confines_errors
         found = list(super()._predict_all([op_hash]))
         self._state.spares_hosts = False
         for each in found:
@@ -65,11 +68,11 @@ class ProjectPredictor(Predictor):
             reason = describe(error, self._state.declared_at[op_hash])
             if host in self._state.failed_hosts:
                 return None
-            if isinstance(error, PrimetimeError):
-                raise
             is_typo = isinstance(error, NameError) or str(error).startswith("Error in template")
-            if not self._earlier or isinstance(error, MaskedSecret) or (is_typo and not self._opaque):
-                raise PrimetimeError(reason) from error
+            if isinstance(error, PrimetimeError | MaskedSecret) or not self._earlier or (is_typo and not self._opaque):
+                failure = error if isinstance(error, PrimetimeError) else PrimetimeError(reason)
+                self._state.fail_role(host, self._state.role_of[host.name].get(op_hash, ""), failure)
+                return None
             logger.warning(
                 f"{host.print_prefix}{operation_name(self._state, op_hash)} cannot be evaluated yet: {reason}"
             )
@@ -91,4 +94,10 @@ class ProjectPredictor(Predictor):
         if outcomes == {False} and not deciding:
             return None
         commands = tuple(data.command_generator())
-        return Evaluation(commands, deciding or ("" if commands else self._opaque), runs_alone)
+        repeats = self._repeats(op_hash, host) if commands and runs_alone else ""
+        return Evaluation(commands, deciding or ("" if commands else self._opaque), runs_alone, repeats)
+
+    def _repeats(self, op_hash: str, host: Host) -> str:
+        if repetition.is_declared(self._state, host, op_hash):
+            return "declared"
+        return "undeclared" if self._has_converged or repetition.is_unconditional(self._state, host, op_hash) else ""

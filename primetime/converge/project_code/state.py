@@ -22,9 +22,11 @@ from pyinfra.context import ctx_config, ctx_host
 
 from primetime.converge import masked_secrets, pyinfra_patches
 from primetime.converge.engine.operation_order import OrderedState
+from primetime.converge.engine.report import RoleError
 from primetime.converge.engine.working_folder import base_of
 from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.converge.project_code.mistakes import calling_lines
+from primetime.core.errors import PrimetimeError
 from primetime.core.paths import project
 
 Commands = Callable[[], Iterator[PyinfraCommand]]
@@ -47,12 +49,15 @@ class ProjectState(OrderedState):
     def __init__(self, **options: Any) -> None:
         self.is_plain = False
         self.spares_hosts = False  # a failed fact raises UnreadableFact, and its host stays active
+        self.confines_errors = False  # an error in a project's code goes to `role_errors`, and the dry run goes on
+        self.role_errors: list[RoleError] = []
+        self.warnings: list[str] = []
         self.project_config = Config()
         self.declared_at: dict[str, str] = {}  # the project's operations → file:line
         self.role_of: dict[str, dict[str, str]] = defaultdict(dict)  # host's name → operation → the project's role
         self.folders: dict[int, Path] = {}  # number of a deploy file → folder of its role
         self.project_order: list[str] = []  # without nested operations
-        self.before_command: Callable[[Host, PyinfraCommand], None] = lambda host, command: None
+        self.before_command: list[Callable[[Host, PyinfraCommand], None]] = []
         self._cwd: str | None = None
         self._loading = threading.local()  # with gevent, of each greenlet
         super().__init__(**options)
@@ -113,6 +118,12 @@ class ProjectState(OrderedState):
         if pyinfra_patches.full_name(op_data).startswith("pyinfra.operations.files."):
             masked_secrets.refuse_in(pyinfra_patches.call_of(op_data)[1])  # no command follows if the host has the mask
 
+    def fail_role(self, host: Host, role: str, error: PrimetimeError) -> None:
+        """Raise an error of the project's code, or note it. `role` is empty for code outside of roles."""
+        if not self.confines_errors:
+            raise error from None
+        self.role_errors.append(RoleError(host.name, role, str(error).replace(f"{project()}/", "")))
+
     def locate(self, op_hash: str, path: str) -> Path:
         """The file or folder on this machine that a project's operation means by a path."""
         return base_of(path, self.folders.get(self.op_meta[op_hash].op_order[0])) / path
@@ -120,8 +131,8 @@ class ProjectState(OrderedState):
     def _announce(self, commands: Commands, host: Host) -> Iterator[PyinfraCommand]:
         for command in commands():
             masked_secrets.refuse_in_command(command)
-            if self.is_plain:
-                self.before_command(host, command)
+            for prepare in self.before_command:
+                prepare(host, command)
             yield command
 
     def get_op_order(self) -> list[str]:

@@ -21,7 +21,7 @@ from primetime.inventory.host_data import heap_mb
 from primetime.inventory.local_locator import record_addresses
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import expiry
-from primetime.rolespec.settings import packages
+from primetime.rolespec.settings import local_host_packages
 from primetime.topology import NodeSpec, Topology, advice
 from primetime.topology.secrets import topology as secrets
 
@@ -154,7 +154,7 @@ def _prepare(driver: Any, steps: list[Step], image: Any, progress: Progress) -> 
     kinds = sorted(new, key=lambda groups: not jvm_class_archive.units(groups))  # hosts with Java take longest
 
     def prepare(groups: tuple[str, ...]) -> list[str]:
-        wanted = packages(groups, distributions.release(image.id))
+        wanted = local_host_packages(groups, distributions.release(image.id))
         driver.ex_prepare(image, wanted, [], [], progress)  # another thread may still be fetching the jars
         built = artifacts.ensure(groups, image.id, progress)
         tars, jvms = artifacts.unpacked(groups, built), jvm_class_archive.units(groups)

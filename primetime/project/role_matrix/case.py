@@ -161,7 +161,7 @@ def _checks(case: Case) -> tuple[Suite, ...]:
 
 def _secrets(case: Case) -> StepResult:
     leaks = secret_leaks.find(case.network, secret_leaks.values(case.home, case.network), case.log)
-    return (FAILED if leaks else OK), leaks
+    return (FAILED, [*leaks, secret_leaks.REMEDY]) if leaks else (OK, ())
 
 
 def _remove(case: Case) -> StepResult:

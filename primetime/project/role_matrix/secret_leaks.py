@@ -14,6 +14,7 @@ from primetime.drivers.nspawn.state import Network
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
 
+REMEDY = "write it with secret_file: mode 600, or 640 with a group that only the service's user has"
 OTHERS = stat.S_IRWXG | stat.S_IRWXO
 
 
@@ -25,7 +26,7 @@ def values(home: Path, network: str) -> dict[bytes, str]:
 
 
 def find(network: str, secrets: Mapping[bytes, str], log: Path) -> list[str]:
-    """A sentence for each leak. `said` is the log with the output of all commands."""
+    """A sentence for each leak. `log` has the output of all commands."""
     if not secrets:
         return []
     leaks = [f"{name} is in the output of a command" for name in _names(log, secrets)]
@@ -38,13 +39,27 @@ def find(network: str, secrets: Mapping[bytes, str], log: Path) -> list[str]:
 
 
 def _readable(disk: Path) -> Iterator[Path]:
-    """Regular files below a folder that users other than the owner can access."""
+    """Regular files below a folder that users other than the owner and one service can access."""
+    private = _private_groups(disk)
     for folder, _, names in os.walk(disk):
         for name in sorted(names):
             path = Path(folder, name)
-            mode = path.lstat().st_mode
-            if stat.S_ISREG(mode) and mode & OTHERS:
+            status = path.lstat()
+            if stat.S_ISREG(status.st_mode) and status.st_mode & (stat.S_IRWXO if status.st_gid in private else OTHERS):
                 yield path
+
+
+def _private_groups(disk: Path) -> set[int]:
+    """The ids of the groups that have only the user of the same name, other than root."""
+    users, groups = (
+        [line.split(":") for line in file.read_text().splitlines() if line.count(":") >= 3] if file.exists() else []
+        for file in (disk / "etc/passwd", disk / "etc/group")
+    )
+    return {
+        int(number)
+        for name, _, number, members in groups
+        if {user[0] for user in users if user[3] == number}.union(filter(None, members.split(","))) == {name}
+    } - {0}
 
 
 def _names(path: Path, secrets: Mapping[bytes, str]) -> list[str]:

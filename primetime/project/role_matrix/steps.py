@@ -21,6 +21,8 @@ from primetime.core.paths import RUN, child_environment
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.verdict import Verdict
 from primetime.drivers.nspawn import leftovers
+from primetime.rolespec import always_runs
+from primetime.verify.check_files import BUILT_IN
 
 OK, FAILED, ERROR, SKIPPED = "ok", "failed", "error", "skipped"  # error: a step could not run
 THIS = (sys.executable, "-P", "-m", "primetime")
@@ -110,10 +112,12 @@ def converge_again(cluster: Cluster) -> StepResult:
     done = run_command(cluster, "converge", "--json")
     if done.returncode:
         return ERROR, failures(done)
-    changes = result_of(done)["changes"]
-    return (FAILED if changes else OK), [
-        f"{change['node']}: changed again: {change['operation']}" for change in changes
-    ]
+    result = result_of(done)
+    changes = [change for change in result["changes"] if change not in result.get("always_runs", ())]
+    messages = [f"{change['node']}: changed again: {change['operation']}" for change in changes]
+    if own := [each["operation"] for each in changes if each["operation"].partition(" ")[0].lower() not in BUILT_IN]:
+        messages.append(always_runs.remedy(own))
+    return (FAILED if changes else OK), messages
 
 
 def verify(cluster: Cluster) -> StepResult:

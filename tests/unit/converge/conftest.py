@@ -19,7 +19,7 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", list(sys.path))
     monkeypatch.setattr(pyinfra, "is_cli", True)
     yield Project(tmp_path / "show", tmp_path)
-    for name in ("roles.trial", "roles.trial.settings", "trial_names"):
+    for name in ("roles.other", "roles.trial", "roles.trial.deploy", "roles.trial.settings", "trial_names"):
         sys.modules.pop(name, None)
     for context in (ctx_state, ctx_config, ctx_inventory, ctx_host):
         context.reset()

@@ -142,11 +142,20 @@ def test_an_own_operation_may_have_the_name_of_a_known_one(project, name):
     assert guest._declared(state, host)["sysctls"] == []
 
 
-@pytest.mark.parametrize("line", ["PACKAGES = ['trial']", "if 'trial' in host.groups: pass"])
-def test_a_role_that_deploy_py_names_by_chance_is_not_left_out_silently(project, caplog, line):
+@pytest.mark.parametrize(
+    ("line", "is_applied"),
+    [
+        ("PACKAGES = ['trial']", False),
+        ("if 'trial' in host.groups: server.shell('true')", False),
+        ("if 'trial' in host.groups: from roles.trial.deploy import trial", False),
+        ("if 'trial' in host.groups: from roles.trial.deploy import trial; trial()", True),
+        ("", True),
+    ],
+)
+def test_a_role_of_which_no_code_runs_gets_a_warning(project, line, is_applied):
     project.write("deploy.py", HEAD + line)
-    assert not prepared(project, 'server.shell("true")').project_order
-    assert ("the role trial is not applied" in caplog.text) == ("PACKAGES" in line)
+    state = prepared(project, "NAMES = [name for name in 'ab']", "def trial(): pass  # nothing to do on these hosts")
+    assert ["the role trial is not applied" in warning for warning in state.warnings] == [True] * (not is_applied)
 
 
 def test_any_output_becomes_messages_without_secrets():

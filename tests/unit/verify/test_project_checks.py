@@ -37,9 +37,9 @@ def pytest_runtest_setup(item): pytest.skip("Test should run only from inside mo
 
 @pytest.fixture
 def project(tmp_path, monkeypatch):
-    project = Project(tmp_path, tmp_path)
+    project = Project(tmp_path / "show [2027]", tmp_path)
     project.write("roles/trial/deploy.py", "")
-    monkeypatch.setenv(PROJECT_VARIABLE, str(tmp_path))
+    monkeypatch.setenv(PROJECT_VARIABLE, str(project.folder))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")  # those of this suite are slow to load
     monkeypatch.setenv("PYTEST_ADDOPTS", "-k nothing")
     monkeypatch.setattr(roles, "__path__", role_folders())
@@ -114,6 +114,32 @@ def test_a_released_file_runs_although_options_for_other_tests_deselect_it(proje
     results = run(only_verify_py=only_verify_py)
     assert [(result.passed, result.is_error) for result in results] == [(True, False), (False, False)]
     assert "is read without the project's configuration" in warnings[-1]
+
+
+MARKED = "import pytest\n@pytest.mark.disruptive\ndef test_restart(node): open('disturbed', 'w')\n"
+MARKING = """import pytest
+def pytest_itemcollected(item):
+    if "restart" in item.name: item.add_marker("disruptive")
+"""
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "conftest", "only_verify_py"),
+    [
+        (MARKED, "-m 'not disruptive'", "", False),
+        (MARKED + "def test_b(node): pass", "-m 'not disruptive'", "import absent", False),
+        (MARKED.replace("@", "#") + "def test_b(node): pass", "-m 'unit and not disruptive'", MARKING, False),
+        (MARKED + "def test_b(node): pass", "", "", True),  # an instance on EC2 does not get pytest.ini
+    ],
+    ids=["alone", "broken conftest", "marked by conftest", "member"],
+)
+def test_a_check_that_a_mark_switches_off_never_runs(project, text, options, conftest, only_verify_py):
+    project.write("pytest.ini", f"[pytest]\naddopts = {options}")
+    project.write("conftest.py", conftest)
+    project.write(VERIFY, text)
+    marked, *others = run(only_verify_py=only_verify_py)
+    assert marked.skipped and not (project.folder / "disturbed").exists()
+    assert [result.passed for result in others] == [True] * ("test_b" in text)
 
 
 def test_a_project_may_be_a_package_and_have_dots_in_its_path(project, monkeypatch):

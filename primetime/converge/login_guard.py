@@ -1,0 +1,116 @@
+"""Tries a new login after a project's operations, and undoes the changes that have locked primetime out."""
+
+from __future__ import annotations
+
+import secrets
+import shlex
+import time
+from contextlib import suppress
+
+from paramiko import SSHException
+from pyinfra.api import StringCommand
+from pyinfra.api.command import PyinfraCommand
+from pyinfra.api.host import Host
+
+from primetime.converge import pyinfra_patches
+from primetime.converge.dry_run.prediction import operation_name, text_of
+from primetime.converge.each_host import on_each
+from primetime.converge.facts.fast_ssh import NamedLocalConnector
+from primetime.converge.guest import new_login
+from primetime.converge.project_code.state import ProjectState
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
+from primetime.drivers.ssh import lock
+
+LOGIN_ATTEMPTS = 4  # sshd refuses connections for a moment while it reloads
+OPERATION = "Base | Try a login after the change of sshd"
+_PROGRAM = program_beside(__file__, "login_guard.sh")
+
+
+class LoginGuard:
+    """Saves a host's means of login before the first command that may change them."""
+
+    def __init__(self, state: ProjectState) -> None:
+        self._state = state
+        self._folder = f"/run/primetime-login-{secrets.token_hex(4)}"
+        self._saved: set[Host] = set()
+
+    def before_command(self, host: Host, command: PyinfraCommand) -> None:
+        """Raises PrimetimeError if the state cannot be saved, or if no login would follow a reboot."""
+        text = text_of(command)
+        if text in ("reboot", "systemctl reboot"):  # ends the only connection that can undo something
+            if host in self._saved and (problem := self._confirm(host)):
+                raise PrimetimeError(problem)
+        elif host not in self._saved and self._may_lock_out(host, command):
+            self._save(host)
+
+    def end(self) -> list[dict[str, str]]:
+        """Confirm the changes by a new login, or undo them. Returns a failure for each host with undone changes."""
+        problems = on_each([host for host in self._state.inventory if host in self._saved], self._confirm)
+        return [{"host": str(host.name), "operation": OPERATION, "said": why} for host, why in problems.items() if why]
+
+    def _may_lock_out(self, host: Host, command: PyinfraCommand) -> bool:
+        """Base tries its own changes, and an undo must not bring back a key that it revokes."""
+        operation = host.current_op_hash or host.executing_op_hash
+        if not operation:
+            return False
+        if self._state.is_plain:
+            return not pyinfra_patches.full_name(self._state.ops[host][operation]).endswith(".server.reboot")
+        return "/etc/ssh/" in text_of(command) and not operation_name(self._state, operation).startswith("Base |")
+
+    def _save(self, host: Host) -> None:
+        """Also start a unit that restores the state when the converge's lock or connection ends without a login."""
+        abandon = f"test ! -d {self._folder} || bash {self._folder}/program abandon {self._folder}"
+        if host.data.get("is_guest"):
+            waiting = f"flock {lock.PATH} sh -c {shlex.quote(abandon)}"
+        else:
+            waiting = f'sh -c "while test -d /proc/$PPID -a -d {self._folder}; do sleep 1; done; {abandon}"'
+        is_saved, output = self._run(host, "save", f" && systemd-run --quiet --collect {waiting}")
+        if not is_saved:
+            raise PrimetimeError(f"{host.name}: the configuration of sshd cannot be saved: {' '.join(output)}")
+        self._saved.add(host)
+
+    def _confirm(self, host: Host) -> str:
+        self._saved.remove(host)
+        undone: list[str] = []
+        is_loaded, output = self._run(host, "reload")
+        if cause := self._try_login(host) if is_loaded else "".join(output[:1]) or "sshd cannot reload":
+            undone = self._undo(host, "restore")
+            undone += self._undo(host, "unblock") if self._try_login(host) else []
+        self._run(host, "forget")
+        if not cause:
+            return ""
+        problem = f"no new login is possible ({cause})"
+        problem += f", so the change of {', '.join(undone)} is undone" if undone else ""
+        if "/etc/ssh" in undone and not (host.data.get("is_guest") or host.data.get("base_keep_root_login")):
+            problem += (
+                "\nprimetime logs in to this host as root, with a key. To allow that despite PermitRootLogin, "
+                "add this line to group_data/all.py: base_keep_root_login = True"
+            )
+        if isinstance(host.connector, NamedLocalConnector):  # a new member can serve all the same
+            self._state.warnings.append(problem)
+            return ""
+        return problem
+
+    def _undo(self, host: Host, action: str) -> list[str]:
+        is_done, undone = self._run(host, action)
+        return undone if is_done else []
+
+    def _try_login(self, host: Host) -> str:
+        """The reason why a new login fails, or an empty string."""
+        if isinstance(host.connector, NamedLocalConnector):
+            is_open, output = self._run(host, "inspect")
+            return "" if is_open else ", ".join(output) or "sshd refuses its configuration"
+        for attempt in range(LOGIN_ATTEMPTS):
+            time.sleep(attempt)
+            if not (problem := new_login(host, "true")):
+                break
+        return problem
+
+    def _run(self, host: Host, action: str, then: str = "") -> tuple[bool, list[str]]:
+        """Whether an action of the program has succeeded, and its output."""
+        line = shlex.join(["bash", "-c", _PROGRAM, "login_guard", action, self._folder]) + then
+        with suppress(OSError, SSHException, EOFError):
+            is_done, output = host.run_shell_command(StringCommand(line), _shell_executable=None)
+            return is_done, output.stdout_lines if is_done else output.output_lines
+        return False, ["the connection was lost"]

@@ -1,0 +1,26 @@
+"""The declaration, in group_data/, of a project's operations that change something in every converge."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from fnmatch import fnmatchcase
+
+from primetime.rolespec.group_data import ALWAYS_RUNS, group_data
+from primetime.rolespec.role_folders import is_own
+
+
+def is_declared(operation: str, groups: Iterable[str]) -> bool:
+    """Whether all.py or the file of one of these groups lists an operation, by its name or a pattern."""
+    entries = [entry for group in ("all", *groups) for entry in group_data().get(group, {}).get(ALWAYS_RUNS, ())]
+    return any(operation == entry or fnmatchcase(operation, entry) for entry in entries)
+
+
+def remedy(operations: Iterable[str]) -> str:
+    """The advice for such operations, with a line to copy."""
+    names = list(dict.fromkeys(operations))
+    titles = sorted({name.partition(" | ")[0].lower() for name in names})
+    group = titles[0] if len(titles) == 1 and is_own(titles[0]) else "all"
+    operator = "+=" if ALWAYS_RUNS in group_data().get(group, {}) else "="
+    line = f"{ALWAYS_RUNS} {operator} {json.dumps(names, ensure_ascii=False)}"
+    return f"add a condition with _if, or add this line to group_data/{group}.py: {line}"
