@@ -143,7 +143,7 @@ def _firewall(settings: Base) -> None:
     )
     if host.data.get("is_vagrant_vm"):
         # Vagrant logs in at each start, through the VM's other interface. Only the hypervisor's machine routes there.
-        values["vagrant"] = {"network": this_host.network(), "port": settings.ssh_port}
+        values["vagrant"] = {"network": host.data.network, "port": settings.ssh_port}
     source = "templates/base/firewall.nft.j2"
     was_active = is_active(FIREWALL)
     has_drifted = was_active and bool(
