@@ -9,7 +9,7 @@ from libcloud.common.types import LibcloudError
 
 from primetime.archive.places import open_destination
 from primetime.backup.vault import Damaged, Vault
-from primetime.core import history
+from primetime.core import error_text, history
 from primetime.core.errors import PrimetimeError
 from primetime.core.history import Entry
 
@@ -36,7 +36,7 @@ def add(vault: Vault, topology: str, source: Source) -> list[str]:
         if new or warnings:
             vault.write(_file(topology), history.encode([*kept, *new]).encode())
     except (PrimetimeError, LibcloudError, OSError) as error:
-        return [f"the history was not copied: {error}"]
+        return [f"the history was not copied: {error_text.describe(error)}"]
     return warnings
 
 

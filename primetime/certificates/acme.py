@@ -24,7 +24,7 @@ from libcloud.common.types import LibcloudError
 
 from primetime.certificates.dns import Records
 from primetime.certificates.pem import Bundle, read
-from primetime.core import files
+from primetime.core import error_text, files
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.core.waiting import attempts, pause
@@ -88,7 +88,7 @@ class Issuer:
         except (errors.Error, messages.Error) as error:
             raise PrimetimeError(f"{self.directory} refused the certificate: {error}") from error
         except requests.RequestException as error:
-            raise PrimetimeError(f"{self.directory} does not answer: {error}") from error
+            raise PrimetimeError(f"{self.directory} does not answer: {error_text.describe(error)}") from error
         return read(chain + _pem(key))
 
     def leftovers(self, names: Sequence[str]) -> list[str]:
@@ -102,7 +102,7 @@ class Issuer:
             try:
                 records.remove(record, (self.keys / record).read_text())
             except (PrimetimeError, LibcloudError) as error:
-                progress(f"the TXT record {record} of an interrupted run was not removed: {error}")
+                progress(f"the TXT record {record} of an interrupted run was not removed: {error_text.describe(error)}")
             (self.keys / record).unlink()
 
     def _client(self) -> client.ClientV2:

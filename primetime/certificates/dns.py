@@ -8,15 +8,19 @@ import subprocess
 from collections.abc import Iterator, Mapping
 from typing import Any, Protocol
 
+import requests
+from libcloud.common.exceptions import BaseHTTPError
 from libcloud.common.types import LibcloudError
 from libcloud.dns.base import DNSDriver
 from libcloud.dns.providers import DRIVERS, get_driver
 from libcloud.dns.types import RecordType
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.waiting import stretch
 from primetime.drivers.aws.route53 import Route53Driver, text_record
 
+_PROVIDER_ERRORS = (LibcloudError, BaseHTTPError, requests.RequestException)
 TTL_S = 60
 PROGRAM_S = 300
 KEY, SECRET = "PRIMETIME_DNS_KEY", "PRIMETIME_DNS_SECRET"
@@ -52,7 +56,7 @@ class ByProgram:
         try:
             done = subprocess.run([self._program, *words], capture_output=True, text=True, timeout=stretch(PROGRAM_S))
         except (OSError, subprocess.TimeoutExpired) as error:
-            raise PrimetimeError(f"{self._program} {words[0]}: {error}") from error
+            raise PrimetimeError(f"{self._program} {words[0]}: {error_text.describe(error)}") from error
         if done.returncode:
             output = (done.stderr or done.stdout).strip()[-500:]
             raise PrimetimeError(
@@ -68,23 +72,27 @@ class AtProvider:
 
     @contextlib.contextmanager
     def having(self, name: str, value: str) -> Iterator[None]:
-        try:
+        with self._naming_errors():
             zone, label = self._zone_of(name)
             record = zone.create_record(label, RecordType.TXT, value, extra={"ttl": TTL_S})
-            try:
-                yield
-            finally:
+        try:
+            yield
+        finally:
+            with self._naming_errors():
                 record.delete()
-        except LibcloudError as error:
-            raise PrimetimeError(f"{self._driver.name}: {error}") from error
 
     def remove(self, name: str, value: str) -> None:
-        try:
+        with self._naming_errors():
             for record in list(self._zone_of(name)[0].list_records()):
                 if record.type == RecordType.TXT and record.data.strip('"') == value:  # the value is random
                     record.delete()
-        except LibcloudError as error:
-            raise PrimetimeError(f"{self._driver.name}: {error}") from error
+
+    @contextlib.contextmanager
+    def _naming_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except _PROVIDER_ERRORS as error:
+            raise PrimetimeError(f"{self._driver.name}: {error_text.describe(error)}") from error
 
     def _zone_of(self, name: str) -> tuple[Any, str]:
         """The zone that contains `name`, and the name within it."""

@@ -11,6 +11,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import stretch
 
@@ -73,6 +74,6 @@ def _run(*command: str, text: str = "") -> None:
     try:
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=stretch(60))
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise PrimetimeError(f"{command[0]}: {error}") from error
+        raise PrimetimeError(f"{command[0]}: {error_text.describe(error)}") from error
     if done.returncode:
         raise PrimetimeError(f"{command[0]} failed with exit code {done.returncode}: {done.stderr.strip()[-300:]}")

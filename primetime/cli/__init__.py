@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, NoReturn
 from primetime import drivers
 from primetime.cli import environment
 from primetime.cli.parser import Main, in_order
-from primetime.core import confirmation, disk_space, notices, program, subprocesses, waiting
+from primetime.core import confirmation, disk_space, error_text, notices, program, subprocesses, waiting
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import process_folder
@@ -224,7 +224,7 @@ def _unexpected(error: Exception, words: list[str], console: Console) -> int:
     console.log.write(text)
     if console.verbose or not console.log.exists:
         sys.stderr.write(text)
-    last = str(error).partition("\n")[0]
+    last = error_text.describe(error).partition("\n")[0]
     return console.fail(f"{type(error).__name__}: {last}", "this is a bug in primetime: report it with the log", 1)
 
 

@@ -9,7 +9,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from primetime.core import git_checkout, identity, notices
+from primetime.core import error_text, git_checkout, identity, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.refusals import CheckoutBehind
 from primetime.inventory import cluster_record
@@ -85,4 +85,4 @@ class Checkout:
                 cluster_record.write(self._topology, RECORD, json.dumps(applied))
                 self._stored = applied
             except Exception as error:  # also libcloud's
-                notices.send(f"the applied commit was not recorded: {error}")
+                notices.send(f"the applied commit was not recorded: {error_text.describe(error)}")

@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import datetime
 from typing import Any, TypeVar
 
-from primetime.core import identity, notices
+from primetime.core import error_text, identity, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.cluster_state import ClusterState, state_of
@@ -129,7 +129,7 @@ def read(topology: Topology, state: ClusterState | None = None) -> GuardRecord |
         text = (state or state_of(topology)).read_if_any(NAME)
     except Exception as error:  # also libcloud's
         kind = NotAsDeclared if isinstance(error, NotAsDeclared) else PrimetimeError
-        raise kind(f"the guard record of {topology.name} cannot be read: {error}") from error
+        raise kind(f"the guard record of {topology.name} cannot be read: {error_text.describe(error)}") from error
     try:
         return _decode(json.loads(text), topology.name) if text else None
     except (ValueError, TypeError, KeyError, AttributeError):

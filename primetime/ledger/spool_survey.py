@@ -71,7 +71,7 @@ class SurveyedSpool:
             last = msgspec.convert(report["last"], dict[str, int])
             return cls(node, int(report["at_ms"]), last, report["segments"], spools=report.get("spools", ()))
         except (ValueError, KeyError, TypeError, msgspec.ValidationError) as error:
-            return cls(node, trouble=f"{node}: the survey of its spool is invalid ({error!r})")
+            return cls(node, trouble=f"{node}: the survey of its spool is invalid ({type(error).__name__}: {error})")
 
 
 def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedSpool]:

@@ -17,7 +17,7 @@ from typing import Any
 
 import yaml
 
-from primetime.core import http_client, identity, notices
+from primetime.core import error_text, http_client, identity, notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.masking import masked
 from primetime.core.paths import page
@@ -170,7 +170,7 @@ class Alertmanager:
             yield self.address
         except (OSError, http.client.HTTPException) as error:
             hint = f"run {self.command('verify', '--role', 'monitoring')}"
-            raise PrimetimeError(f"Alertmanager does not answer ({error})", hint=hint) from None
+            raise PrimetimeError(f"Alertmanager does not answer ({error_text.describe(error)})", hint=hint) from None
 
     def _counters(self) -> Counter[tuple[str, str]]:
         """(integration, key of `_COUNTERS`) → Alertmanager's count."""

@@ -12,7 +12,7 @@ from libcloud.common.types import LibcloudError
 from primetime.backup import erasure_log, manifest, snapshot
 from primetime.backup.known_places import OTHER_SETS, visible_set
 from primetime.backup.vault import Vault
-from primetime.core import file_lock
+from primetime.core import error_text, file_lock
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_json
 from primetime.core.paths import home
@@ -109,7 +109,7 @@ def _in_each(topology: Topology, places: Mapping[str, Place], action: Callable[[
             snapshot.require_key(vault, topology.name)
             action(address, vault)
         except (PrimetimeError, LibcloudError, OSError) as error:
-            failures.append(f"{address}: {error}")
+            failures.append(f"{address}: {error_text.describe(error)}")
     return failures
 
 

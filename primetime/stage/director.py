@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.texts import ENGLISH
 from primetime.stage.act import Action, ActionContext, Cluster, Outage, StageEnds
@@ -171,7 +172,7 @@ class Director:
         except StageEnds:
             state, line = "failed", "cancelled, since the live page was stopped"
         except Exception as error:  # shown at the button
-            state, line = "failed", str(error) or type(error).__name__
+            state, line = "failed", error_text.describe(error)
         with self._lock:
             self._set(moment, state, line, now_ms())
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
-from primetime.core import notices
+from primetime.core import error_text, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.inventory import guard_record
 from primetime.inventory.cluster_state import ClusterState
@@ -58,7 +58,7 @@ def updating(
     try:
         store(wanted)
     except Exception as error:  # also libcloud's
-        problem = f"the guard record of {state.topology.name} was not updated: {error}"
+        problem = f"the guard record of {state.topology.name} was not updated: {error_text.describe(error)}"
         if (wanted.protect_data, wanted.revoked) != ((stored.protect_data, stored.revoked) if stored else (False, {})):
             raise PrimetimeError(problem, hint="run the same command again") from error
         notices.send(f"warning: {problem}")

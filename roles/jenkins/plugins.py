@@ -24,6 +24,7 @@ from pyinfra.api import FileUploadCommand, StringCommand, operation
 from pyinfra.api.state import StateStage
 from pyinfra.facts.server import Command
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_bytes
 from primetime.core.paths import REPO, cache, page, project
@@ -116,7 +117,7 @@ def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
                 content = bytes(answer.read())
         except OSError as error:
             raise PrimetimeError(
-                f"jenkins_plugins: {url} could not be fetched ({error})",
+                f"jenkins_plugins: {url} could not be fetched ({error_text.describe(error)})",
                 hint="connect this machine to it once, set a mirror in jenkins_plugins_from, or copy a filled cache "
                 f"to this machine ({page('start/install.md')})",
             ) from None

@@ -20,6 +20,7 @@ from pyinfra.facts.files import Sha256File
 from pyinfra.facts.server import Command
 from pyinfra.operations import files
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache
 from primetime.core.waiting import stretch
@@ -125,7 +126,7 @@ def _download(location: str) -> bytes:
             return bytes(answer.read())
     except OSError as error:
         raise PrimetimeError(
-            f"jenkins_key: {location} could not be fetched ({error})",
+            f"jenkins_key: {location} could not be fetched ({error_text.describe(error)})",
             hint="connect this machine to it once, or write the path of a file with the key",
         ) from None
 

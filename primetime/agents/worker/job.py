@@ -14,6 +14,7 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from primetime.agents.worker.config import Config, Queue
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.sqs import Message
 
@@ -49,7 +50,7 @@ class Request:
             response = self._connection.getresponse()
             body = response.read(2000).decode(errors="replace")
         except (OSError, http.client.HTTPException, ValueError, AttributeError) as error:
-            return f"the app did not answer: {type(error).__name__}: {error}"
+            return f"the app did not answer: {type(error).__name__}: {error_text.describe(error)}"
         finally:
             self._connection.close()
         return (

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from primetime.artifacts import programs
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn.commands import linux_hint
 from primetime.machines.doctor import fallback, host, mirror, prerequisites, processes
@@ -29,7 +30,7 @@ def findings(topology: Topology, named: str, *, try_mirror: bool = False) -> lis
         chosen, reason = fallback.choose(topology)
         return [*_local_findings(topology, chosen, reason, named), *(mirror.findings(chosen) if try_mirror else ())]
     except (PrimetimeError, OSError, subprocess.SubprocessError) as error:
-        return [Finding("machine", f"cannot be examined: {error}", BROKEN)]
+        return [Finding("machine", f"cannot be examined: {error_text.describe(error)}", BROKEN)]
 
 
 def _local_findings(topology: Topology, chosen: Topology, reason: str, named: str) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from primetime.artifacts import KINDS, bundle
-from primetime.core import architectures, disk_space, distributions, loops, program
+from primetime.core import architectures, disk_space, distributions, error_text, loops, program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, STATE, cache, home
 from primetime.drivers import vagrant
@@ -192,7 +192,7 @@ def _subnet(topology: Topology) -> tuple[str, str]:
     try:
         return str(network.offered(ours, wanted, by_hypervisor=by_hypervisor)), ""
     except (PrimetimeError, OSError, subprocess.SubprocessError) as error:
-        return "", str(error)
+        return "", error_text.describe(error)
 
 
 def _controllers() -> frozenset[str]:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Sequence
 from libcloud.common.types import LibcloudError
 
 from primetime.converge import converge
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.inventory.ec2 import live
@@ -107,7 +108,7 @@ def _upload_log(topology: str, instance: str) -> None:
         OSError,
         ValueError,
     ) as error:  # the next attempt or bootstrap uploads it again
-        print(f"the log could not be uploaded: {error}", flush=True)
+        print(f"the log could not be uploaded: {error_text.describe(error)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from primetime.core import http_client
+from primetime.core import error_text, http_client
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
 from primetime.topology import NodeSpec
@@ -39,7 +39,7 @@ def silence(inventory: Inventory, node: NodeSpec, seconds: float) -> str:
     except PrimetimeError as error:
         return error.message
     except (OSError, http.client.HTTPException) as error:
-        return f"Alertmanager does not answer ({error})"
+        return f"Alertmanager does not answer ({error_text.describe(error)})"
     return ""
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
+from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.masking import masked
 from primetime.core.plurals import plural
@@ -147,7 +148,12 @@ def run_checks(checks: Mapping[str, Check], otherwise: str, progress: Callable[[
         except PrimetimeError as error:
             yield Line(name, FAILED, masked(error.message), error.hint or otherwise)
         except Exception as error:  # the other lines and the verdict are still needed
-            yield Line(name, FAILED, masked(f"the check itself failed: {type(error).__name__}: {error}"), otherwise)
+            yield Line(
+                name,
+                FAILED,
+                masked(f"the check itself failed: {type(error).__name__}: {error_text.describe(error)}"),
+                otherwise,
+            )
 
 
 def skipped(reason: str) -> Check:

@@ -14,7 +14,7 @@ from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlencode
 
-from primetime.core import http_client, program
+from primetime.core import error_text, http_client, program
 from primetime.core.errors import PrimetimeError
 from primetime.shows.report.time_range import Window
 
@@ -52,7 +52,8 @@ class Prometheus:
             found = _read_json(f"{self.url}/api/v1/{what}?{urlencode(asked)}")
         except (OSError, HTTPException, ValueError) as error:
             raise PrimetimeError(
-                f"Prometheus at {self.url} does not answer: {error}", hint=f"check it with {program.command('verify')}"
+                f"Prometheus at {self.url} does not answer: {error_text.describe(error)}",
+                hint=f"check it with {program.command('verify')}",
             ) from error
         if found.get("status") != "success":
             raise PrimetimeError(f"Prometheus at {self.url} refuses {asked['query']!r}: {found.get('error')}")
