@@ -16,4 +16,8 @@ FIREWALL_RULE = {
     "pattern": rf"(?a)(in (tcp|udp) {_PORT} from|out (tcp|udp) {_PORT} to) ({_BYTE}\.){{3}}{_BYTE}(/(3[0-2]|[12]?\d))?",
     "like": "a rule like in tcp 10050 from 10.0.3.0/24, or out udp 514 to 10.0.3.9",
 }
+AWS_ENDPOINT = {
+    "pattern": rf"(?a)shell|AWS_ENDPOINT_URL(_[A-Z0-9_]+)?=https?://[\w.-]+(:{_PORT})?/?",
+    "like": "a variable like AWS_ENDPOINT_URL_KINESIS=https://kinesis.example.org, or shell",
+}
 SHA256 = {"pattern": r"[0-9a-f]{64}", "like": "the output of sha256sum, 64 hexadecimal digits"}

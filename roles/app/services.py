@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from pyinfra import host
 
-from primetime.converge import this_host
+from primetime.converge import aws_endpoints, this_host
 from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from primetime.topology import Cloud, ec2_names
@@ -49,11 +49,11 @@ def services(app: App) -> dict[str, str]:
 
 def _aws_variables(app: App, cloud: Cloud, account: Account) -> dict[str, str]:
     """Return the variables for EC2. No key is needed, because the machine's role has access."""
-    name, endpoint = this_host.topology(), regions.endpoint("sqs", cloud.region).url
+    name, endpoint = this_host.topology(), regions.endpoint("sqs", cloud.region, aws_endpoints.variables()).url
     urls = {each.name: f"{endpoint}/{account.number}/{ec2_names.group(name, each.name)}" for each in app.queues}
     buckets = {each: ec2_names.app_bucket(name, each, cloud.region, account) for each in app.buckets}
     return {
-        **regions.endpoint_variables(),
+        **aws_endpoints.variables(),
         "AWS_REGION": cloud.region,
         "AWS_DEFAULT_REGION": cloud.region,
         **{variable("QUEUE", each): url for each, url in urls.items()},

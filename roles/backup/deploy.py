@@ -6,8 +6,7 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files
 
-from primetime.converge import aws_keys, scheduled_job, this_host
-from primetime.drivers.aws import regions
+from primetime.converge import aws_endpoints, aws_keys, scheduled_job, this_host
 from primetime.inventory import history
 from primetime.rolespec.settings import from_data
 from primetime.topology import load
@@ -25,7 +24,7 @@ AWS_KEYS = "aws.credentials"
 def backup() -> None:
     settings = this_host.settings(Backup)
     apt.packages(name="Install the backup's Python", packages=this_host.packages(Backup))
-    secrets, environment = {"key": this_host.secret("backup_key")}, regions.endpoint_variables()
+    secrets, config = {"key": this_host.secret("backup_key")}, _config(settings)
     if this_host.peers("warehouse"):
         secrets["warehouse.password"] = this_host.secret("warehouse_reader")
     if settings.keys_are_given:
@@ -41,9 +40,9 @@ def backup() -> None:
         JOB,
         module="primetime.backup.scheduled",
         every_s=RETRY_S,
-        config=_config(settings),
+        config=config,
         secrets=secrets,
-        environment=environment,
+        environment=aws_endpoints.variables() if config.get("history") or not settings.endpoint else {},
     )
 
 

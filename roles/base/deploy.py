@@ -7,7 +7,7 @@ from pyinfra.api import deploy
 from pyinfra.facts.server import Command, Hostname
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, systemd_unit, this_host
+from primetime.converge import aws_endpoints, server_owner, systemd_unit, this_host
 from primetime.converge.operations import (
     finish_packages,
     install_debs,
@@ -129,7 +129,7 @@ def _firewall(settings: Base) -> None:
     system_user(name="Create the firewall's user", user=FIREWALL)
     public = [flow for flow in host.data.flows_in if flow["transport"] == "tcp" and ANY in flow["sources"]]
     urls = str(host.get_fact(Command, command=outgoing.APT_URLS) or "").split()
-    urls += outgoing.declared_urls(host.groups, host.data, this_host.secret)
+    urls += outgoing.declared_urls(host.groups, host.data, this_host.secret, aws_endpoints.variables())
     values = dict(
         # a company's network also has time servers, package mirrors and endpoints of AWS's APIs
         outside="" if host.data.get("is_network_shared") else f"ip daddr != {host.data.network} ",

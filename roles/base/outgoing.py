@@ -1,13 +1,12 @@
 """The firewall's rules for places outside the cluster: apt's sources, alert receivers, and other declared services."""
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Address
 from typing import Any
 from urllib.parse import urlsplit
 
-from primetime.drivers.aws import regions
 from primetime.inventory import phones
 from primetime.rolespec.settings import from_data, value
 from primetime.topology import load
@@ -26,7 +25,9 @@ _USERS_OF_AWS = ("backup", "stream", "shipper_kinesis", "collector_renewer")
 _ANY_HTTPS = "https://service"
 
 
-def declared_urls(groups: Collection[str], data: Any, secret: Callable[[str], Value]) -> Iterator[str]:
+def declared_urls(
+    groups: Collection[str], data: Any, secret: Callable[[str], Value], aws_endpoints: Mapping[str, str]
+) -> Iterator[str]:
     """The places that the roles of a host connect to. A setting that is not used gives an empty one."""
     if "monitoring" in groups:
         yield from _receivers(from_data(Monitoring, data), secret)
@@ -36,10 +37,11 @@ def declared_urls(groups: Collection[str], data: Any, secret: Callable[[str], Va
         yield value("collector", "acme_directory", data)
     if "jenkins" in groups:
         yield from (value("jenkins", name, data) for name in ("repository", "plugins_from", "jobs_from"))
-    if "backup" in groups:
-        yield value("backup", "endpoint", data)
+    if "backup" in groups and (endpoint := value("backup", "endpoint", data)):
+        yield from (endpoint, _ANY_HTTPS)  # on EC2, it also reads the history
+        groups = set(groups) - {"backup"}
     if any(group in groups for group in _USERS_OF_AWS):
-        yield from regions.endpoint_variables().values() or [_ANY_HTTPS]
+        yield from aws_endpoints.values() or [_ANY_HTTPS]
 
 
 def _receivers(settings: Monitoring, secret: Callable[[str], Value]) -> Iterator[str]:

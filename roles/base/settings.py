@@ -45,6 +45,9 @@ class Base(RoleSettings):
     time_servers: tuple[str, ...] = ()
     # on servers: connections of your own agents, like "in tcp 10050 from 10.0.3.0/24" or "out udp 514 to 10.0.3.9"
     allow: tuple[str, ...] = field(default=(), metadata=text_shapes.FIREWALL_RULE)
+    # Endpoints of AWS for the hosts' services, like "AWS_ENDPOINT_URL_KINESIS=https://kinesis.example.org". An empty
+    # list means AWS's own. "shell" stands for these variables in the shell that runs `up` or `converge`.
+    aws_endpoints: tuple[str, ...] = field(default=("shell",), metadata=text_shapes.AWS_ENDPOINT)
 
     def allowed(self) -> list[Allowed]:
         return [Allowed(way, kind, int(port), where) for way, kind, port, _, where in map(str.split, self.allow)]

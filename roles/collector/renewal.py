@@ -9,9 +9,8 @@ from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
 
 from primetime.certificates import renewal, serving
-from primetime.converge import scheduled_job, this_host
+from primetime.converge import aws_endpoints, scheduled_job, this_host
 from primetime.converge.restart import UNITS
-from primetime.drivers.aws import regions
 from primetime.inventory import phones
 from primetime.inventory.show_schedule import showtimes
 from primetime.topology import cloud_of, ec2_names, load
@@ -35,7 +34,7 @@ def collector_renewer() -> None:
         every_s=settings.every_s,
         config=_job_config(acme=asdict(acme)),
         secrets={scheduled.DNS_SECRET: this_host.secret("collector_renewer_dns")} if settings.needs_key else {},
-        environment=regions.endpoint_variables(),
+        environment=aws_endpoints.variables(),
     )
 
 
@@ -67,7 +66,7 @@ def collector_installer() -> None:
         every_s=this_host.settings(CollectorInstaller).every_s,
         config=_job_config(address=this_host.address(), port=this_host.settings(Collector).https_port),
         secrets={},
-        environment=regions.endpoint_variables(),
+        environment=aws_endpoints.variables(),
     )
 
 

@@ -6,9 +6,8 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import files
 
-from primetime.converge import systemd_unit, this_host
+from primetime.converge import aws_endpoints, systemd_unit, this_host
 from primetime.converge.operations import remove_other_versions, unpack_tar
-from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from roles.base.deploy import TOLD
 from roles.collector.settings import Collector
@@ -36,7 +35,7 @@ def guard() -> None:
         metrics=METRICS,
         wanted=REQUESTS_FOLDER,
         results=RESULTS,
-        endpoints=regions.endpoint_variables(),  # the AWS endpoints that this machine uses
+        endpoints=aws_endpoints.variables(),
     )
     if "base_exporter" in host.groups and host.data.get("is_member"):
         files.link(name="Let the host's exporter read the guard's metrics", path=f"{TOLD}/guard.prom", target=METRICS)

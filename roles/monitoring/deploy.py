@@ -8,7 +8,7 @@ from pyinfra.api import deploy
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, systemd_unit, this_host
+from primetime.converge import aws_endpoints, server_owner, systemd_unit, this_host
 from primetime.converge.metrics_module import install_metrics_module
 from primetime.converge.operations import data_folder, secret_file, system_user
 from primetime.drivers.aws import regions
@@ -73,7 +73,7 @@ def monitoring() -> None:
         topology=this_host.topology(),
         node_name=this_host.name(),
         members=this_host.members(),
-        aws=regions.configured_url("ec2"),  # the EC2 endpoint that this machine uses
+        aws=regions.configured_url("ec2", aws_endpoints.variables()),
         **values,
     )
     for folder in ("consoles", "libraries"):  # read for each request

@@ -7,8 +7,7 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import apt
 
-from primetime.converge import scheduled_job, this_host
-from primetime.drivers.aws import regions
+from primetime.converge import aws_endpoints, scheduled_job, this_host
 from primetime.inventory import phones
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
@@ -33,7 +32,7 @@ def monitoring_ready() -> None:
         every_s=EVERY_S,
         config=msgspec.to_builtins(scheduled.Config(**_config(topology))),
         secrets={scheduled.TOKEN_KEY: this_host.secret("collector_token_key")} if has_tokens else {},
-        environment=regions.endpoint_variables() if topology.can(Ability.MANAGE_ACCOUNT) else {},
+        environment=aws_endpoints.variables() if topology.can(Ability.MANAGE_ACCOUNT) else {},
     )
 
 

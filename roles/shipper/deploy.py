@@ -9,10 +9,9 @@ from pyinfra.api import deploy
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files
 
-from primetime.converge import aws_keys, guest, systemd_unit, this_host
+from primetime.converge import aws_endpoints, aws_keys, guest, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_group, system_user, unpack_tar
-from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from primetime.topology.flows import stream_of
 from primetime.topology.secrets.value import Value
@@ -138,9 +137,9 @@ def _sinks(settings: Shipper) -> dict[str, dict[str, Any]]:
 
 
 def _environment() -> dict[str, str]:
-    """Environment variables for AWS: the endpoints that converge uses, and the shipper's keys."""
+    """Environment variables for AWS: its endpoints, and the shipper's keys."""
     given = this_host.settings(ShipperKinesis).keys_are_given
-    return regions.endpoint_variables() | ({"AWS_SHARED_CREDENTIALS_FILE": STREAM_KEYS} if given else {})
+    return aws_endpoints.variables() | ({"AWS_SHARED_CREDENTIALS_FILE": STREAM_KEYS} if given else {})
 
 
 def _hbase_gateways() -> dict[str, Any]:

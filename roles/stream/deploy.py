@@ -6,9 +6,8 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files
 
-from primetime.converge import aws_keys, systemd_unit, this_host
+from primetime.converge import aws_endpoints, aws_keys, systemd_unit, this_host
 from primetime.converge.operations import data_folder, remove_other_versions, secret_file, system_user, unpack_tar
-from primetime.drivers.aws import regions
 from primetime.rolespec.settings import from_data
 from primetime.topology.flows import stream_of
 from roles.collector.settings import Collector
@@ -73,7 +72,7 @@ def stream() -> None:
         python=this_host.python(),
         config=f"{CONF}/stream.toml",
         folder=FOLDER,
-        environment=regions.endpoint_variables()
+        environment=aws_endpoints.variables()
         | ({"AWS_SHARED_CREDENTIALS_FILE": KEYS} if settings.keys_are_given else {}),
     )
     remove_other_versions(name="Remove the stream reader's earlier bundles", current=bundle)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.drivers.aws import regions
+from primetime.topology import Topology, aws_endpoints
 
 BOOT = Path(__file__).with_name("bootstrap.py")
 PLACEHOLDER = "SETTINGS: dict[str, Any] = {}\n"
@@ -36,17 +37,13 @@ def packed_user_data(settings: Mapping[str, Any]) -> str:
     """The same in compressed form, for templates with `${...}` in the settings: a template may have 51,200 bytes."""
     source = BOOT.read_text().replace(PLACEHOLDER, "")
     packed = base64.b64encode(zlib.compress(source.encode(), 9)).decode()
-    region = settings["region"]
-    known = repr({**settings, "endpoints": endpoints(region), "environment": environment(region)})
+    known = repr(dict(settings))
     unpack = f"exec(zlib.decompress(base64.b64decode('{packed}')))"
     return f"#!/usr/bin/python3\nimport base64, zlib\nfrom typing import Any\nSETTINGS = {known}\n{unpack}\n"
 
 
-def endpoints(region: str) -> dict[str, str]:
-    """AWS endpoints that this command uses, so that machines use the same."""
-    return {service: regions.endpoint(service, region).url for service in SERVICES}
-
-
-def environment(region: str) -> dict[str, str]:
-    """Environment variables of this command that primetime on a machine also needs."""
-    return {**regions.endpoint_variables(), "AWS_REGION": region}
+def aws_settings(topology: Topology) -> dict[str, dict[str, str]]:
+    """The settings with which a machine reaches AWS: `endpoints` for its bootstrap, and `environment` for primetime."""
+    region, variables = topology.region, aws_endpoints.of_topology(topology)
+    endpoints = {service: regions.endpoint(service, region, variables).url for service in SERVICES}
+    return {"endpoints": endpoints, "environment": {**variables, "AWS_REGION": region}}

@@ -15,7 +15,7 @@ from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import config_bundle
 from primetime.machines.ec2.bootstrap import SETTINGS
 from primetime.machines.ec2.policies import iam_policy
-from primetime.machines.ec2.user_data import BOOT, endpoints, environment, user_data
+from primetime.machines.ec2.user_data import BOOT, aws_settings, user_data
 from primetime.topology import ec2_names, load, parse
 from tests.support.aws.topologies import TEXT, topology
 
@@ -174,8 +174,11 @@ def test_the_program_needs_nothing_but_the_standard_library() -> None:
 
 def test_machines_find_aws_where_this_command_does(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("AWS_ENDPOINT_URL", raising=False)
-    assert endpoints("eu-west-3")["s3"] == "https://s3.eu-west-3.amazonaws.com"
+    assert aws_settings(topology())["endpoints"]["s3"] == "https://s3.eu-central-1.amazonaws.com"
     monkeypatch.setenv("AWS_ENDPOINT_URL", "http://198.51.100.1:5000")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "never there")
-    assert set(endpoints("eu-west-3").values()) == {"http://198.51.100.1:5000"}
-    assert environment("eu-west-3") == {"AWS_ENDPOINT_URL": "http://198.51.100.1:5000", "AWS_REGION": "eu-west-3"}
+    assert set(aws_settings(topology())["endpoints"].values()) == {"http://198.51.100.1:5000"}
+    assert aws_settings(topology())["environment"] == {
+        "AWS_ENDPOINT_URL": "http://198.51.100.1:5000",
+        "AWS_REGION": "eu-central-1",
+    }

@@ -22,12 +22,13 @@ MAIL = {"mail": {"server": "smtp.example.org:587"}}
         ("monitoring", {"monitoring_webhook": "http://10.9.0.1:5001/alerts"}, [("10.9.0.1", 5001)]),
         ("monitoring", {"monitoring_webhook": "http://127.0.0.1:5001/"}, []),
         ("backup", {}, [("10.9.0.2", 9000)]),
+        ("backup", {"backup_endpoint": "https://s3.example.org:9443"}, [("", 9443)]),
         ("jenkins", {"jenkins_jobs_from": "https://git.example.org:8443/tv.git"}, [("", 8443)]),
     ],
 )
-def test_a_host_may_reach_what_its_roles_declare(monkeypatch, group, data, rules):
-    monkeypatch.setattr(outgoing.regions, "endpoint_variables", lambda: {"AWS_ENDPOINT_URL_S3": "http://10.9.0.2:9000"})
-    urls = outgoing.declared_urls([group], data, lambda name: Value(name, "https://chat.example.org:8065/hook\n"))
+def test_a_host_may_reach_what_its_roles_declare(group, data, rules):
+    aws = {"AWS_ENDPOINT_URL_S3": "http://10.9.0.2:9000"}
+    urls = outgoing.declared_urls([group], data, lambda name: Value(name, "https://chat.example.org:8065/hook\n"), aws)
     assert outgoing.rules(urls, (80, 443)) == rules
 
 
@@ -60,5 +61,5 @@ def test_the_timer_of_show_ready_may_reach_the_public_port(tmp_path):
         "groups: {all-in-one: {roles: [collector], count: 1, memory_mb: 512}}\n"
         "settings: {collector_names: [vote.example.test], collector_public_port: 4443}\n"
     )
-    urls = outgoing.declared_urls(["monitoring_ready"], {"topology": str(file)}, None)
+    urls = outgoing.declared_urls(["monitoring_ready"], {"topology": str(file)}, None, {})
     assert outgoing.rules(urls, (80, 443)) == [("", 4443)]

@@ -31,7 +31,7 @@ from primetime.machines.ec2.cloudformation.values import (
 )
 from primetime.machines.ec2.policies import iam_policy
 from primetime.machines.ec2.resources.desired_state import Resource, hooks
-from primetime.machines.ec2.user_data import packed_user_data
+from primetime.machines.ec2.user_data import aws_settings, packed_user_data
 from primetime.topology import Topology, cloud_of, ec2_names
 from primetime.topology.ec2_cluster import CloudGroup
 
@@ -68,7 +68,7 @@ def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
         "TagSpecifications": volumes,
         "SecurityGroupIds": [attribute_of("security-group", resource.name, "GroupId")],
         "IamInstanceProfile": {"Arn": attribute_of("profile", resource.name, "Arn")},
-        "UserData": {"Fn::Base64": {"Fn::Sub": packed_user_data(settings)}},
+        "UserData": {"Fn::Base64": {"Fn::Sub": packed_user_data(settings | aws_settings(topology))}},
     }
     marks = [{"ResourceType": "launch-template", "Tags": tag_list(topology, resource.name, **of_app(topology))}]
     properties = {

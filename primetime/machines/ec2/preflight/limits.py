@@ -16,7 +16,7 @@ from primetime.machines.ec2.policies import iam_policy
 from primetime.machines.ec2.policies.documents import INLINE_CHARACTERS, characters
 from primetime.machines.ec2.preflight.borrowed_network import BALANCER_ADDRESSES
 from primetime.machines.ec2.resources.desired_state import Resource
-from primetime.machines.ec2.user_data import endpoints, environment, user_data
+from primetime.machines.ec2.user_data import aws_settings, user_data
 from primetime.topology import Topology, cloud_of, ec2_schedule
 
 USER_DATA_BYTES = 16_384
@@ -41,7 +41,7 @@ def too_large(topology: Topology, resources: Sequence[Resource]) -> Iterator[str
                 f"group {group.name} needs {actions} of {SCHEDULED_ACTIONS} scheduled actions: declare the shows of "
                 "one day as one, or raise min"
             )
-    shared = {"endpoints": endpoints(cloud.region), "environment": environment(cloud.region)}
+    shared = aws_settings(topology)
     for template in (resource for resource in resources if "boot" in resource.details):
         if (size := len(user_data(template.details["boot"] | shared).encode()) + KEYS_BYTES) > USER_DATA_BYTES:
             yield (

@@ -22,7 +22,7 @@ from primetime.machines.ec2 import config_bundle
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.policies import iam_policy
 from primetime.machines.ec2.resources.step_context import Make, StepContext
-from primetime.machines.ec2.user_data import endpoints, environment, user_data
+from primetime.machines.ec2.user_data import aws_settings, user_data
 from primetime.rolespec.secret import Secret
 from primetime.topology import ec2_names
 from primetime.topology.secrets import topology as secrets
@@ -108,8 +108,7 @@ def user_data_for(context: StepContext, boot: Mapping[str, Any]) -> str:
             "bucket": context.bucket,
             "public_key": public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode(),
             "ssh_key": key_pair(context.key(ec2_names.SSH), ec2_names.key_comment(context.topology.name))[1].rstrip(),
-            "endpoints": endpoints(context.cloud.region),
-            "environment": environment(context.cloud.region),
+            **aws_settings(context.topology),
         }
     )
 
