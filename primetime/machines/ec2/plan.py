@@ -11,6 +11,7 @@ from typing import Any
 
 from primetime.core import architectures, program
 from primetime.core.errors import NotAsDeclared
+from primetime.core.paths import page
 from primetime.inventory.ec2.kinds import Kind, original, spare
 from primetime.inventory.ec2.resources import ExistingResource, Key
 from primetime.machines.ec2.resources.desired_state import KINDS, Resource
@@ -18,7 +19,6 @@ from primetime.topology.ec2_names import EXPIRY_ACTION
 
 _SIGNS = {"make": "+", "change": "~", "remove": "-"}
 _EMPTY = {spare("network"), spare("gateway"), spare("routes")}
-_MOVE = "create a cluster with another name, and restore a backup into it"
 _OF_TARGETS: set[Kind] = {"target-group", "client-ip", "drain-delay", "listener"}
 _KEPT: set[Kind] = {
     "bundle",
@@ -82,6 +82,7 @@ class Plan:
 
     def require_clear(self, topology: str) -> None:
         """NotAsDeclared if something exists that no step may change, or the account lacks something."""
+        again = f"take a backup, and restore it into a new cluster ({page('hosts/ec2.md')}#create-it-again)"
         if self.missing:
             raise NotAsDeclared("\n".join([f"{topology} cannot be applied, so nothing was changed:", *self.missing]))
         if self.removable:
@@ -92,12 +93,12 @@ class Plan:
         if self.undeclared:
             raise NotAsDeclared(
                 f"{topology} has resources that are not declared: {', '.join(self.undeclared)}",
-                hint=f"declare them, or delete them on AWS if nothing uses them. Otherwise {_MOVE}",
+                hint=f"declare them, or delete them on AWS if nothing uses them. Otherwise {again}",
             )
         if self.conflicts:
             raise NotAsDeclared(
                 f"{topology} has resources that cannot be changed: {'; '.join(self.conflicts)}",
-                hint=f"declare their existing values, or {_MOVE}",
+                hint=f"declare their existing values, or {again}",
             )
 
 

@@ -17,7 +17,7 @@ from primetime.drivers.aws.errors import PermissionMissing
 from primetime.inventory import guard_record
 from primetime.inventory.ec2.resources import find
 from primetime.machines.ec2 import up_down
-from primetime.machines.provider import UpOptions
+from primetime.machines.provider import DownOptions, UpOptions
 from primetime.topology import Topology
 from primetime.workflows import cluster
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount, account
@@ -152,6 +152,10 @@ def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
 def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     before = team.create(team.page)
     for change in ({"network": "10.41.0.0/20"}, {"zones": team.page["zones"][:2]}):
-        with pytest.raises(NotAsDeclared, match="create a cluster with another name, and restore a backup into it"):
+        with pytest.raises(NotAsDeclared, match=r"take a backup, .*ec2.md#create-it-again"):
             team.up(team.page | change)
         assert team.state() == before
+    team.up(team.without("protect_data"))
+    assert cluster.down(team.topology, DownOptions(yes=True, leave_spools=True)).left == []
+    team.up(team.page | {"network": "10.41.0.0/20"})
+    assert team.state()["network", NAME] == {"cidr": "10.41.0.0/20"}
