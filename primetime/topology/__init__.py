@@ -277,11 +277,12 @@ def as_running(topology: Topology) -> Topology:
 def as_processes(topology: Topology) -> Topology:
     """The part of a local topology that runs as processes, with the ports that its cluster has had to move."""
     running = zip(topology.nodes, processes.running_groups(node.groups for node in topology.nodes), strict=True)
+    declared = processes.declared_settings(topology.settings)
     return replace(
         topology,
         provider=processes.PROVIDER,
         nodes=tuple(replace(node, groups=groups, address=None) for node, groups in running if groups),
-        settings={**topology.settings, **ProcessDriver(topology.name).record().ports},
+        settings={**topology.settings, **ProcessDriver(topology.name).record().under(declared).ports},
         network=None,
         app=None,
         flows=(),

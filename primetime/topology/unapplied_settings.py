@@ -11,7 +11,7 @@ from primetime.core.event import SALTS
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import Topology
+from primetime.topology import Topology, processes
 
 _ONLY_ON_HOSTS = (
     *("*_cpu_weight", "collector_spool_path", "collector_renew*", "collector_installer_*", "redis_ballot_days"),
@@ -40,8 +40,10 @@ def as_processes(topology: Topology) -> Iterator[str]:
             yield f"warning: {key} has no effect, because it needs hosts"
     open_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     yield from _above(declared, "collector_open_files", open_files, "your hard limit of open files")
-    for key, port in ProcessDriver(topology.name).record().ports.items():
-        yield f"{key} is {port} until down, because its port was in use or needed root"
+    for key, port in (
+        ProcessDriver(topology.name).record().under(processes.declared_settings(topology.settings)).ports.items()
+    ):
+        yield f"{key} is {port} until down or a change of it, because its port was in use or needed root"
 
 
 def _above(declared: Mapping[str, Any], key: str, limit: int, reason: str) -> Iterator[str]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from primetime.core import file_lock, files
@@ -25,6 +25,13 @@ class ClusterRecord:
     network: str = ""
     addresses: dict[str, str] = field(default_factory=dict)
     ports: dict[str, int] = field(default_factory=dict)
+    replaced: dict[str, int] = field(default_factory=dict)  # their declared values at that time; 0: none
+
+    def under(self, declared: Mapping[str, Any]) -> ClusterRecord:
+        """The record without replacements for settings that have changed since. `declared` may have them applied."""
+        changed = {key for key, old in self.replaced.items() if declared.get(key, 0) not in (old, self.ports[key])}
+        ports = {key: port for key, port in self.ports.items() if key not in changed}
+        return replace(self, ports=ports, replaced={key: old for key, old in self.replaced.items() if key in ports})
 
 
 @dataclass(frozen=True)
@@ -65,7 +72,8 @@ class ProcessDriver:
 
     def save(self, record: ClusterRecord) -> None:
         self.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        files.write_json(self.folder / "cluster.json", {"format": FORMAT, **asdict(record)})
+        fields = {key: value for key, value in asdict(record).items() if value or key != "replaced"}
+        files.write_json(self.folder / "cluster.json", {"format": FORMAT, **fields})
 
     def node(self, name: str) -> ProcessNode:
         return ProcessNode(self.folder / "nodes" / name)

@@ -13,16 +13,17 @@ from primetime.core.errors import PrimetimeError
 from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import Topology
+from primetime.topology import Topology, processes
 
 SPARE_PORTS = range(20_000, 21_000)  # below those that the kernel gives to clients
 
 
 def allocate(topology: Topology, driver: ProcessDriver) -> ClusterRecord:
     """Return the cluster's record with an address for each node, and usable ports for those that do not run."""
-    record = driver.record()
+    declared = processes.declared_settings(topology.settings)
+    record = driver.record().under(declared)
     network = record.network or f"127.{16 + secrets.randbelow(224)}.{secrets.randbelow(256)}.0/24"
-    addresses, ports = dict(record.addresses), dict(record.ports)
+    addresses, ports, replaced = dict(record.addresses), dict(record.ports), dict(record.replaced)
     free = (str(host) for host in list(IPv4Network(network).hosts())[9:] if str(host) not in record.addresses.values())
     for node in topology.nodes:
         address = addresses[node.name] = addresses.get(node.name) or next(free, "")
@@ -37,8 +38,9 @@ def allocate(topology: Topology, driver: ProcessDriver) -> ClusterRecord:
             if usable is None:
                 raise PrimetimeError(f"cannot listen on {address}", hint="bring up the loopback interface")
             if usable != port:
+                replaced |= {} if key in ports else {key: declared.get(key, 0)}
                 ports[key] = usable
-    return ClusterRecord(network, addresses, ports)
+    return ClusterRecord(network, addresses, ports, replaced)
 
 
 def _ports(topology: Topology, groups: Sequence[str]) -> Iterator[tuple[str, int]]:

@@ -7,6 +7,7 @@ import pytest
 
 from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
 from primetime.machines.plan_warnings import plan_warnings
+from primetime.machines.processes import addresses
 from primetime.machines.processes.provider import ProcessesProvider
 from primetime.machines.provider import PlanOptions
 from primetime.topology import as_processes, load, unapplied_settings
@@ -35,3 +36,18 @@ def test_the_plan_of_processes_names_what_they_replace(tmp_path, monkeypatch):
     }
     text = "\n".join(ProcessesProvider(replace(demo, settings=settings)).plan(PlanOptions()).lines)
     assert all(words in text for words in (*settings, "redis_port is 20000"))
+
+
+def test_a_replacement_holds_only_for_the_port_that_it_has_replaced(tmp_path, monkeypatch):
+    def port_after_up(declared, in_use):
+        monkeypatch.setattr(addresses, "can_listen", lambda _, port: port not in in_use)
+        topology = replace(demo, settings={"collector_port": declared} if declared else {})
+        driver.save(addresses.allocate(as_processes(topology), driver))
+        return as_processes(topology).settings.get("collector_port")
+
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    demo, driver = load("demo"), ProcessDriver("demo")
+    assert port_after_up(None, [8080]) == port_after_up(None, []) == 20_000
+    assert port_after_up(None, [20_000]) == port_after_up(None, []) == 20_001
+    assert port_after_up(18_085, []) == 18_085 and driver.record().ports == {}
+    assert port_after_up(18_085, [18_085]) == 20_000 and port_after_up(None, []) is None
