@@ -123,6 +123,7 @@ def pyinfra_groups(name: str = "") -> dict[str, Sequence[Any]]:
     if topology.operators and (record := guard_record.read(topology)):  # plain pyinfra passes no guard
         hint = f"run git pull, or admit it again with {topology.command('converge')}"
         revocations.require_none_listed(topology, revocations.with_hosts_keys(topology, record, inventory.logins), hint)
+    plain_pyinfra.limit_by_groups(inventory.topology)
     groups = groups_of(inventory)
     return {**groups, "all": [(node, plain_pyinfra.with_proxy(node, data)) for node, data in groups["all"]]}
 

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from primetime.artifacts import role_packages
 from primetime.core.paths import REPO, search_path
+from primetime.inventory.selection import hosts_by_group
+from primetime.topology import Topology
 
 
 def prepare() -> None:
@@ -20,6 +22,22 @@ def prepare() -> None:
     sys.path.insert(0, str(REPO))  # a roles/__init__.py in the current folder would hide the built-in roles
     role_packages.activate()
     vars(util)["FileSystemLoader"] = lambda current: FileSystemLoader([current, *reversed(search_path())])
+
+
+def limit_by_groups(topology: Topology) -> None:
+    """Let --limit and --exclude take the topology's groups too.
+
+    They do not become groups of the inventory: one that is called `logs` would get that role and its group_data.
+    """
+    if (cli := sys.modules.get("pyinfra_cli.cli")) is None:
+        return
+    match, groups = cli._get_inventory_pattern_matches, hosts_by_group(topology)
+
+    def match_groups(inventory: Any, words: Iterable[str], *more: Any) -> Any:
+        added = {name: hosts for name, hosts in groups.items() if not inventory.groups.get(name)}
+        return match(inventory, [name for word in words for name in added.get(word, [word])], *more)
+
+    vars(cli)["_get_inventory_pattern_matches"] = match_groups
 
 
 def with_proxy(node: str, data: Mapping[str, Any]) -> dict[str, Any]:

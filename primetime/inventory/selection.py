@@ -49,6 +49,14 @@ def require_roles(topology: Topology, roles: Iterable[str]) -> None:
             raise UsageError(f"no role {name} in {topology.name}", hint=f"choose from {choices}")
 
 
+def hosts_by_group(topology: Topology) -> dict[str, list[str]]:
+    """Each group of the topology's file → its hosts."""
+    groups: dict[str, list[str]] = {}
+    for node in topology.nodes:
+        groups.setdefault(_group(topology, node), []).append(node.name)
+    return groups
+
+
 def _roles(node: NodeSpec) -> set[str]:
     return {name for group in node.groups for name in (label(group), role(group))}
 
@@ -62,7 +70,7 @@ def _hosts(topology: Topology, word: str) -> list[str]:
     nodes = topology.nodes
     names = (
         [node.name for node in nodes if fnmatchcase(node.name, word)]
-        or [node.name for node in nodes if _group(topology, node) == word]
+        or hosts_by_group(topology).get(word)
         or [node.name for node in nodes if word == ALL or word in _roles(node)]
     )
     if not names:

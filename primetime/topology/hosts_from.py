@@ -1,4 +1,4 @@
-"""Takes a group's servers from an Ansible inventory, an output of OpenTofu or Terraform, or a libcloud driver.
+"""Takes a group's servers from an inventory of Ansible or pyinfra, an output of OpenTofu or Terraform, or libcloud.
 
 `up` writes the answers to NAME.hosts.json beside the topology, and other commands read that file. So a server keeps its
 name when others come and go, and a source that is out of reach during a show stops no command.
@@ -9,7 +9,9 @@ from __future__ import annotations
 import json
 import os
 import re
+import shlex
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict
 from fnmatch import fnmatchcase
@@ -20,6 +22,7 @@ from typing import Any
 
 from primetime.core import files
 from primetime.core.errors import Problem, UsageError
+from primetime.core.paths import child_environment
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
 from primetime.core.waiting import stretch
@@ -31,8 +34,12 @@ FORMAT = 1
 PROGRAM_S = 120.0
 REACHED_AT = r"\w[\w.:-]*"
 CREDENTIALS = ("PRIMETIME_CLOUD_KEY", "PRIMETIME_CLOUD_SECRET")
-SELECTORS = {"ansible": "group", "tofu": "output", "terraform": "output", "libcloud": "names"}
-HINT = "write {ansible: FILE, group: NAME}, {tofu: FOLDER, output: NAME} or {libcloud: DRIVER, names: PATTERN}"
+SELECTORS = {"ansible": "group", "pyinfra": "group", "tofu": "output", "terraform": "output", "libcloud": "names"}
+HINT = (
+    "write {ansible: FILE, group: NAME}, {pyinfra: FILE, group: NAME}, {tofu: FOLDER, output: NAME} "
+    "or {libcloud: DRIVER, names: PATTERN}"
+)
+_ASKING = "_PRIMETIME_READS_INVENTORY"
 
 Host = tuple[str, str]  # address, reached_at
 
@@ -128,6 +135,8 @@ def _ask(spec: dict[str, Any], folder: Path, network: IPv4Network) -> list[Host]
     path = folder / Path(spec[tool]).expanduser()
     if not path.exists():
         raise UsageError(f"{path} does not exist", hint="write a path from the topology's folder")
+    if tool == "pyinfra":
+        return _from_pyinfra(path, spec["group"], network)
     return (
         _from_ansible(path, spec["group"], network) if tool == "ansible" else _from_output(tool, path, spec["output"])
     )
@@ -153,6 +162,27 @@ def _from_ansible(path: Path, group: str, network: IPv4Network) -> list[Host]:
         if not address:
             raise UsageError(f"{name} has no address in {network}", hint="give it the variable primetime_address")
         hosts.append((address, reached_at))
+    return hosts
+
+
+def _from_pyinfra(path: Path, group: str, network: IPv4Network) -> list[Host]:
+    if _ASKING in os.environ:  # each process would start another one
+        raise UsageError(f"{path} takes its hosts from this topology", hint="name an inventory that lists them itself")
+    command = [sys.executable, "-P", "-m", "primetime.topology.pyinfra_inventory", str(path)]
+    listed = _json_of(command, child_environment() | {_ASKING: "1"}, ["pyinfra", str(path), "debug-inventory"])
+    groups = sorted({name for host in listed.values() for name in host["groups"]})
+    if groups and group not in groups:
+        hint = suggestion(group, groups) or f"choose one of {', '.join(groups)}"
+        raise UsageError(f"{path} has no hosts in a group {group}", hint=hint)
+    hosts = []
+    for name, host in listed.items():
+        if group not in host["groups"]:
+            continue
+        if not host["has_ssh"]:
+            raise UsageError(f"{name} is not reached by ssh", hint="choose a group that has only servers")
+        if not (address := host["address"] or _within([host["reached_at"], name], network)):
+            raise UsageError(f"{name} has no address in {network}", hint="give it the data primetime_address")
+        hosts.append((address, host["reached_at"]))
     return hosts
 
 
@@ -226,7 +256,9 @@ def _within(candidates: Sequence[str], network: IPv4Network) -> str:
     return next((each for each in candidates if is_address(each) and IPv4Address(each) in network), "")
 
 
-def _json_of(command: list[str], more: dict[str, str]) -> dict[str, Any]:
+def _json_of(command: list[str], more: dict[str, str], shown: Sequence[str] = ()) -> dict[str, Any]:
+    """`shown` stands for the command in messages."""
+    shown = shown or command
     try:
         done = subprocess.run(
             command,
@@ -239,11 +271,11 @@ def _json_of(command: list[str], more: dict[str, str]) -> dict[str, Any]:
     except FileNotFoundError:
         raise UsageError(f"{command[0]} is not installed", hint="install it, or list the servers under hosts") from None
     except subprocess.TimeoutExpired:
-        raise UsageError(f"{command[0]} did not answer within {PROGRAM_S:.0f} s", hint="try again") from None
+        raise UsageError(f"{shown[0]} did not answer within {PROGRAM_S:.0f} s", hint="try again") from None
     try:
         if not done.returncode:
             return dict(json.loads(done.stdout))
     except (ValueError, TypeError):
         pass
     error = " ".join(done.stderr.split())[-300:] or "its output is not JSON"
-    raise UsageError(f"{command[0]} failed ({error})", hint=f"try {' '.join(command)}")
+    raise UsageError(f"{shown[0]} failed ({error})", hint=f"try {shlex.join(shown)}")

@@ -196,3 +196,48 @@ def test_a_damaged_file_is_not_taken_for_a_missing_one(tmp_path: Path) -> None:
     (tmp_path / "t.hosts.json").write_text("<<<<<<< HEAD\n")
     with pytest.raises(UsageError, match=r"t\.hosts\.json is damaged"):
         servers(tmp_path, {"tofu": ".", "output": "x"}, up=True)
+
+
+PYINFRA = """
+from racks import NEAR
+print("reading the racks")
+store = ([*NEAR, ("s7", {"ssh_hostname": "s7.example.org", "primetime_address": "10.0.1.7"}), "s9"], {"rack": 1})
+last = ["s9"]
+unnumbered = ["s8.example.org"]
+laptop = ["@local"]
+"""
+
+
+def pyinfra_source(folder: Path, group: str, more: str = "") -> dict[str, str]:
+    texts = {"inventories/live.py": PYINFRA + more, "racks.py": "NEAR = ['10.0.1.5', '@ssh/10.0.1.6']"}
+    for name, text in (texts | {"group_data/last.py": "primetime_address = '10.0.1.9'"}).items():
+        (folder / "infra" / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / "infra" / name).write_text(text)
+    return {"pyinfra": "infra/inventories/live.py", "group": group}
+
+
+def test_a_pyinfra_inventory_is_read_with_its_modules_and_group_data(tmp_path: Path) -> None:
+    assert servers(tmp_path, pyinfra_source(tmp_path, "store")) == [
+        ("store-1", "10.0.1.5", ""),
+        ("store-2", "10.0.1.6", ""),
+        ("store-3", "10.0.1.7", "s7.example.org"),
+        ("store-4", "10.0.1.9", "s9"),
+    ]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("group", "more", "problem"),
+    [
+        ("stor", "", "did you mean store"),
+        ("unnumbered", "", "s8.example.org has no address in 10.0.0.0/22"),
+        ("laptop", "", "@local is not reached by ssh"),
+        ("store", "missing", "pyinfra failed .*NameError: name 'missing'.*debug-inventory"),
+        ("store", "from primetime.inventory import pyinfra_groups; pyinfra_groups('../t.yml')", "from this topology"),
+    ],
+)
+def test_a_pyinfra_inventory_without_such_servers_is_refused(
+    tmp_path: Path, group: str, more: str, problem: str
+) -> None:
+    with pytest.raises(UsageError, match=problem):
+        servers(tmp_path, pyinfra_source(tmp_path, group, more))
