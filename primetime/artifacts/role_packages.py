@@ -32,6 +32,11 @@ def activate() -> None:
     project_modules.make_importable()
 
 
+def folders() -> list[str]:
+    """The entries of PYTHONPATH with which another process finds them."""
+    return [str(_ensure() / "site")] if _is_listed() else []
+
+
 def added_to(own: Path, scratch: Path, python: str, architecture: str) -> Path:
     """A folder with primetime's `own` unpacked wheels for hosts, and these packages in this machine's versions."""
     if not _is_listed():

@@ -1,9 +1,10 @@
-"""Reads primetime.toml, which has the project's default topology and required version."""
+"""Reads primetime.toml, which has the project's default topology, required version, and further files for EC2."""
 
 from __future__ import annotations
 
 import os
 import tomllib
+from typing import Any
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, project
@@ -17,12 +18,17 @@ KEYS = {"topology": "demo", "version": VERSION}  # key → an example
 
 def default_topology() -> str:
     """The topology without -t: from PRIMETIME_TOPOLOGY, from primetime.toml, or `demo`."""
-    wanted = read().get("topology", "demo")
+    wanted: str = read().get("topology", "demo")
     is_path = "/" in wanted or wanted.endswith((".yml", ".yaml"))
     return os.environ.get(VARIABLE) or (str(project() / wanted) if is_path else wanted)
 
 
-def read() -> dict[str, str]:
+def bundle_patterns() -> list[str]:
+    """Further files for instances on EC2, and after a `!` those that they must not get."""
+    return list(read().get("bundle", []))
+
+
+def read() -> dict[str, Any]:
     """Read primetime.toml; empty if there is none. Raises UsageError if it is invalid or needs a newer primetime."""
     if not project().is_dir():
         raise UsageError(f"{PROJECT_VARIABLE} is {project()}, which is not a folder", hint="change or unset it")
@@ -34,8 +40,12 @@ def read() -> dict[str, str]:
     except tomllib.TOMLDecodeError as error:
         raise UsageError(f"{file}: invalid TOML: {error}", hint='write lines like topology = "demo"') from None
     for key, value in found.items():
+        if key == "bundle":
+            if not isinstance(value, list) or not all(isinstance(each, str) and each.strip("!") for each in value):
+                raise UsageError(f"{file}: bundle is {value!r}", hint='write a list of paths: bundle = ["data/*.csv"]')
+            continue
         if key not in KEYS:
-            raise UsageError(f"{file}: unknown key {key}", hint=suggestion(key, KEYS) or _examples())
+            raise UsageError(f"{file}: unknown key {key}", hint=suggestion(key, [*KEYS, "bundle"]) or _examples())
         if not isinstance(value, str) or not value:
             raise UsageError(f"{file}: {key} is {value!r}", hint=f'write text in quotes: {key} = "{KEYS[key]}"')
     if is_newer(found.get("version", VERSION)):

@@ -1,4 +1,4 @@
-"""The signed bundle from which a machine configures itself: this repository, its locked wheels, and role artifacts.
+"""The signed bundle from which a machine configures itself: primetime, the project, wheels and role artifacts.
 
 The version is computed from the files of the repository and the topology, so a plan can name it before anything is
 built. Files are stored by digest, so versions share unchanged files. The signed manifest lists all files.
@@ -21,18 +21,18 @@ from pathlib import Path
 from typing import Any
 
 from primetime.artifacts import KINDS, bundle, role_packages
-from primetime.core import distributions, project_modules
+from primetime.core import distributions
 from primetime.core.files import is_litter
-from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project
+from primetime.core.paths import PACKAGE, REPO, project
 from primetime.core.paths import cache as cache_folder
 from primetime.core.progress import Progress
 from primetime.machines.ec2.architectures import of_group
+from primetime.machines.ec2.project_files import ProjectFiles
 from primetime.topology import Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 
 TREE = ("audiences", "deploy.py", "group_data", "jars", "primetime", "requirements", "roles", "templates")
 LOCK = REPO / "requirements" / "run.lock"
-OWN = (PROJECT_FILE, "audiences", "deploy.py", "group_data", "roles", "templates")  # from the user's project folder
 LEFT_OUT = {"__pycache__", ".mypy_cache", "_share"}
 _WITH_ARTIFACTS = {role for roles, _ in KINDS.values() for role in roles}
 
@@ -60,9 +60,11 @@ def version(topology: Topology) -> str:
     """The version: a digest of the repository's, the project's and the topology's files, and of the Python version."""
     digest = hashlib.sha256(bundle.PYTHON.encode())
     for inside, top in _tops().items():
-        is_edited = inside.startswith(("project/", "group_data"))  # by a program, between two calls of the API
+        is_edited = inside == "group_data"  # by a program, between two calls of the API
         digest.update(_digests(_contents(inside, top)) if is_edited else _digests_of_source(inside, top))
     digest.update(_digests(_topology_file(topology)))
+    if project() != REPO:
+        digest.update(ProjectFiles(topology).listing.digest())
     return digest.hexdigest()[:12]
 
 
@@ -76,15 +78,17 @@ def _digests(contents: Iterable[tuple[str, bytes]]) -> bytes:
 
 
 def _tops() -> dict[str, Path]:
-    """{name in the bundle: file or folder here}."""
-    tops = {top: PACKAGE if top == "primetime" else REPO / top for top in TREE}
-    return tops | (
-        {f"project/{top}": project() / top for top in (*OWN, *project_modules.used())} if project() != REPO else {}
-    )
+    """{name in the bundle: file or folder here} of primetime itself."""
+    return {top: PACKAGE if top == "primetime" else REPO / top for top in TREE}
+
+
+def warnings(topology: Topology) -> list[str]:
+    """What the project's roles may read, and the bundle lacks."""
+    return list(ProjectFiles(topology).warnings()) if project() != REPO else []
 
 
 def _tree(topology: Topology) -> Iterator[tuple[str, bytes]]:
-    """(name in the bundle, content) of all source files, sorted by name within each part."""
+    """(name in the bundle, content) of primetime's files and the topology, sorted by name within each part."""
     for inside, top in _tops().items():
         yield from _contents(inside, top)
     yield from _topology_file(topology)
@@ -164,6 +168,8 @@ def _pack_tree(topology: Topology, tar: Path) -> None:
             member = tarfile.TarInfo(inside)
             member.size, member.mode = len(content), 0o644
             archive.addfile(member, io.BytesIO(content))
+        if project() != REPO:
+            ProjectFiles(topology).listing.pack(archive, "project")
 
 
 def manifest(topology: Topology, every: Iterable[File]) -> bytes:

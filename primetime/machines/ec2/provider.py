@@ -19,6 +19,7 @@ from primetime.inventory.model import Inventory
 from primetime.machines.doctor import Finding, remote
 from primetime.machines.ec2 import (
     change_freeze,
+    config_bundle,
     entrances,
     generators,
     golden_images,
@@ -69,12 +70,13 @@ class Ec2Provider(Provider):
             preview.refresh_prices(planned)
         viewers, needs = real_viewers.of_shows(topology), crowds.of_shows(topology)
         unreservable = list(refusals.reservation_warnings(services, topology))
+        lacking = config_bundle.warnings(topology)
         lines = [
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
             *(real_viewers.sentence(show, estimate) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),
-            *(f"warning: {text}" for text in unreservable),
+            *(f"warning: {text}" for text in (*unreservable, *lacking)),
             *planned.text_lines(explained, preflight),
         ]
         if options.save:
@@ -91,6 +93,7 @@ class Ec2Provider(Provider):
                 "warnings": list(preflight.warned) if preflight else [],
                 "balancers": planned.addresses,
                 "reservation_warnings": unreservable,
+                "bundle_warnings": lacking,
                 "crowds": {show: asdict(need) for show, need in needs.items()},
                 "real_viewers": {show: vars(estimate) for show, estimate in viewers.items()},
                 "calls": len(services.calls),
@@ -112,6 +115,8 @@ class Ec2Provider(Provider):
 
     def up(self, options: UpOptions, change: Guarded, reporter: Reporter) -> Created:
         services, topology, progress = self.services, self.topology, reporter.progress
+        for text in config_bundle.warnings(topology):
+            reporter.print(f"warning: {text}")
         if options.prepare:
             return self._prepare(reporter)
         with reporter.stage("machines"):

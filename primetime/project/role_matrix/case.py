@@ -5,7 +5,8 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from contextlib import nullcontext
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import yaml
@@ -13,7 +14,7 @@ import yaml
 from primetime.core import program
 from primetime.core.progress import Progress
 from primetime.drivers.nspawn.state import NETWORK_NAME, Network
-from primetime.project.role_matrix import remains, secret_leaks
+from primetime.project.role_matrix import from_bundle, remains, secret_leaks
 from primetime.project.role_matrix.hosts import HOSTS, REFERENCE, Host, host_of, topology, topology_without
 from primetime.project.role_matrix.steps import (
     ERROR,
@@ -35,11 +36,13 @@ from primetime.project.role_matrix.steps import (
     worst,
 )
 from primetime.rolespec import role_folders
+from primetime.topology import Topology
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
 
 STEPS = ("create", "converge", "idempotence", "verify", "secrets", "removal", "destroy")
 UNDECLARED_PORTS = "nothing listens on undeclared ports"  # a check of base
+_FROM_BUNDLE = 'this ran from the bundle of {}: if it lacks a file, write bundle = ["PATH"] in primetime.toml'
 
 
 @dataclass(frozen=True)
@@ -50,6 +53,7 @@ class Case(Cluster):
     release: str
     prefix: str = "validate"
     removes: bool = False  # whether it has the step `removal`
+    on_ec2: Topology | None = field(default=None, compare=False)  # whose bundle its first converge uses
 
     def __str__(self) -> str:
         return f"{self.role} on {self.release}"
@@ -130,9 +134,13 @@ def _create(case: Case) -> StepResult:
 
 
 def _converge(case: Case) -> StepResult:
-    done = run_command(case, "converge", "--json")
+    """Later steps use the checkout, so `idempotence` also fails if the bundle has given another result."""
+    folder = Network(case.network).folder / "bundle"
+    with from_bundle.unpacked(case.on_ec2, folder) if case.on_ec2 else nullcontext() as bundled:
+        done = run_command(case, "converge", "--json", by=bundled)
     if done.returncode:
-        return ERROR, failures(done)
+        messages = [message.replace(f"{folder}/project/", "") for message in failures(done)]
+        return ERROR, [*messages, *([_FROM_BUNDLE.format(case.on_ec2.name)] if case.on_ec2 else [])]
     if case.host.has_app:
         done = run_command(case, "app", "deploy")
     return (OK, ()) if done.returncode == 0 else (ERROR, error_lines(done))

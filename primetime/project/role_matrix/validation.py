@@ -12,7 +12,7 @@ from primetime.core.suggestions import suggestion
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.machines.doctor import prerequisites
-from primetime.project.role_matrix import HOSTS, Case, Outcome, matrix
+from primetime.project.role_matrix import HOSTS, Case, Outcome, from_bundle, matrix
 from primetime.project.role_matrix.changed_roles import changed_since
 from primetime.project.role_matrix.hosts import WHEN_NAMED, all_roles, host_of, own_roles
 from primetime.rolespec.role_folders import is_library
@@ -52,7 +52,8 @@ def choose(named: Sequence[str], on: str, revision: str | None, removal: str, na
     for role in roles:
         host_of(role)
     removed = {"own": own_roles(), "all": roles, "none": []}[removal]
-    return [Case(role, release, name, role in removed) for role in roles for release in releases]
+    on_ec2 = from_bundle.topologies_by_role()
+    return [Case(role, release, name, role in removed, on_ec2.get(role)) for role in roles for release in releases]
 
 
 def _no_hosts(release: str) -> Problem:

@@ -13,7 +13,7 @@ from primetime.converge.dry_run import saved_plan
 from primetime.machines.ec2 import config_bundle
 from primetime.rolespec.group_data import group_data
 from primetime.topology import Topology
-for names in (saved_plan.sources(), dict(config_bundle._tree(Topology("demo", "", "", (), ())))):
+for names in (saved_plan.sources(), config_bundle.version(Topology("demo", "", "", (), ()))):
     print(hashlib.sha256(repr(list(names)).encode()).hexdigest())
 group_data()
 """

@@ -201,7 +201,7 @@ def test_instances_get_the_modules_that_roles_import(project):
     for name, text in (texts | {"config.py": "import pyinfra", "private.py": ""}).items():
         project.write(name, text)
     assert project_modules.used() == ["config.py", "lib", "names.py"]
-    assert "project/lib" in config_bundle._tops()
+    assert "lib/a.py" in config_bundle.ProjectFiles(load("production")).listing.files
 
 
 def test_a_missing_record_of_the_cluster_is_an_input_of_the_converge():

@@ -1,0 +1,137 @@
+"""Chooses the files of a project that instances get: its code, and what the roles of a topology read.
+
+It reads the source, because `plan` needs the answer before any host exists. Every instance can read the bundle, so a
+file that may be private gets a warning instead of a place in it. `validate` and a launch try the result.
+"""
+
+from __future__ import annotations
+
+import ast
+import glob
+import os
+import re
+import sys
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+
+from primetime.core import distributions, project_file, project_modules
+from primetime.core.errors import UsageError
+from primetime.core.paths import PROJECT_FILE, project
+from primetime.machines.ec2.project_files.listing import Listing, is_inside
+from primetime.machines.ec2.project_files.named_paths import Named, PythonFile, in_template
+from primetime.topology import Topology
+
+ALWAYS = (PROJECT_FILE, "audiences", "deploy.py", "group_data", "roles", "templates")
+_FOR_HOSTS = ("files", "tasks")  # by pyinfra's convention
+_MAX_SOURCE_BYTES = 1_000_000
+
+
+class ProjectFiles:
+    """`listing` has the chosen files. UsageError if one cannot be read."""
+
+    def __init__(self, topology: Topology) -> None:
+        patterns = project_file.bundle_patterns()
+        self.listing = Listing(project(), [os.path.normpath(each[1:]) for each in patterns if each.startswith("!")])
+        self._python = distributions.python(topology.image)
+        self._words = {role.partition("/")[0] for group in topology.instance_groups for role in group.roles}
+        self._reached: set[str] = set()
+        self._left_out: dict[str, str] = {}  # → the place that names it
+        self._problems: list[str] = []
+        try:
+            self._choose(topology, [each for each in patterns if not each.startswith("!")])
+        except OSError as error:
+            hint = f'correct its mode, or leave it out with bundle = ["!PATH"] in {PROJECT_FILE}'
+            raise UsageError(f"{error.filename} cannot be read for the bundle ({error.strerror})", hint) from None
+
+    def warnings(self) -> Iterator[str]:
+        """A sentence for each thing that may keep an instance from configuring itself."""
+        yield from self._problems
+        for name, place in sorted(self._left_out.items()):
+            if name not in {*self._reached, *self.listing.folders} and not self.listing.is_excluded(name):
+                add = f'add "{name}" to the list bundle' if is_inside(name) else "move it into the project"
+                yield (
+                    f"{place} names {name}, which instances do not get: if they need it, {add}; "
+                    f'otherwise add "!{name}" to the list bundle in {PROJECT_FILE}'
+                )
+        for name in sorted(self.listing.without_target - self.listing.folders):
+            yield f"instances get the link {name} without its target: if they need that, copy it into the project"
+
+    def _choose(self, topology: Topology, declared: list[str]) -> None:
+        for name in (*ALWAYS, *project_modules.used()):
+            self._reached.update(self.listing.add(name))
+        for pattern in declared:
+            if not (names := list(filter(is_inside, _matches(pattern)))):
+                self._problems.append(f"{PROJECT_FILE}: {pattern} of bundle matches nothing in the project")
+            for name in names:
+                self._reached.update(self.listing.add(name))
+        for text in _texts(topology.settings):
+            self._consider(Named(glob.escape(text), 0, False), f"a setting of {topology.name}", "")
+        scanned: set[str] = set()
+        while waiting := sorted(name for name in self._reached - scanned if _role_of(name) in {"", *self._words}):
+            scanned.update(waiting)
+            for name in waiting:
+                self._scan(name)
+
+    def _scan(self, name: str) -> None:
+        with (project() / name).open("rb") as file:
+            content = file.read(_MAX_SOURCE_BYTES)
+        text = content.decode(errors="replace")
+        paths = list(in_template(text))
+        is_code = name.endswith(".py") and {"files", "templates"}.isdisjoint(name.split("/"))
+        if is_code and (tree := self._parse(name, content)):
+            source = PythonFile(name, tree)
+            paths += source.paths()
+            self._words.update(re.findall(r"\w+", text))  # among them the roles that it uses
+            for module in set(source.modules()) - {"primetime", "pyinfra", *ALWAYS, *sys.stdlib_module_names}:
+                for top in (module, f"{module}.py") if module.isidentifier() else ():
+                    if top.endswith(".py") or any((project() / top).glob("**/*.py")):
+                        self._reached.update(self.listing.add(top))
+        for named in paths:
+            self._consider(named, f"{name}:{named.line}", _role_of(name))
+
+    def _parse(self, name: str, content: bytes) -> ast.Module | None:
+        with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # reported when it runs
+            tree = ast.parse(content)
+            try:
+                ast.parse(content, feature_version=(3, int(self._python.partition(".")[2])))
+            except SyntaxError as error:
+                self._problems.append(f"{name}:{error.lineno}: instances have Python {self._python}: {error.msg}")
+            return tree
+        return None
+
+    def _consider(self, named: Named, place: str, role: str) -> None:
+        pattern = os.path.normpath(named.pattern)
+        if is_guess := named.is_read and pattern.startswith("*/"):  # the computed folder may be the project's
+            pattern, named = pattern[2:], named._replace(is_read=False)
+        if pattern.startswith("*") or not pattern.isprintable() or not (named.is_read or is_inside(pattern)):
+            return
+        own = _matches(f"roles/{role}/{pattern}") if role and named.is_read and pattern[0] != "/" else []
+        hides = any((project() / name).is_dir() for name in own)  # a file does not: `open` starts at the project
+        for name in own + ([] if hides else _matches(pattern)):
+            top = name.partition("/")[0]
+            is_in_role = top == "roles" and named.is_read
+            if is_inside(name) and (is_in_role or ("/." not in f"/{name}" and named.is_read)):
+                self._reached.update(self.listing.add(name, with_private=is_in_role))
+            elif top in _FOR_HOSTS and name != top:
+                self._reached.update(self.listing.add(name, with_private=True))
+            elif named.is_read or is_guess or ("*" not in pattern and ("/" in name or (project() / name).is_file())):
+                self._left_out.setdefault(name if is_inside(name) else pattern, place)
+
+
+def _matches(pattern: str) -> list[str]:
+    names = glob.glob(os.path.expanduser(pattern), root_dir=project(), recursive="/**/" in pattern)  # noqa: PTH111, PTH207
+    return sorted(map(os.path.normpath, names))
+
+
+def _role_of(name: str) -> str:
+    parts = name.split("/")
+    return parts[1] if parts[0] == "roles" and parts[2:] else ""
+
+
+def _texts(value: object) -> Iterator[str]:
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, dict | list | tuple):
+        for item in value.values() if isinstance(value, dict) else value:
+            yield from _texts(item)

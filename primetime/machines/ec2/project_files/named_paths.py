@@ -1,0 +1,139 @@
+"""Finds the local paths that a Python file or a template names, without running it."""
+
+from __future__ import annotations
+
+import ast
+import glob
+import os
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+_READS_ARGUMENT = {"open", "put", "template", "sync", "rsync", "script", "script_template", "include", "rendered"}
+_READS_ARGUMENT |= {"glob", "iglob", "listdir", "scandir", "walk"}
+_READS_ITSELF = {"read_text", "read_bytes", "iterdir"}
+_HAS_REMOTE_SOURCE = {"get", "download", "repo", "deb", "rpm", "key", "ppa", "move", "copy"}
+_KEEPS_PATH = {"Path", "str", "fspath", "abspath", "realpath", "normpath", "expanduser", "resolve", "absolute"}
+_NOT_LOCAL = {"name", "dest", "path", "target", "commands", "packages", "ssh_key"}  # keywords and variables
+_INCLUDE = re.compile(r"""\{%[-+]?\s*(?:include|import|from|extends)\s+["']([^"']+)["']""")
+
+
+class Named(NamedTuple):
+    """A glob pattern, with `*` for each computed part. Without `is_read`, it is a text that may be anything."""
+
+    pattern: str
+    line: int
+    is_read: bool
+
+
+def in_template(text: str) -> Iterator[Named]:
+    for match in _INCLUDE.finditer(text):
+        yield Named(glob.escape(match[1]), text.count("\n", 0, match.start()) + 1, True)
+
+
+class PythonFile:
+    """`name` is its path from the project's folder."""
+
+    def __init__(self, name: str, tree: ast.Module) -> None:
+        self._tree = tree
+        self._variables: dict[str, list[ast.expr]] = {"__file__": [ast.Constant(f"./{name}")]}
+        for node in ast.walk(tree):
+            match node:
+                case ast.Assign([ast.Name(variable)], value) | ast.AnnAssign(
+                    ast.Name(variable), _, ast.expr() as value
+                ):
+                    self._variables.setdefault(variable, []).append(value)
+                case ast.For(ast.Name(variable), ast.List(values) | ast.Tuple(values)):
+                    self._variables.setdefault(variable, []).extend(values)
+
+    def modules(self) -> Iterator[str]:
+        """The top-level names that it imports."""
+        for node in ast.walk(self._tree):
+            match node:
+                case ast.Import(names):
+                    yield from (alias.name.partition(".")[0] for alias in names)
+                case ast.ImportFrom(str(module), _, 0):
+                    yield module.partition(".")[0]
+                case ast.Call(function, [first, *_]) if _last_name(function) in ("import_module", "__import__"):
+                    yield from (pattern.partition(".")[0] for pattern in self._patterns(first))
+
+    def paths(self, node: ast.AST | None = None) -> Iterator[Named]:
+        node = node or self._tree
+        match node:
+            case ast.Expr(ast.Constant()):  # a docstring
+                return
+            case ast.keyword(str(name)) | ast.Assign([ast.Name(name)]) if name in _NOT_LOCAL:
+                yield from (named for named in self.paths(node.value) if named.is_read)
+                return
+            case ast.Call():
+                yield from (Named(pattern, node.lineno, True) for pattern in self._read_by(node))
+            case ast.Constant(str()) | ast.JoinedStr() | ast.BinOp():
+                yield from (Named(pattern, node.lineno, False) for pattern in self._patterns(node))
+        has_parts = isinstance(node, ast.JoinedStr) or isinstance(getattr(node, "op", None), ast.Div)
+        for child in ast.iter_child_nodes(node):
+            yield from (each for each in self.paths(child) if each.is_read or not has_parts)
+
+    def _read_by(self, call: ast.Call) -> list[str]:
+        function = _last_name(call.func)
+        owners = self._patterns(call.func.value) if isinstance(call.func, ast.Attribute) else ["*"]
+        given = [keyword.value for keyword in call.keywords if keyword.arg in ("src", "filename")]
+        first = [pattern for value in (given or call.args)[:1] for pattern in self._patterns(value)]
+        if function in _READS_ITSELF or (function == "open" and owners != ["*"]):
+            return owners
+        if function in ("glob", "iglob", "rglob"):
+            folders = (
+                [""] if owners == ["*"] else [owner + ("/**/" if function == "rglob" else "/") for owner in owners]
+            )
+            return [folder + re.sub(r"\[([*?[])]", r"\1", pattern) for folder in folders for pattern in first]
+        if ast.unparse(call.func) == "local.shell":
+            return [word for command in first for word in command.split() if re.match(r"(\./)?\w.*[./]\w", word)]
+        is_written = function == "open" and any(re.match("'[wax]", ast.unparse(mode)) for mode in call.args[1:2])
+        is_read = function in _READS_ARGUMENT or (given and function not in _HAS_REMOTE_SOURCE)
+        return first if is_read and not is_written else []
+
+    def _patterns(self, node: ast.expr, within: frozenset[str] = frozenset()) -> list[str]:
+        """The possible values of an expression. `within`: the variables that are being resolved."""
+
+        def joined(separator: str, *parts: ast.expr) -> list[str]:
+            texts = self._patterns(parts[0], within)
+            for part in parts[1:]:
+                endings = self._patterns(part, within)
+                texts = [text + separator + ending for text in texts for ending in endings][:1000]
+            return texts
+
+        match node:
+            case ast.Constant(str(text)):
+                return [glob.escape(text)]
+            case ast.Name(name) if name in self._variables and name not in within:
+                return [each for value in self._variables[name] for each in self._patterns(value, within | {name})]
+            case ast.FormattedValue(value):
+                return joined("", value)
+            case ast.IfExp(_, one, other):
+                return joined("", one) + joined("", other)
+            case ast.JoinedStr(parts) if parts:
+                return joined("", *parts)
+            case ast.BinOp(left, ast.Add() | ast.Div() as operator, right):
+                return joined("/" if isinstance(operator, ast.Div) else "", left, right)
+            case ast.BinOp(form, ast.Mod()) | ast.Call(ast.Attribute(form, "format")):
+                return [re.sub(r"%(\(\w+\))?[sd]|\{[^}]*}", "*", text) for text in joined("", form)]
+            case ast.Attribute(path, "parent"):
+                return [_parent(text) for text in joined("", path)]
+            case ast.Subscript(ast.Attribute(path, "parents"), ast.Constant(int(level))):
+                return [_parent(text, level + 1) for text in joined("", path)]
+            case ast.Call(function, [path]) if _last_name(function) == "dirname":
+                return [_parent(text) for text in joined("", path)]
+            case ast.Call(function, []) if _last_name(function) in ("cwd", "getcwd", "project", "home"):
+                return ["~" if _last_name(function) == "home" else "."]
+            case ast.Call(function, parts) if parts and _last_name(function) in (*_KEEPS_PATH, "join"):
+                return joined("/", *parts)
+            case ast.Call(ast.Attribute(path, method), parts) if method in (*_KEEPS_PATH, "joinpath"):
+                return joined("/", path, *parts)
+        return ["*"]
+
+
+def _parent(pattern: str, levels: int = 1) -> str:
+    return "*" if pattern.startswith("*") else os.path.normpath(pattern + "/.." * levels)
+
+
+def _last_name(function: ast.expr) -> str:
+    return str(getattr(function, "attr", None) or getattr(function, "id", ""))

@@ -1,0 +1,55 @@
+"""Runs primetime with only those files of the project that an instance on EC2 gets."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tarfile
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from primetime.artifacts import role_packages
+from primetime.core import notices
+from primetime.core.errors import UsageError
+from primetime.core.paths import PROJECT_VARIABLE, REPO, child_environment, project
+from primetime.machines.ec2.project_files import ProjectFiles
+from primetime.project.role_matrix.steps import THIS, Program
+from primetime.topology import Topology, inheritance, inventory_groups, load, yaml_source
+
+
+def topologies_by_role() -> dict[str, Topology]:
+    """Inventory group → the project's first topology on EC2 that has it."""
+    by_role: dict[str, Topology] = {}
+    for file in sorted((project() / "inventories").glob("[!.]*.y*ml")) if project() != REPO else ():
+        try:
+            data = inheritance.source(yaml_source.read(file), str(file)).data
+            if isinstance(data, dict) and data.get("provider") == "ec2":  # loading another may ask for its servers
+                topology = load(str(file))
+                roles = [role for group in topology.instance_groups for role in group.roles]
+                by_role = dict.fromkeys(inventory_groups(roles), topology) | by_role
+        except UsageError as error:
+            notices.send(f"warning: no role is tried with the bundle of {file.name}: {error}")
+    return by_role
+
+
+@contextmanager
+def unpacked(topology: Topology, folder: Path) -> Iterator[Program]:
+    """Unpack the project's part of a topology's bundle into a new folder, for the time of the block."""
+    copy, environment = folder / "project", child_environment()
+    folder.mkdir(mode=0o700)
+    try:
+        with tempfile.TemporaryFile() as file:
+            with tarfile.open(fileobj=file, mode="w") as archive:
+                ProjectFiles(topology).listing.pack(archive, copy.name)
+            file.seek(0)
+            with tarfile.open(fileobj=file) as archive:
+                archive.extraction_filter = lambda member, _: member  # keeps modes and links, as on an instance
+                archive.extractall(folder)
+        (copy / role_packages.FILE).unlink(missing_ok=True)  # an instance gets these packages installed
+        packages = os.pathsep.join([environment["PYTHONPATH"], *role_packages.folders()])
+        environment |= {PROJECT_VARIABLE: str(copy), "PYTHONPATH": packages}
+        yield Program(("env", f"--chdir={copy}", *THIS), environment)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)

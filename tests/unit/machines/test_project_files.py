@@ -1,0 +1,137 @@
+"""The bundle has what a project's roles read, with modes and links, and nothing private."""
+
+import subprocess
+
+import pytest
+
+from primetime.core.errors import UsageError
+from primetime.core.paths import using_project
+from primetime.machines.ec2 import config_bundle
+from primetime.project.role_matrix import from_bundle, validation
+from primetime.topology import load
+from tests.support.small_cluster import TEXT
+
+DEPLOY = "roles/agent/deploy.py"
+AROUND = ("data/a.conf", "data/b.txt", "files/motd", ".env", "data/.env", "roles/agent/.env", "keys/id", "app/x")
+
+
+class Project:
+    def __init__(self, folder):
+        self.folder, self.member = folder / "tv [1]", folder / "member"
+        for name in ("primetime.toml", DEPLOY, *AROUND):
+            self.write(name)
+        self.write("inventories/evening.yml", TEXT.replace("[collector]", "[collector, agent]"))
+
+    def write(self, name, text="", mode=0o644):
+        (path := self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+        path.chmod(mode)
+
+    def unpacked(self):
+        return from_bundle.unpacked(self.topology, self.member)
+
+    def packed(self):
+        with self.unpacked():
+            return [name for name in AROUND if (self.member / "project" / name).exists()]
+
+
+@pytest.fixture
+def project(tmp_path):
+    made = Project(tmp_path)
+    with using_project(made.folder):
+        made.topology = load("evening")
+        yield made
+
+
+@pytest.mark.parametrize(
+    ("code", "packed"),
+    [
+        ('files.put(src="data/a.conf", dest=".env", user="app")', ["data/a.conf"]),
+        ('files.sync("data", "/srv")', ["data/a.conf", "data/b.txt"]),
+        ('files.template(src=f"data/{host.name}.conf")', ["data/a.conf"]),
+        ('files.put(src="data/{}.txt".format(x))', ["data/b.txt"]),
+        ('for name in ("a.conf",): files.put(src="data/" + name)', ["data/a.conf"]),
+        ('TOP = Path(__file__).resolve().parents[2]\n(TOP / "data" / "b.txt").read_text()', ["data/b.txt"]),
+        ('open(os.path.join(os.path.dirname(__file__), "../../data/b.txt"))', ["data/b.txt"]),
+        ('Path("data").glob("*.conf")', ["data/a.conf"]),
+        ('local.shell("wc -l data/b.txt")', ["data/b.txt"]),
+        ('published(banner="files/motd")', ["files/motd"]),
+        ('files.put(src=Path(__file__).parent / ".env")', ["roles/agent/.env"]),
+        ('files.get(src="/etc/passwd", dest="data/b.txt"); files.put(src=StringIO(f"{home}.env"))', []),
+    ],
+)
+def test_the_bundle_has_what_a_role_reads_and_no_more(project, code, packed):
+    project.write(DEPLOY, code)
+    project.write("roles/elsewhere/deploy.py", 'open("keys/id")')
+    assert (project.packed(), config_bundle.warnings(project.topology)) == (packed, [])
+
+
+def test_includes_and_imports_are_followed(project):
+    project.write(DEPLOY, 'local.include("tasks/web.py")')
+    project.write("tasks/web.py", "import helper")
+    project.write("helper.py", 'files.template(src="pages/site.j2")')
+    project.write("pages/site.j2", '{% include "data/b.txt" %}')
+    assert project.packed() == ["data/b.txt"]
+
+
+@pytest.mark.parametrize(
+    ("code", "name"),
+    [('open(".env")', ".env"), ('chosen = "keys/id"', "keys/id"), ('open(TOP / "app" / "x")', "app/x")],
+)
+def test_a_file_that_may_be_private_is_named_until_the_project_decides(project, code, name):
+    project.write("deploy.py", code)
+    [warning] = config_bundle.warnings(project.topology)
+    assert warning.startswith(f"deploy.py:1 names {name}, which") and project.packed() == []
+    for entry, packed in ((name, [name]), (f"!{name}", [])):
+        project.write("primetime.toml", f'bundle = ["{entry}"]')
+        assert f'"{entry}"' in warning and (project.packed(), config_bundle.warnings(project.topology)) == (packed, [])
+
+
+def test_a_file_outside_the_project_and_wrong_entries_are_named(project):
+    project.write("../shared.conf")
+    project.write(DEPLOY, 'files.put(src="../shared.conf")')
+    project.write("primetime.toml", 'bundle = ["dtaa"]')
+    entry, outside = config_bundle.warnings(project.topology)
+    assert "dtaa of bundle matches nothing" in entry and "names ../shared.conf" in outside
+    project.write("primetime.toml", 'bundle = "data"')
+    with pytest.raises(UsageError, match="write a list"):
+        config_bundle.version(project.topology)
+
+
+def test_modes_and_links_reach_a_member(project, tmp_path):
+    project.write("vendor/audit/job", "inside", 0o755)
+    project.write("vendor/audit/.git", "gitdir: ...")
+    project.write("../company/private", "outside", 0o600)
+    (project.folder / "roles/agent/empty").mkdir(mode=0o700)
+    links = {"audit": "../vendor/audit", "company": "../../company", "agent/run": "../audit/job", "agent/top": "../.."}
+    links |= {"agent/gone": "/nowhere", "agent/self": "self", "agent/up": "..", "agent/logs": tmp_path / "company"}
+    for name, target in links.items():
+        (project.folder / "roles" / name).symlink_to(target)
+    config_bundle._pack_tree(project.topology, tmp_path / "tree.tar")
+    (tree := tmp_path / "opt").mkdir()
+    subprocess.run(["tar", "-xpf", "../tree.tar", "project"], cwd=tree, check=True)
+    roles = tree / "project/roles"
+    modes = [(roles / name).stat().st_mode & 0o777 for name in ("agent/run", "company/private", "agent/empty")]
+    assert modes == [0o755, 0o600, 0o700] and (roles / "company/private").read_text() == "outside"
+    assert [name for name in links if not (roles / name).is_symlink()] == ["company"]
+    assert not (roles / "audit/.git").exists() and not (roles / "agent/top/keys").exists()
+    assert "link roles/agent/logs without its target" in config_bundle.warnings(project.topology)[0]
+
+
+def test_the_version_follows_content_and_modes_but_no_umask(project):
+    def version(text, mode):
+        project.write("files/motd", text, mode)
+        return config_bundle.version(project.topology)
+
+    project.write(DEPLOY, 'files.put(src="files/motd")')
+    first = version("a", 0o644)
+    assert len({first, version("b", 0o644), version("a", 0o755), version("a", 0o600)}) == 4
+    project.write(".env", "changed")
+    assert version("a", 0o664) == first
+    subprocess.run(["chmod", "-R", "go=", project.folder], check=True)
+    assert version("a", 0o600) == first
+
+
+def test_validate_takes_the_bundle_for_roles_on_ec2(project):
+    cases = validation.choose(["agent", "redis"], "trixie", None, "none", "validate")
+    assert {case.role: case.on_ec2 and case.on_ec2.name for case in cases} == {"agent": "evening", "redis": None}
