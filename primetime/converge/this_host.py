@@ -12,7 +12,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pyinfra import host, state
-from pyinfra.api.exceptions import ConnectError, NoHostError
+from pyinfra.api.exceptions import ConnectError, DeployError, NoHostError
 from pyinfra.facts.server import Command
 
 from primetime.converge import masked_secrets
@@ -66,6 +66,10 @@ __all__ = [
     "topology",
 ]
 
+_OWN_INVENTORY = (
+    "primetime's roles need a topology instead of your own inventory: write one with provider: ssh and "
+    "hosts_from: {pyinfra: FILE, group: NAME}, and run primetime converge"
+)
 S = TypeVar("S", bound=RoleSettings)
 _load = cache(load)  # a converge has its own process, and asks for each secret
 
@@ -78,6 +82,21 @@ class Peer:
     address: str
 
 
+def _data(key: str) -> Any:
+    """A value that the topology gives this host. pyinfra prints a DeployError without a traceback."""
+    try:
+        return getattr(host.data, key)
+    except AttributeError:
+        if hasattr(host.data, "topology_name"):
+            raise
+        raise DeployError(_OWN_INVENTORY) from None
+
+
+def require_topology() -> None:
+    """For a role that would otherwise fail with a less helpful error under a user's own inventory."""
+    _data("topology_name")
+
+
 def settings(cls: type[S]) -> S:
     """This host's settings of one class: `settings(Redis).maxmemory_mb`."""
     return from_data(cls, host.data)
@@ -85,7 +104,7 @@ def settings(cls: type[S]) -> S:
 
 def peers(group: str) -> list[Peer]:
     """The hosts of a group (`zookeeper`, `hdfs_namenode`), sorted by name."""
-    return [Peer(**peer) for peer in host.data.cluster.get(group, [])]
+    return [Peer(**peer) for peer in _data("cluster").get(group, [])]
 
 
 def asked(peer: Peer, command: str) -> str | None:
@@ -109,52 +128,52 @@ def asked(peer: Peer, command: str) -> str | None:
 
 def named() -> list[Peer]:
     """The hosts in this host's /etc/hosts, including itself."""
-    return [Peer(**peer) for peer in host.data.named]
+    return [Peer(**peer) for peer in _data("named")]
 
 
 def address() -> str:
     """This host's address, to which services bind."""
-    return str(host.data.address)
+    return str(_data("address"))
 
 
 def network() -> list[str]:
     """Networks that services may communicate with: the cluster's, and those of the control machines."""
-    return [str(host.data.network), *map(str, host.data.controllers)]
+    return [str(_data("network")), *map(str, _data("controllers"))]
 
 
 def spool_volume() -> str:
     """The volume with this host's spool; empty if the spool is on the host's own disk."""
-    return str(host.data.spool_volume)
+    return str(_data("spool_volume"))
 
 
 def disk_volume() -> str:
     """The volume with the data of this host's roles; empty if the data is on the host's own disk."""
-    return str(host.data.disk_volume)
+    return str(_data("disk_volume"))
 
 
 def disk_gb() -> int:
     """The size of that volume."""
-    return int(host.data.disk_gb)
+    return int(_data("disk_gb"))
 
 
 def topology() -> str:
     """The name of this host's topology."""
-    return str(host.data.topology_name)
+    return str(_data("topology_name"))
 
 
 def name() -> str:
     """This host's node name."""
-    return str(host.data.node_name)
+    return str(_data("node_name"))
 
 
 def image_root() -> str:
     """The folder on the control machine from which this host was created; empty if there is none."""
-    return str(host.data.image_root)
+    return str(_data("image_root"))
 
 
 def release() -> str:
     """The release of this host's distribution, such as `bookworm`."""
-    return str(host.data.release)
+    return str(_data("release"))
 
 
 def packages(cls: type[RoleSettings]) -> list[str]:
@@ -169,57 +188,57 @@ def python() -> str:
 
 def heap_mb(group: str) -> int:
     """The heap of a JVM service, computed from this host's memory."""
-    return int(host.data.heap_mb[group])
+    return int(_data("heap_mb")[group])
 
 
 def memory() -> tuple[int, bool]:
     """The host's declared memory in MiB, and whether JVMs use a share of it."""
-    return int(host.data.memory_mb), bool(host.data.heap_mb)
+    return int(_data("memory_mb")), bool(_data("heap_mb"))
 
 
 def all_groups() -> list[str]:
     """All inventory groups with at least one host."""
-    return list(host.data.cluster)
+    return list(_data("cluster"))
 
 
 def scrapes() -> list[dict[str, Any]]:
     """On a monitoring host: scrape targets, without members of groups that scale."""
-    return list(host.data.scrapes)
+    return list(_data("scrapes"))
 
 
 def probes() -> list[dict[str, Any]]:
     """On a monitoring host: endpoints to probe."""
-    return list(host.data.probes)
+    return list(_data("probes"))
 
 
 def members() -> dict[str, Any]:
     """On a monitoring host: settings to discover members of scaling groups (primetime/inventory/ec2/discovery.py)."""
-    return dict(host.data.discovery)
+    return dict(_data("discovery"))
 
 
 def checks() -> list[dict[str, Any]]:
     """On a Nagios host: its service checks (primetime/inventory/prometheus_targets.py)."""
-    return list(host.data.checks)
+    return list(_data("checks"))
 
 
 def showtimes() -> dict[str, Any]:
     """On a monitoring host: scheduled shows (primetime/inventory/show_schedule.py)."""
-    return dict(host.data.showtimes)
+    return dict(_data("showtimes"))
 
 
 def shows() -> list[str]:
     """The declared shows."""
-    return list(host.data.shows)
+    return list(_data("shows"))
 
 
 def flows() -> list[Flow]:
     """The declared flows of events."""
-    return [Flow(**each) for each in host.data.flows]
+    return [Flow(**each) for each in _data("flows")]
 
 
 def artifacts(kind: str) -> str:
     """The local folder or file of an artifact (`jars`, `shipper`) on the control machine."""
-    return str(host.data.artifacts[kind])
+    return str(_data("artifacts")[kind])
 
 
 def app() -> App:
@@ -231,34 +250,34 @@ def app() -> App:
 
 def app_if_any() -> App | None:
     """The application, or None if the topology declares none."""
-    return _load(host.data.topology).app
+    return _load(_data("topology")).app
 
 
 def cloud() -> tuple[Cloud, Account] | None:
     """The topology's EC2 settings and AWS account, or None for a local topology."""
-    topology = _load(host.data.topology)
+    topology = _load(_data("topology"))
     if not topology.can(Ability.MANAGE_ACCOUNT):
         return None
     from primetime.drivers.aws.iam import Account  # with libcloud, which takes 0.1 s
 
-    return cloud_of(topology), Account(**host.data.aws_account)
+    return cloud_of(topology), Account(**_data("aws_account"))
 
 
 def app_release() -> dict[str, str]:
     """`version` and `tar` (a local file) of the deployed release; empty before the first deploy."""
-    return dict(host.data.app_release)
+    return dict(_data("app_release"))
 
 
 def secrets_since() -> dict[str, datetime]:
     """Names of this host's secrets, and when each was set, without values."""
-    return secrets.since(_load(host.data.topology), host.groups)
+    return secrets.since(_load(_data("topology")), host.groups)
 
 
 def secret(name: str) -> Value:
     """A secret, for `rendered` and `secret_file`. Its `.text` is the value; formatting it gives `<secret NAME>`."""
     for each in state.inventory:
         masked_secrets.guard(each)
-    return secrets.value(_load(host.data.topology), name)
+    return secrets.value(_load(_data("topology")), name)
 
 
 mine = settings  # the released name

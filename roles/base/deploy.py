@@ -32,6 +32,7 @@ UPDATES = "primetime-updates"
 
 @deploy("Base")
 def base() -> None:
+    this_host.require_topology()
     settings = this_host.settings(Base)
     if host.data.get("is_on_ec2"):
         _require_declared_release()

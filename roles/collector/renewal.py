@@ -23,6 +23,7 @@ INSTALLER = "certificate"
 def collector_renewer() -> None:
     from primetime.certificates import scheduled  # imported late: it would add 0.1 s to every converge
 
+    this_host.require_topology()
     settings, collector = this_host.settings(CollectorRenewer), phones.settings(load(host.data.topology))
     acme = scheduled.Acme(
         list(collector.names), collector.acme_directory, collector.acme_dns, collector.acme_email, collector.acme_wait_s

@@ -23,6 +23,7 @@ EVERY_S = 300  # how often the job looks whether a show is near
 def monitoring_ready() -> None:
     from primetime.shows.ready import scheduled  # imported late: it would add 0.3 s to every converge
 
+    this_host.require_topology()
     topology = load(host.data.topology)
     has_tokens = "collector" in this_host.all_groups() and phones.settings(topology).checks_tokens
     apt.packages(name="Install the packages of the check before shows", packages=this_host.packages(MonitoringReady))
