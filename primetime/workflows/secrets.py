@@ -55,10 +55,24 @@ def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SI
     if secret.most_bytes and len(text.encode()) > secret.most_bytes:
         size = f"{len(text.encode())} bytes are too long for its hash function, which takes {secret.most_bytes}"
         raise UsageError(f"{name} was not set: {size}", hint="use a shorter value")
+    if name in ("collector_certificate", "jenkins_certificate"):
+        _check_certificate(name, text, reporter)
     with changing(topology, "secret set"):
         earlier.replace(topology, {name: text})
         if name == backup_places.SECRET and (saved := backup_places.keep_copy(topology)):
             reporter.print(saved)
+
+
+def _check_certificate(name: str, text: str, reporter: Reporter) -> None:
+    """A new instance on EC2 reads the secret, also without a converge that would refuse it."""
+    from primetime.certificates import pem  # imported late: slow
+
+    try:
+        bundle = pem.read(text)
+    except UsageError as error:
+        reporter.print(f"warning: hosts cannot use this value of {name}: {error}")
+    else:
+        bundle.check_loadable()
 
 
 def rotate(

@@ -19,6 +19,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
+from primetime.workflows.secrets import set_secret
 
 pytestmark = pytest.mark.needs("openssl")
 
@@ -120,6 +121,8 @@ def test_what_a_host_cannot_serve_is_refused_first(words, flaw):
         bundle.check()
     with pytest.raises(PrimetimeError, match=flaw):
         tls.given(Value("collector_certificate", bundle.line))
+    with pytest.raises(UsageError, match=flaw):
+        set_secret(load("./given.yml"), "collector_certificate", bundle.line)
 
 
 @pytest.mark.parametrize(
