@@ -25,7 +25,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     console.print(table(rows, ("check", "result", "detail"), colours={PASSED: "green", FAILED: "red"}))
     console.print()
     for line in (*result.having(FAILED), *result.warnings):  # not in the table, which would wrap their commands
-        console.print(f"next step for {line.check}: {line.next_step}")
+        if line.next_step:
+            console.print(f"next step for {line.check}: {line.next_step}")
     if not topology.protect_data:
         console.print(f"advice: add protect_data: true to {topology.given}, so that no slip deletes the stored events")
     verdict = result.verdict

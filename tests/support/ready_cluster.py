@@ -124,12 +124,17 @@ class ReadyCluster:
 
     def run(self) -> tuple[int, dict[str, Any]]:
         """The command's exit code and result."""
+        code, text = self.printed(as_json=True)
+        return code, json.loads(text.splitlines()[-1])
+
+    def printed(self, as_json: bool = False) -> tuple[int, str]:
+        """The command's exit code and output."""
         parser, output = argparse.ArgumentParser(), io.StringIO()
         show.add(parser)
         with redirect_stdout(output):
             arguments = parser.parse_args(["ready", "quiz", "-t", str(self.file), "--no-trial", *self.flags])
-            code = show.run(arguments, Console(as_json=True, quiet=True))
-        return code, json.loads(output.getvalue().splitlines()[-1])
+            code = show.run(arguments, Console(as_json=as_json, quiet=True))
+        return code, output.getvalue()
 
     def replace_in_collector(self, old: str, new: str) -> None:
         config = self.server.root / "lua" / "collector" / "config.lua"

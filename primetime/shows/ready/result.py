@@ -97,7 +97,7 @@ class Readiness:
 
     @property
     def warnings(self) -> list[Line]:
-        return [line for line in self.lines if line.next_step and line.state != FAILED]
+        return [line for line in self.lines if "warning: " in line.detail and line.state != FAILED]
 
     @property
     def _lacking(self) -> list[Line]:

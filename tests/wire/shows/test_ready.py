@@ -38,6 +38,7 @@ from roles.hbase.settings import HbaseThrift
 from roles.monitoring.ready import monitoring_ready
 from roles.monitoring.settings import Monitoring
 from tests.support.aws.account import StrictAccount
+from tests.support.docs.shown_output import assert_shown
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts import noted_hosts
 from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ORIGIN, ReadyCluster, ready_cluster
@@ -212,6 +213,15 @@ def test_each_broken_condition_is_named(cluster: ReadyCluster) -> None:
 @pytest.mark.long
 def test_other_causes_are_named(cluster: ReadyCluster) -> None:
     see_each_named(cluster, MORE_BREAKS)
+
+
+@pytest.mark.long
+def test_the_manual_shows_a_real_no_go(cluster: ReadyCluster) -> None:
+    with certificate(NAME, 3)(cluster), backups(2 * DAY, DAY)(cluster):
+        code, text = cluster.printed()
+    assert code == 3
+    text = text.replace(str(cluster.file), "production").replace("bin/primetime", "primetime")
+    assert_shown("docs/run/show.md", text, "No-go")
 
 
 def converged_config(cluster: ReadyCluster) -> scheduled.Config:
