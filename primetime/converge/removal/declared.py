@@ -30,6 +30,7 @@ _SHARED_FOLDER = re.compile(r"(/var)?(/[^/]*)?")  # /srv and /var/lib belong to 
 _PATH_ARGUMENT = dict.fromkeys(("directory", "data_folder", "file", "link"), "path") | {"unpack_tar": "into", "get": ""}
 _FILE_OPERATIONS = ("put", "template", "download", "link", "secret_file")
 _FOLDER_OPERATIONS = ("directory", "data_folder", "sync", "unpack_tar")
+_SECRET_OPERATIONS = ("secret_file", "own", "self_signed")  # the last two write a certificate with its key
 
 
 @dataclass
@@ -42,6 +43,7 @@ class Declared:
     folders: set[str] = field(default_factory=set)  # those that an operation creates by itself
     replaced: set[str] = field(default_factory=set)  # existing files that a role without services overwrites
     contents: dict[str, list[str]] = field(default_factory=dict)  # folder → the names that a project copies into it
+    secrets: set[str] = field(default_factory=set)  # files that are written as secrets
 
 
 def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]) -> Declared:
@@ -61,6 +63,8 @@ def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]
         placed = _placed(function, arguments, is_content)
         kept += placed.data if function == "data_folder" else ()
         found.replaced.update(placed.paths if is_content else ())
+        if function in _SECRET_OPERATIONS and "dest" in arguments:
+            found.secrets.add(posixpath.normpath(str(arguments["dest"])))
         found.everything |= placed
         found.folders.update((*placed.paths, *placed.data) if function in _FOLDER_OPERATIONS else ())
         if placed.paths and isinstance(state, ProjectState) and op_hash in state.declared_at:

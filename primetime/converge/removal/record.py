@@ -58,9 +58,10 @@ class Record:
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
     regions: int = 0  # hbase_regions_per_server, on the hosts of HBase's masters
     contents: Mapping[str, list[str]] = field(default_factory=dict)  # folder in `paths` → the names copied into it
+    secrets: tuple[str, ...] = ()  # files that were written as secrets
 
     def text(self) -> str:
-        fields = {name: value for name, value in asdict(self).items() if value or name != "contents"}
+        fields = {name: value for name, value in asdict(self).items() if value or name not in ("contents", "secrets")}
         return json.dumps({"format": FORMAT, **fields})
 
 
@@ -79,7 +80,8 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
             for part in (content["roles"], content["left"])
         )
         ports, regions = dict(content.get("ports", {})), content.get("regions", 0)
-        return Record(roles, left, content["spool"], ports, regions, dict(content.get("contents", {})))
+        contents, secrets = dict(content.get("contents", {})), tuple(content.get("secrets", ()))
+        return Record(roles, left, content["spool"], ports, regions, contents, secrets)
     except (IndexError, ValueError, KeyError, TypeError):
         return _inferred([line for line in lines if line.startswith("primetime-")], groups, settings)
 

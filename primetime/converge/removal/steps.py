@@ -63,7 +63,8 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     spool = before.spool or refusals.spool_of(inventory, node)
     ports, regions = store_ports.declared(inventory, node), refusals.regions_of(inventory, node)
     roles = {**before.roles, **roles}
-    return Record(roles, left, spool, ports, regions, _contents(roles, before.contents, declared.contents))
+    secrets = tuple(sorted({*before.secrets, *declared.secrets}))
+    return Record(roles, left, spool, ports, regions, _contents(roles, before.contents, declared.contents), secrets)
 
 
 def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:
@@ -104,7 +105,8 @@ def host_change(
         roles[group] = roles[group].without(stale)
     steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, ask)))
     spool = spool or ("" if purge else before.spool)
-    after = replace(during, roles=roles, left=left, spool=spool, contents=_contents(roles, during.contents))
+    contents, secrets = _contents(roles, during.contents), tuple(sorted(declared.secrets))
+    after = replace(during, roles=roles, left=left, spool=spool, contents=contents, secrets=secrets)
     return HostChange(tuple(step for step in steps if step.commands), during, after)
 
 

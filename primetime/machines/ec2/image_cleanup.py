@@ -1,18 +1,22 @@
 """Removes identity and secrets from a machine before an image is created from it.
 
 `python -m primetime.machines.ec2.image_cleanup TOPOLOGY GROUP,GROUP` runs on the machine after its roles are verified.
-It finds secrets by searching every file for their bytes, so it does not depend on a list of files.
+It wipes the files that were written as secrets, whatever form a secret has there. A search of all files then finds
+copies of these, and the secrets' values.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import shutil
+import stat
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from primetime.converge.removal import record
 from primetime.converge.removal.drains import drain_spool
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
@@ -30,22 +34,42 @@ IDENTITY = (
 EMPTIED = ("etc/machine-id",)  # an empty file is filled at the first boot, a missing one is not
 BOOTSTRAP_LOG = "primetime-configure.log"  # bootstrap's log, which bootstrap removes last
 CHUNK = 1 << 20
+SECRET_MODES = (0o400, 0o440)  # in /etc/primetime, these mark a secret that a role has written in its own way
+MIN_SEARCHED_BYTES = 32  # a shorter content may be part of an unrelated file
+_PRIVATE_KEY = re.compile(rb"(?<=PRIVATE KEY-----\n)[A-Za-z0-9+/=\n]+(?=-----END)")
 # these would write again during shutdown: the journal, named after the machine id, and the random seed
 STOP_WRITERS = (("journalctl", "--relinquish-var"), ("systemctl", "stop", "systemd-random-seed.service"))
 
 
 def clean(root: Path, values: Sequence[bytes]) -> list[Path]:
-    """Remove identity and secrets under `root`; returns the files that contained one of `values`."""
+    """Remove identity and secrets under `root`; returns the files that contained a secret."""
     for pattern in IDENTITY:
         for path in root.glob(pattern):
             if path.name != BOOTSTRAP_LOG:
                 _remove(path)
     for name in EMPTIED:
         (root / name).write_bytes(b"")
-    found = list(holding(root, values))
+    written = list_secret_files(root)
+    contents = [path.read_bytes().strip() for path in written]
+    forms = {form for content in contents for form in _PRIVATE_KEY.findall(content) or [content]}
+    searched = [*values, *(form for form in forms.difference(values) if len(form) >= MIN_SEARCHED_BYTES)]
+    found = sorted({*written, *holding(root, searched)})
     for path in found:
         _wipe(path)
     return found
+
+
+def list_secret_files(root: Path) -> list[Path]:
+    """The files that the host's record lists as secrets, their unfinished copies, and those with a secret's mode."""
+    file = root / record.PATH.lstrip("/")
+    listed = record.parse(file.read_text(), str(root), (), {}).secrets if file.exists() else ()
+    paths = [root / f"{path.lstrip('/')}{ending}" for path in listed for ending in ("", ".new")]
+    paths += [
+        path for path in (root / "etc/primetime").rglob("*") if stat.S_IMODE(path.lstat().st_mode) in SECRET_MODES
+    ]
+    # A link in a mounted image may lead to this machine's own files.
+    real, top = {path.resolve() for path in paths if path.is_file()}, root.resolve()
+    return sorted(root / path.relative_to(top) for path in real if path.is_relative_to(top))
 
 
 def holding(root: Path, values: Sequence[bytes]) -> Iterator[Path]:
@@ -68,7 +92,8 @@ def _holds(path: Path, values: Sequence[bytes]) -> bool:
     with path.open("rb") as file:
         before = b""
         while part := file.read(CHUNK):
-            if any(secret in before + part for secret in values):
+            window = before + part
+            if any(secret in window for secret in values):
                 return True
             before = part[-longest:]
     return False
@@ -83,6 +108,7 @@ def _remove(path: Path) -> None:
 
 def _wipe(path: Path) -> None:
     """Overwrite, then delete: an image also includes the blocks of deleted files."""
+    path.chmod(0o600)
     with path.open("r+b") as file:
         file.write(bytes(path.stat().st_size))
         file.flush()

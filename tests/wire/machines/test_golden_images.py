@@ -10,8 +10,11 @@ from typing import Any
 
 import boto3
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from primetime.converge.removal import record
 from primetime.core.errors import PrimetimeError
+from primetime.core.ssh_config import key_pair
 from primetime.drivers.aws.ec2 import USER_DATA_BYTES
 from primetime.inventory.ec2.resources import BAKE, Aws
 from primetime.machines.ec2 import config_bundle, golden_images, image_cleanup, up_down
@@ -213,6 +216,22 @@ def test_an_image_has_neither_secrets_nor_its_machine_s_identity(root: Path) -> 
     assert (root / "etc/machine-id").read_bytes() == b""
     assert {path.name for path in removed} == {"redis.password", "large"}
     assert list(image_cleanup.holding(root, [SECRET])) == []
+
+
+def test_files_that_were_written_as_secrets_go_in_any_form_and_with_their_copies(root: Path) -> None:
+    key = key_pair(Ed25519PrivateKey.generate(), "")[0]
+    files = {
+        "etc/site.pem": f"a chain\n{key}",
+        "etc/site.pem.new": "cut",
+        "etc/copy.key": key,
+        "etc/primetime/own": "1",
+    }
+    for name, content in files.items():
+        (root / name).write_text(content)
+    (root / "etc/primetime/own").chmod(0o400)
+    (root / record.PATH.lstrip("/")).write_text(record.Record(secrets=("/etc/site.pem", "/etc/gone")).text())
+    assert set(image_cleanup.clean(root, [])) == {root / name for name in files}
+    assert not any((root / name).exists() for name in files)
 
 
 def test_files_with_secrets_are_overwritten_before_their_removal(root: Path) -> None:
