@@ -30,5 +30,7 @@ def warn_if_protected(topology: Topology, action: str) -> None:
 
 
 def confirm_risk(topology: Topology, problem: str, hint: str, *, yes: bool = False) -> None:
-    """Refuse with `protect_data`. Otherwise ask on a terminal, and warn without one or with `yes`."""
-    confirm(problem, hint, is_protected=is_data_protected(topology), yes=yes)
+    """Refuse with `protect_data` or an unreadable record. Otherwise ask, and warn without a terminal or with `yes`."""
+    confirm(
+        problem, hint, is_protected=topology.protect_data or guard_record.as_applied(topology).protect_data, yes=yes
+    )

@@ -21,6 +21,12 @@ from primetime.topology import Topology
 SEND_TIMEOUT_S = 3.0
 is_command = threading.Event()  # set while a command runs, which adds its own entry
 _is_nested = ContextVar("is_nested", default=False)
+_notes: dict[str, list[str]] = {}  # topology → the notes for its next entry
+
+
+def add_note(topology: str, note: str) -> None:
+    """Append a note to the command in the entry of the running change."""
+    _notes.setdefault(topology, []).append(note)
 
 
 class PendingEntry:
@@ -33,12 +39,13 @@ class PendingEntry:
 
     def queue(self, topology: str, command: str, exit_code: int) -> None:
         """Keep the entry on this machine until it is sent."""
+        notes = ", ".join(_notes.pop(topology, ()))
         entry = Entry(
             id=f"{self._began:%Y%m%dT%H%M%S.%fZ}-{os.urandom(4).hex()}",
             began=self._began.isoformat(timespec="seconds"),
             seconds=round(time.monotonic() - self._began_s, 1),
             by=identity.operator(),
-            command=command,
+            command=f"{command}  # {notes}" if notes else command,
             commit=self._commit,
             is_dirty=bool(self._commit) and self._is_dirty(),
             exit_code=exit_code,

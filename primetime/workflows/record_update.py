@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
@@ -12,6 +12,7 @@ from primetime.inventory import guard_record
 from primetime.inventory.cluster_state import ClusterState
 from primetime.inventory.guard_record import GuardRecord
 from primetime.inventory.record_review import Review
+from primetime.workflows.history_entry import add_note
 
 
 @contextmanager
@@ -36,6 +37,7 @@ def updating(
             guard_record.write(state, record)
             for sentence in _describe_loosening(state.topology.name, review.stored or record, record):
                 notices.send(f"warning: {sentence}")
+            _note_keys(state.topology.name, stored.revoked if stored else {}, record.revoked)
             stored = record
 
     wanted, during = review.declared if may_loosen else review.tightened, review.tightened
@@ -62,6 +64,12 @@ def updating(
         if (wanted.protect_data, wanted.revoked) != ((stored.protect_data, stored.revoked) if stored else (False, {})):
             raise PrimetimeError(problem, hint="run the same command again") from error
         notices.send(f"warning: {problem}")
+
+
+def _note_keys(cluster: str, before: Mapping[str, str], after: Mapping[str, str]) -> None:
+    """Note changes of the revoked keys in the history, from which `restored_keys` reads them."""
+    for key in sorted(before.keys() ^ after.keys()):
+        add_note(cluster, f"revoked {after[key]} {key}" if key in after else f"admitted {before[key]} {key}")
 
 
 def _describe_loosening(cluster: str, before: GuardRecord, after: GuardRecord) -> Iterator[str]:

@@ -42,6 +42,7 @@ from primetime.workflows.control.own_commands import OwnCommands
 from primetime.workflows.ledger import create_evidence
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.polls import upgrade_tables
+from primetime.workflows.restored_keys import require_revoked
 
 # One host with a complete store, like the demo's. Reading events back needs no other role.
 DRILL_TOPOLOGY = """\
@@ -94,6 +95,7 @@ def restore(
     vault, backup = _open_backup(topology, address, region, at, reporter)
     with changing(topology, "restore", overrides) as change:
         inventory = live(topology)
+        require_revoked(inventory, vault)
         with reporter.stage("erase"):
             erased, failures = erase_again(inventory, erasure_log.of_place(vault, topology.name), reporter.progress)
         with reporter.stage("restore"), closing(hbase_of(inventory)) as hbase:

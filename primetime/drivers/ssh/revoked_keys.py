@@ -88,6 +88,11 @@ def still_authorized(run: Run, users: Iterable[str], names: Mapping[str, str], *
     ]
 
 
+def find_logins(run: Run, names: Mapping[str, str], *, in_block: bool) -> list[str]:
+    """`still_authorized` for root and this operator's account, on a host that need not be claimed."""
+    return still_authorized(run, sorted({"root", *run("echo $SUDO_USER").split()}), names, in_block=in_block)
+
+
 def _key_files(run: Run, user: str, in_block: bool) -> dict[str, str]:
     """Path → text of each AuthorizedKeysFile of an account, also those of a `Match User`."""
     entry = run(f"getent passwd {shlex.quote(user)} || true").split(":")

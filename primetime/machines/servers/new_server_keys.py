@@ -32,9 +32,8 @@ def check(server: Found, revoked: Mapping[str, str]) -> list[Finding]:
     if not (revoked and _is_new(server)):
         return []
     try:
-        users = sorted({"root", *server.run("echo $SUDO_USER").split()})
         # An image of a converged server has the block too. That of a released server is for `converge` to update.
-        logins = revoked_keys.still_authorized(server.run, users, revoked, in_block=server.state == FREE)
+        logins = revoked_keys.find_logins(server.run, revoked, in_block=server.state == FREE)
     except PrimetimeError as error:
         return [Finding("keys", f"cannot be read: {error}", BROKEN, "run the command again")]
     fix = "that key is revoked, so delete its line there and in the server's image"

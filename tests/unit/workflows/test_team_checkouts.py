@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import subprocess
 from contextlib import suppress
 from types import SimpleNamespace
 
@@ -12,19 +13,21 @@ from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.git_checkout import contains, head
 from primetime.core.refusals import CheckoutBehind
+from primetime.drivers.ssh import site
 from primetime.drivers.ssh.revoked_keys import fingerprints
-from primetime.inventory import cluster_record, guard_record, host_data, revocations
-from primetime.topology import load
+from primetime.inventory import cluster_record, guard_record, history, host_data, protection, revocations
+from primetime.topology import load, parse
+from primetime.workflows import restored_keys
 from primetime.workflows.changing import changing
 from primetime.workflows.policy import Overrides
 from roles.base.operators import updated_keys_file
-from tests.support.aws.guarded import without_history
 from tests.support.guarded_cluster import KEY, GuardedCluster, declaration
 from tests.support.team import commit, git
 
 OTHER = KEY[:-1] + "B"
 ONE, BOTH = {"first": KEY}, {"first": KEY, "second": OTHER}
 REVOKED = fingerprints({"second": [OTHER]})
+START_PROCESS = subprocess.Popen._execute_child  # GuardedCluster starts only git
 READMITS = "so it would admit the revoked key of second"
 
 
@@ -66,9 +69,9 @@ def own(tmp_path, monkeypatch, capsys, no_local_hosts):
     clone = Clone(tmp_path / "own")
     clone.declare(BOTH)
     commit(clone.folder)
-    with without_history():
-        clone.apply()
-        yield clone
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    clone.apply()
+    yield clone
     notices.listen(lambda _: None)
 
 
@@ -116,17 +119,17 @@ def test_a_clone_from_which_git_has_taken_the_edit_is_behind(own, steps):
         own.apply()
 
 
-@pytest.mark.parametrize("history", ["uncommitted", "other commit", "untracked", "no git"])
-def test_an_operator_takes_back_their_own_edit(own, history):
-    if history == "no git":
+@pytest.mark.parametrize("past", ["uncommitted", "other commit", "untracked", "no git"])
+def test_an_operator_takes_back_their_own_edit(own, past):
+    if past == "no git":
         shutil.rmtree(own.folder / ".git")
         cluster_record.write(own.topology, "applied", "")
-    if history == "untracked":
+    if past == "untracked":
         git(own.folder, "rm", "--cached", "cluster.yml")
         git(own.folder, "commit", "-m", "Generate the file")
     own.declare(protect_data=True)
     own.apply(allow_behind=True)
-    if history == "other commit":
+    if past == "other commit":
         git(own.folder, "commit", "--allow-empty", "-m", "Another file")
     own.declare(BOTH)
     assert "key of second is admitted" in own.apply() and not own.record.protect_data
@@ -267,3 +270,45 @@ def test_neither_plain_pyinfra_nor_a_second_file_admits_a_revoked_key(own, monke
     (tmp_path / "made-from.json").write_text(json.dumps({"file": __file__}))
     with pytest.raises(PrimetimeError, match="lists the revoked key of second"):
         own.apply(allow_behind=True)
+
+
+def test_a_restore_brings_the_revocations_of_a_lost_cluster(own, monkeypatch, tmp_path):
+    def run(command):
+        stand_ins = f"SUDO_USER=; getent() {{ echo root:x:0:0::{tmp_path}:; }}; sshd() {{ :; }}"
+        return subprocess.check_output(["sh", "-c", f"{stand_ins}; {command}"], text=True)
+
+    def create_again(operators):
+        shutil.rmtree(tmp_path / "records")
+        (tmp_path / "history").unlink()
+        own.declare(operators)
+        own.apply()
+        return SimpleNamespace(topology=own.topology, logins=[SimpleNamespace(name="cache-1", run=run), None])
+
+    monkeypatch.setattr(subprocess.Popen, "_execute_child", START_PROCESS)
+    own.declare()
+    own.apply()
+    entries = history.read(own.topology)
+    assert entries[-1].command == f"converge (Python)  # revoked second {next(iter(REVOKED))}"
+    monkeypatch.setattr(restored_keys.copied_history, "read", lambda *_: entries)
+    with pytest.raises(NotAsDeclared, match="had revoked the key of second"):
+        restored_keys.require_revoked(create_again(BOTH), None)
+    inventory, keys = create_again(ONE), tmp_path / ".ssh/authorized_keys"
+    keys.parent.mkdir()
+    keys.write_text(f"{OTHER} in the image\n")
+    for _ in range(2):
+        with pytest.raises(NotAsDeclared, match="cache-1: second can still log in as root"):
+            restored_keys.require_revoked(inventory, None)
+    assert own.record.revoked == REVOKED
+    own.declare(BOTH)
+    own.apply(allow_behind=True)
+    restored_keys.require_revoked(inventory, None)
+    assert not own.record.revoked
+
+
+def test_servers_that_do_not_answer_are_no_cluster_without_a_record(monkeypatch):
+    topology, states = parse(yaml.safe_dump(declaration("ssh")), "servers.yml"), [site.FREE, site.FREE]
+    monkeypatch.setattr(site.Site, "survey", lambda self: list(map(site.Found, self.servers, ("", ""), states)))
+    assert guard_record.read(topology) is None
+    states[1] = site.UNREACHABLE
+    with pytest.raises(NotAsDeclared, match="cannot be read: no claimed server answers, and cache-2"):
+        protection.confirm_risk(topology, "a problem", "a hint", yes=True)

@@ -1,0 +1,53 @@
+"""Carries revocations from a lost cluster to its successor: the history notes them, and backups copy the history."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+from primetime.backup import history as copied_history
+from primetime.backup.vault import Damaged, Vault
+from primetime.core import notices
+from primetime.core.errors import NotAsDeclared
+from primetime.drivers.ssh import revoked_keys
+from primetime.drivers.ssh.site import in_parallel
+from primetime.inventory import guard_record, history
+from primetime.inventory.cluster_state import state_of
+from primetime.inventory.model import Inventory
+from primetime.topology import Topology
+
+_NOTE = re.compile(r"(revoked|admitted) (\S+) (SHA256:[\w+/]+)")  # as `record_update` writes it
+
+
+def require_revoked(inventory: Inventory, vault: Vault) -> None:
+    """Record the keys that an earlier cluster has revoked. NotAsDeclared while one is listed, or a host admits it."""
+    topology = inventory.topology
+    if not topology.operators or not (revoked := dict(_read_revoked(topology, vault))):
+        return
+    record = guard_record.read(topology) or guard_record.GuardRecord.declared_by(topology)
+    if listed := sorted({name for key, name in record.operators.items() if key in revoked}):
+        raise NotAsDeclared(
+            f"nothing was restored, because the cluster of these backups had revoked the key of {', '.join(listed)}",
+            hint=f"remove it from operators, and run {topology.command('converge')}",
+        )
+    guard_record.write(state_of(topology), replace(record, revoked={**revoked, **record.revoked}))
+    hosts = [host for host in inventory.logins if host]
+    found = in_parallel(lambda host: revoked_keys.find_logins(host.run, revoked, in_block=True), hosts)
+    if logins := [f"{host.name}: {login}" for host, logins in zip(hosts, found, strict=True) for login in logins]:
+        problem = f"nothing was restored, because a revoked key is admitted: {'; '.join(logins)}"
+        raise NotAsDeclared(problem, hint="delete that line, and run the command again")
+    if revoked.keys() - record.revoked.keys():
+        notices.send(f"the backups name revoked keys: tell the hosts with {topology.command('converge')}")
+
+
+def _read_revoked(topology: Topology, vault: Vault) -> Iterator[tuple[str, str]]:
+    """(fingerprint, name) of the keys that the copied history revokes. This cluster's own decisions come first."""
+    try:
+        entries = copied_history.read(vault, topology.name)
+    except Damaged:  # events matter more
+        notices.send("warning: the history in the backups is damaged, so the keys that it revokes are unknown")
+        return
+    notes = {key: (verb, name) for entry in entries for verb, name, key in _NOTE.findall(entry.command)}
+    own = {key for entry in (history.read(topology) if notes else ()) for *_, key in _NOTE.findall(entry.command)}
+    yield from ((key, name) for key, (verb, name) in notes.items() if verb == "revoked" and key not in own)
