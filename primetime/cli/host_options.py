@@ -22,7 +22,9 @@ def add_selection(parser: argparse.ArgumentParser, role_help: str = "only hosts 
 def add_allow_behind(parser: argparse.ArgumentParser) -> None:
     """The option of commands that apply a checkout."""
     parser.add_argument(
-        applied_commit.OPTION, action="store_true", help="go on although this checkout lacks the last applied commit"
+        applied_commit.OPTION,
+        action="store_true",
+        help="go on although this checkout lacks an applied change, and undo it",
     )
 
 

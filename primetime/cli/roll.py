@@ -19,7 +19,9 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
     parser.add_argument("--yes", action="store_true", help="confirm; nothing is changed without it")
     parser.add_argument("--resume", action="store_true", help="continue after the host at which the last roll stopped")
-    parser.add_argument("--back", action="store_true", help="return hosts to their previous state")
+    parser.add_argument(
+        "--back", action="store_true", help="restore the earlier software and settings, but not keys or shows"
+    )
     add_during_show(parser)
     add_allow_behind(parser)
 

@@ -122,13 +122,18 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
         )
         return int(made["launchTemplateVersion"]["versionNumber"])
 
-    def ex_copy_launch_template_version(self, template: LaunchTemplate, version: str, image: str) -> int:
-        """Copy an earlier version to a new one; returns its number. `image`: the image of the earlier version."""
+    def ex_copy_launch_template_version(
+        self, template: LaunchTemplate, version: str, image: str, user_data: str | None = None
+    ) -> int:
+        """Copy an earlier version to a new one; returns its number.
+
+        `image` is that of the earlier version. `user_data`, in base64, replaces its user-data.
+        """
         made = self.connection.invoke(
             "CreateLaunchTemplateVersion",
             LaunchTemplateId=template.id,
             SourceVersion=version,
-            LaunchTemplateData={"ImageId": image},  # AWS requires a value here and copies the rest
+            LaunchTemplateData={"ImageId": image, "UserData": user_data},  # AWS requires a value, and copies the rest
             ClientToken=f"{template.id}-{template.latest}-{version}",
         )
         return int(made["launchTemplateVersion"]["versionNumber"])

@@ -25,6 +25,8 @@ from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.ec2 import LaunchTemplate
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
 from primetime.machines.ec2 import health, launch_failures, preview, up_down
+from primetime.machines.ec2.resources.step_context import StepContext
+from primetime.machines.ec2.restored_bundle import restore_user_data
 from primetime.machines.ec2.roll_plan import Move, Next, Part, decide
 from primetime.topology import Topology
 
@@ -37,7 +39,7 @@ CAME_TO_NOTHING = {"Terminating", "Terminating:Wait", "Terminating:Proceed", "Te
 
 @dataclass(frozen=True)
 class Record:
-    """The content of the tag. `version`: of the previous launch template; `stopped`: the member that failed."""
+    """The content of the tag. `version`: from which most old members started; `stopped`: the member that failed."""
 
     size: int
     version: str
@@ -281,11 +283,16 @@ class Roll:
             self._aws.scaling.ex_resume(self._group, ["Launch"])
 
     def _restore_template(self, record: Record) -> None:
-        """Make the previous content of the launch template its latest version, unless it already is."""
-        if self._content(record.version) == self._content(str(self._template.latest)):
+        """Make the earlier content of the launch template its latest version, with the present access and calendar."""
+        earlier, latest = self._content(record.version), self._content(str(self._template.latest))
+        context = StepContext(self._aws, self._topology, {}, self._progress)
+        user_data = restore_user_data(context, earlier.get("userData", ""), latest.get("userData", ""))
+        data = earlier | {"userData": user_data} if user_data else earlier
+        if data == latest:
             return
-        data = self._content(record.version)
-        version = self._aws.ec2.ex_copy_launch_template_version(self._template, record.version, data["imageId"])
+        version = self._aws.ec2.ex_copy_launch_template_version(
+            self._template, record.version, data["imageId"], None if data == earlier else user_data
+        )
         self._contents[str(version)] = data
         self._progress(f"group {self.name}: version {version} of its launch template restores version {record.version}")
         self._template = replace(self._template, latest=version)

@@ -5,13 +5,18 @@ ZooKeeper leaders and HBase masters need no hand-over: another host takes their 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable
 
+from primetime.converge.removal import record
 from primetime.converge.removal.drains import REGION_MOVER
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.drivers.ssh.site import PYTHON, source_of_call
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import health
+from primetime.machines.maintenance import health, saved_files
 from primetime.topology import NodeSpec
+from primetime.topology.secrets import topology as secrets
 
 TOOL = "/opt/primetime/bin/java-tool"
 HA = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin"
@@ -62,13 +67,20 @@ def loading(node: NodeSpec) -> str:
 def save_files(inventory: Inventory, node: NodeSpec) -> None:
     """Save the host's configuration and programs on the host. Jars need no copy: all versions stay installed."""
     _shell(inventory, node)(
-        f"cd /; tar -cf {BEFORE}.new --exclude=opt/primetime/jars-* etc/primetime "
+        f"umask 077; cd /; tar -cf {BEFORE}.new --exclude=opt/primetime/jars-* etc/primetime "
         f"$(ls -d opt/primetime etc/systemd/system/primetime-* 2>/dev/null) || test $? = 1; mv {BEFORE}.new {BEFORE}"
     )
 
 
 def bring_back_files(inventory: Inventory, node: NodeSpec) -> None:
-    """Restore the saved files, then restart the services whose files changed, in start order."""
+    """Restore the saved files, then restart the services whose files changed, in start order.
+
+    The calendar stays, and so do secrets that were set since.
+    """
+    set_s = max((date.timestamp() for date in secrets.since(inventory.topology, node.groups).values()), default=0)
+    call = source_of_call(saved_files, "update", root="/", tar=BEFORE, record=record.PATH, secret_set_s=set_s)
+    if kept := json.loads(inventory.host(node.name).run(PYTHON, STEP_S, call)):
+        notices.send(f"{node.name}: the present shows or secrets stay in {', '.join(kept)}")
     _shell(inventory, node)(
         f"""
         cd /; changed=$(tar -df {BEFORE} 2>/dev/null | sed 's/: .*//' | sort -u || true)

@@ -264,10 +264,10 @@ def acting() -> Iterator[Hooks]:
         """Create a template version, also from an earlier one, with user-data that instances can run."""
         template = self.ec2_backend.get_launch_template(self._get_param("LaunchTemplateId"))
         source, data = self._get_param("SourceVersion"), self._get_param("LaunchTemplateData", {})
-        if source:
-            data = template.get_version(int(source)).data
-        else:
+        if "UserData" in data or not source:
             data["UserData"] = parse_user_data(self._get_param("LaunchTemplateData.UserData"))
+        if source:
+            data = template.get_version(int(source)).data | data
         version = template.create_version(data, "")
         return ActionResult({"LaunchTemplateVersion": {"VersionNumber": version.number}})
 

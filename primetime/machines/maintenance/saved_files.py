@@ -1,0 +1,73 @@
+"""Runs on a host before `roll --back`: puts the present calendar and secrets into the tar of its saved files.
+
+Its text is sent over ssh, so it imports only the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+import io
+import json
+import re
+import tarfile
+from pathlib import Path
+from typing import Any
+
+FOLDER = "etc/primetime/"
+# The calendar in that folder: whole files, passages of Lua, and keys of JSON. The history is no setting either.
+WHOLE = ("shipper/polls.json", "monitoring/calendar/shows.json", "backup/history")
+PASSAGES = {
+    "collector/lua/collector/config.lua": rb"(?ms)^    shows = .*?^    },$",
+    "redis/tidy.lua": rb"(?ms)^local last_days = .*?^}$",
+}
+KEYS = {
+    "ready/config.json": ("shows", "collectors", "rate_warnings"),
+    "renewer/config.json": ("shows",),
+    "certificate/config.json": ("shows",),
+}
+
+
+def update(root: str, tar: str, record: str, secret_set_s: float) -> list[str]:
+    """Rewrite the tar, and return the paths that have changed in it.
+
+    `record` is the host's record of roles. Files with secrets also have settings, so they stay as they are now only if
+    they were all saved before `secret_set_s`, when the last of the host's secrets was set.
+    """
+    listed = json.loads(Path(record).read_text()).get("secrets", ()) if Path(record).exists() else ()
+    secrets, changed, new = {path.lstrip("/") for path in listed}, [], Path(f"{tar}.new")
+    new.unlink(missing_ok=True)
+    new.touch(0o600)
+    with tarfile.open(tar) as saved, tarfile.open(new, "w", format=tarfile.GNU_FORMAT) as updated:
+        members = saved.getmembers()
+        if any(member.name in secrets and member.mtime > secret_set_s for member in members):
+            secrets = set()
+        for member in members:
+            file, path = saved.extractfile(member) if member.isfile() else None, Path(root, member.name)
+            name, is_secret = member.name.removeprefix(FOLDER), member.name in secrets
+            if file and path.is_file() and (is_secret or name in (*WHOLE, *PASSAGES, *KEYS)):
+                earlier, present = file.read(), path.read_bytes()
+                content = present if is_secret or name in WHOLE else _with_calendar(name, earlier, present)
+                if content != earlier:
+                    member.size, member.mtime = len(content), int(path.stat().st_mtime)
+                    changed.append(f"/{member.name}")
+                file = io.BytesIO(content)
+            updated.addfile(member, file)
+    new.rename(tar)
+    return sorted(changed)
+
+
+def _with_calendar(name: str, earlier: bytes, present: bytes) -> bytes:
+    if name in PASSAGES:
+        old, new = (re.search(PASSAGES[name], text) for text in (earlier, present))
+        return earlier.replace(old[0], new[0]) if old and new else earlier
+    merged = _with_keys(KEYS[name], json.loads(earlier), json.loads(present))
+    return f"{json.dumps(merged, indent=1, sort_keys=True)}\n".encode()
+
+
+def _with_keys(keys: tuple[str, ...], earlier: Any, present: Any) -> Any:
+    """The earlier data with the present values of these keys, at any depth."""
+    if not (isinstance(earlier, dict) and isinstance(present, dict)):
+        return earlier
+    return {
+        key: present.get(key, value) if key in keys else _with_keys(keys, value, present.get(key))
+        for key, value in earlier.items()
+    }

@@ -1,0 +1,56 @@
+"""`roll --back` on EC2 restores software and settings, but neither access nor the calendar."""
+
+import boto3
+import pytest
+import yaml
+
+from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.machines.ec2 import config_bundle, restored_bundle, up_down
+from primetime.topology import parse
+from tests.support.aws.bundles import boot_settings, bundled_topology, only_topology
+from tests.support.aws.moto_server import REGION
+from tests.support.aws.rolling import GROUP, SimulatedGroup
+from tests.support.aws.show_day import EVENING, quiet
+from tests.support.aws.topologies import QUIET
+from tests.support.guarded_cluster import KEY
+from tests.support.simulated_ec2.hooks import acting
+
+EARLIER = yaml.safe_load(QUIET) | {"operators": {"first": KEY, "former": KEY[:-1] + "B"}}
+KEPT = {"operators": {"first": KEY}, "shows": [*EARLIER["shows"], "final"], "controllers": ["203.0.113.9/32"]}
+
+
+def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(moto, monkeypatch):
+    world = SimulatedGroup(up_down.services(EVENING), boto3.client("autoscaling", REGION))
+    monkeypatch.setattr(config_bundle, "files", only_topology)
+    monkeypatch.setattr("primetime.machines.ec2.roll.SOAK_S", 0.0)
+    monkeypatch.setattr("time.sleep", world.turn)
+    with acting():
+        for data in (EARLIER, EARLIER | KEPT | {"settings": EARLIER.get("settings", {}) | {"collector_workers": 3}}):
+            topology = parse(yaml.safe_dump(data), "evening.yml")
+            up_down.up(world.services, topology, quiet, wait=False)
+            world.turn()
+        world.fails = True
+        with pytest.raises(PrimetimeError, match="roll stopped"):
+            world.roll(topology)
+        world.fails, boot = False, boot_settings(GROUP, "1")
+
+        bucket = boto3.resource("s3", REGION).Bucket(boot["bucket"])
+        for prefix in (f"bundles/{boot['version']}/manifest.json", "files/"):
+            stored = next(iter(bucket.objects.filter(Prefix=prefix)))
+            content = stored.get()["Body"].read()
+            stored.put(Body=content + b" ")
+            with pytest.raises(PrimetimeError, match="does not match its signature"):
+                world.roll(topology, back=True)
+            stored.put(Body=content)
+
+        assert len(world.roll(topology, back=True)) == 2
+        assert bundled_topology(GROUP) == EARLIER | KEPT
+        assert world.roll(topology, back=True) == [] and set(world.serving().values()) == {"3"}
+
+
+def test_an_earlier_flow_of_a_removed_show_is_refused():
+    flows = {"votes": {"source": "spool", "sink": "kinesis:votes", "shows": ["quiz"]}}
+    earlier = yaml.safe_dump(EARLIER | {"flows": flows})
+    merged = restored_bundle._with_kept_keys(earlier, yaml.safe_dump(EARLIER | {"shows": ["final"]}))
+    with pytest.raises(NotAsDeclared, match=r"do not fit the earlier topology \(.*quiz"):
+        restored_bundle._require_valid(EVENING, earlier, merged)
