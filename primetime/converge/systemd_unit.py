@@ -7,29 +7,50 @@ role calls `keep`.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from io import StringIO
+from pathlib import Path
 from typing import Any
 
+from pyinfra import state
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import files, systemd
 
 from primetime.converge.restart import UNITS, any_reload_due, reload_due, restart_due, was_started
 from primetime.core.unit_files import unit_word
 
-__all__ = ["keep", "unit_word"]
+__all__ = ["keep", "template", "unit_word"]
+
+_OPTIONS = {"name", "src", "dest", "user", "group", "mode"}  # files.template would not pass these to its template
+
+
+@dataclass(frozen=True)
+class Template:
+    """The path of a unit's template, and its values."""
+
+    path: str
+    values: Mapping[str, Any]
+
+
+def template(path: str, /, **values: Any) -> Template:
+    """A unit's template with its values, for the `src` of `keep`. They may have any name, such as `user` or `new`."""
+    return Template(path, values)
 
 
 def keep(
     service: str,
     called: str,
     *changes: OperationMeta,
-    src: str,
+    src: str | Template,
     new: str = "unit",
     reads: str | Sequence[str] = "",
     _serial: bool = False,
     _names: Mapping[str, str] | None = None,
     **values: Any,
 ) -> Callable[[], bool]:
-    """Keep `service` running, with a unit from the template `src` and `values`.
+    """Keep `service` running, with a unit from `src=template(path, ...)`.
+
+    `src` may also be a path. Then all other keywords are `values`, except those that `files.template` takes itself.
 
     Operation names include `called`, for example "the guard". The service restarts after any of `changes`, or if
     `reads` (files or folders) is newer than the process; `new` names the reason in "Restart the guard on its new unit".
@@ -39,7 +60,7 @@ def keep(
     """
     names = {"write": f"Write the unit of {called}", "reload": f"Read the changed unit of {called}", **(_names or {})}
     order: dict[str, Any] = {"_serial": True} if _serial else {}  # False would override the deploy's own argument
-    unit = files.template(name=names["write"], src=src, dest=f"{UNITS}/{service}.service", mode="644", **values)
+    unit = files.template(name=names["write"], dest=f"{UNITS}/{service}.service", mode="644", **_arguments(src, values))
     systemd.daemon_reload(name=names["reload"], _if=reload_due(service, unit))
     restarted = systemd.service(
         name=f"Restart {called} on its new {new}",
@@ -51,6 +72,19 @@ def keep(
     kept = systemd.service(name=f"Keep {called} running", service=service, running=True, enabled=True)
     started = was_started(service, kept)
     return lambda: restarted.did_change() or started()
+
+
+def _arguments(given: str | Template, others: Mapping[str, Any]) -> dict[str, Any]:
+    """The template and its values as arguments of files.template."""
+    if not isinstance(given, Template):
+        return {"src": given, **others}
+    if unknown := [name for name in others if not name.startswith("_")]:  # pyinfra's global arguments
+        raise TypeError(f"keep() has no option {unknown[0]}: pass the template's values to template()")
+    src, values = given.path, dict(given.values)
+    if hidden := {name: values.pop(name) for name in sorted(_OPTIONS & values.keys())}:
+        start = "".join(f"{{% set {name} = hidden_values.{name} %}}" for name in hidden)
+        values |= {"src": StringIO(start + Path(state.cwd or "", src).read_text()), "hidden_values": hidden}
+    return {"src": src, **values, **others}
 
 
 def timer(

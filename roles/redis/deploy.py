@@ -84,18 +84,20 @@ def _activate(settings: Redis, changes: list[OperationMeta], users: OperationMet
         "primetime-redis",
         "Redis",
         *changes,
-        src="templates/redis/primetime-redis.service.j2",
-        new="configuration",
-        reads=CONFIG,
+        src=systemd_unit.template(
+            "templates/redis/primetime-redis.service.j2",
+            data=DATA,
+            redis=settings,
+            within=this_host.network(),
+            script=SCRIPT,
+            repair=REPAIR,
+            follow=sentinel.FOLLOW_SCRIPT if sentinel.is_replicated() else "",
+            config=f"{DATA}/redis.conf" if sentinel.is_replicated() else CONFIG,
+        ),
+        new="configuration",  # in the name of the restart
+        reads=CONFIG,  # also restart if this file is newer than the process
         _serial=True,  # the others take over or continue
         _names={"write": "Write the Redis unit", "reload": "Load the changed Redis unit"},  # exceptions name them
-        data=DATA,
-        redis=settings,
-        within=this_host.network(),
-        script=SCRIPT,
-        repair=REPAIR,
-        follow=sentinel.FOLLOW_SCRIPT if sentinel.is_replicated() else "",
-        config=f"{DATA}/redis.conf" if sentinel.is_replicated() else CONFIG,
     )
     due = load_due(users, reads=USERS, loaded=LOADED_USERS)
     systemd.service(

@@ -29,7 +29,7 @@ def environment(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def counter(environment: Path) -> Iterator[Cli]:
-    """The page's topology after a `demo`, with the role that `init` writes."""
+    """The page's topology after a `demo`, with the role that `init` writes and the one that the page shows."""
     subprocess.run([str(environment / "bin" / "primetime"), "init", "my-show"], check=True, capture_output=True)
     program = str(environment / "bin" / "primetime")
     subprocess.run([program, "init", "--role", "counter"], cwd="my-show", check=True, capture_output=True)
@@ -80,6 +80,19 @@ def test_the_documented_commands_work_as_written(counter: Cli, environment: Path
     own = {"PATH": f"{environment / 'bin'}:{os.environ['PATH']}", "PRIMETIME_TOPOLOGY": str(counter.topology)}
     done = subprocess.run(["bash", "-ec", text], env={**os.environ, **own}, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
+
+
+def test_the_page_s_role_passes_check_and_its_own_check_notices_another_password(
+    counter: Cli, environment: Path
+) -> None:
+    subprocess.run([environment / "bin" / "primetime", "check"], cwd="my-show", check=True)
+    counter.ssh("guest-1", "sed", "-i", "s/:.*/:other/", "/etc/primetime/sessions/users")
+    counter.ssh("guest-1", "systemctl", "restart", "primetime-sessions")
+    try:
+        failed = counter.json("verify", "--role", "sessions", check=False)["failed"]
+    finally:
+        counter.run("converge")
+    assert {"node": "guest-1", "role": "sessions", "promise": "the password is accepted"} in failed
 
 
 def test_its_firewall_rules_follow(counter: Cli) -> None:

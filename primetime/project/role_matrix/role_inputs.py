@@ -53,8 +53,10 @@ def _may_read(node: ast.AST) -> bool:
 
 
 def _is_known(source: ast.expr) -> bool:
-    """A literal path of one thing in the project, or content in memory."""
+    """A literal path of one thing in the project, content in memory, or a call that is judged by itself."""
     if isinstance(source, ast.Constant):
         path = Path(str(source.value))
         return not (path.is_absolute() or ".." in path.parts or str(path) in (".", "roles", "templates"))
-    return isinstance(source, ast.Call) and ast.unparse(source.func).endswith(("StringIO", "BytesIO"))
+    return isinstance(source, ast.Call) and ast.unparse(source.func).endswith(
+        ("StringIO", "BytesIO", "systemd_unit.template")
+    )
