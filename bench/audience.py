@@ -237,21 +237,21 @@ def _rate(
     command: list[str], pattern: str, lasting_s: float, servers: list[int], with_client: bool = False
 ) -> tuple[float, float]:
     """Run one round; returns (answers per second, CPU microseconds per answer)."""
-    before, client = sum(map(_tree_cpu_s, servers)), _children_cpu_s()
+    before, client = sum(map(tree_cpu_s, servers)), children_cpu_s()
     said = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     found = re.search(pattern, said)
     assert found and "Non-2xx" not in said, said
     time.sleep(0.5)  # for pgbench's backends to end
-    spent = sum(map(_tree_cpu_s, servers)) - before + (_children_cpu_s() - client if with_client else 0)
+    spent = sum(map(tree_cpu_s, servers)) - before + (children_cpu_s() - client if with_client else 0)
     return float(found[1]), spent / (float(found[1]) * lasting_s) * 1e6
 
 
-def _children_cpu_s() -> float:
+def children_cpu_s() -> float:
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
 
-def _tree_cpu_s(pid: int) -> float:
+def tree_cpu_s(pid: int) -> float:
     """Return the CPU seconds of a process and its children, including ended ones."""
     total = 0
     for stat in Path("/proc").glob("[0-9]*/stat"):
