@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator, Sequence
+from typing import BinaryIO
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.waiting import stretch
@@ -63,8 +64,9 @@ class Hadoop:
     def read(self, name: str) -> bytes:
         return self._output(self._shell(["-cat", f"{self._folder}/{name}"], b""), f"read {name}")
 
-    def write(self, name: str, content: bytes) -> None:
+    def write(self, name: str, content: bytes | BinaryIO) -> None:
         """Write a file. Hadoop writes to a temporary file and renames it when it is complete."""
+        content = content if isinstance(content, bytes) else content.read()
         parent = f"{self._folder}/{name}".rpartition("/")[0]
         self._output(self._shell(["-mkdir", "-p", parent], b""), f"create {parent}")
         self._output(self._shell(["-put", "-f", "-", f"{self._folder}/{name}"], content), f"write {name}")

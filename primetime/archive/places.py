@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import errno
+import io
 import os
 import re
+import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, BinaryIO, Protocol
 
 from primetime.archive.hadoop import Hadoop, Shell, local
 from primetime.core import outputs
@@ -30,7 +32,7 @@ class Destination(Protocol):
     def sizes(self, prefix: str) -> dict[str, int]:
         """The bytes of each file in a folder and below it. Empty only if there are none: a failure raises."""
 
-    def write(self, name: str, content: bytes) -> None:
+    def write(self, name: str, content: bytes | BinaryIO) -> None:
         """Write a whole file durably. A reader sees either the old content or the new one."""
 
     def remove(self, name: str) -> None: ...
@@ -94,14 +96,14 @@ class Folder:
     def read(self, name: str) -> bytes:
         return (self.path / name).read_bytes()
 
-    def write(self, name: str, content: bytes) -> None:
+    def write(self, name: str, content: bytes | BinaryIO) -> None:
         target = self.path / name
         created = [folder for folder in target.parents if not folder.exists()]
         outputs.make_folder(target.parent)
         new = target.with_name(f".{target.name}.new")
         try:
             with outputs.create(new) as file:
-                file.write(content)
+                shutil.copyfileobj(_as_file(content), file)
                 file.flush()
                 os.fsync(file.fileno())
             new.rename(target)
@@ -120,6 +122,10 @@ class Folder:
         folder, _, start = prefix.rpartition("/")
         for path in (self.path / folder).glob(f".{start}*.new"):
             path.unlink(missing_ok=True)
+
+
+def _as_file(content: bytes | BinaryIO) -> BinaryIO:
+    return io.BytesIO(content) if isinstance(content, bytes) else content
 
 
 def _raise_unless_missing(error: OSError) -> None:
@@ -164,9 +170,9 @@ class Bucket:
             raise FileNotFoundError(errno.ENOENT, "No such object", f"s3://{self._container.name}/{self._prefix}{name}")
         return content
 
-    def write(self, name: str, content: bytes) -> None:
+    def write(self, name: str, content: bytes | BinaryIO) -> None:
         with tempfile.NamedTemporaryFile(prefix="primetime-") as file:
-            file.write(content)
+            shutil.copyfileobj(_as_file(content), file)
             file.flush()
             # The server verifies the driver's Content-MD5. libcloud's check of the ETag fails with encryption by KMS.
             self._driver.upload_object(

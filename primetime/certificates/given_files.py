@@ -15,8 +15,8 @@ from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs7, pkcs12
 
 from primetime.certificates import pem
+from primetime.core import inputs
 from primetime.core.errors import UsageError
-from primetime.core.text_files import MAX_BYTES
 
 _OTHER_FORMAT = (ValueError, TypeError, UnsupportedAlgorithm)
 _SEQUENCE, _PKCS12_VERSION = b"\x30", b"\x02\x01\x03"  # in DER
@@ -30,13 +30,9 @@ def read(files: Sequence[str]) -> pem.Bundle:
 
 def _content(file: str) -> bytes:
     try:
-        with Path(file).open("rb") as opened:
-            content = opened.read(MAX_BYTES + 1)
+        return inputs.read_bytes(Path(file), "a certificate or its key")
     except OSError as error:
         raise UsageError(f"cannot read the PEM file: {error}") from None
-    if len(content) > MAX_BYTES:
-        raise UsageError(f"{file} has more than {MAX_BYTES // 1_000_000} MB", hint="choose a certificate or its key")
-    return content
 
 
 def _as_pem(content: bytes, file: str) -> str:

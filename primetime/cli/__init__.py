@@ -135,6 +135,8 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
     except KeyboardInterrupt as interrupt:
         again = ["run the same command again to continue"] if console.log else []
         return console.fail("interrupted", ", or ".join([*again, *getattr(interrupt, "__notes__", ())]), 130)
+    except MemoryError:
+        return console.fail("this command ran out of memory", "give it more memory, or a smaller input", 1)
     except BrokenPipeError:
         raise
     except OSError as error:

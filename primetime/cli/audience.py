@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
-from primetime.core import outputs
+from primetime.core import inputs, outputs
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -62,11 +64,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         if arguments.dry:
             return _preview_removal(topology, arguments.remove, console)
         return settle(live(topology), arguments.shows, console, arguments.remove)
-    pairs = read_friends(arguments, console) if arguments.action == "friends" else []
+    if arguments.action == "friends":
+        with (
+            read_friends(arguments, console) as pairs,
+            warehouse_of(live(topology)) as postgres,
+            changing(topology, "audience friends"),
+        ):
+            return import_friends(postgres, pairs, console, arguments.allow_fewer, arguments.mutual)
     with warehouse_of(live(topology)) as postgres:
-        if arguments.action == "friends":
-            with changing(topology, "audience friends"):
-                return import_friends(postgres, pairs, console, arguments.allow_fewer)
         counts = audience.member_counts(postgres)
         if arguments.action == "list":
             return print_all(topology, counts, console, audience.is_computed(postgres))
@@ -124,36 +129,42 @@ def print_one(postgres: psycopg.Connection[Any], name: str, counts: dict[str, in
 
 def export(postgres: psycopg.Connection[Any], name: str, to: str | None, console: Console, exact: bool = False) -> int:
     """Write one CSV column without a header, which other programs read as a list."""
-    viewers = audience.members(postgres, name)
-    lines = csv_output.lines([(viewer,) for viewer in viewers], exact=exact)
-    if to:
-        outputs.write(Path(to), b"".join(line + b"\n" for line in lines))
-        console.print(f"{plural(len(viewers), 'viewer')} of {name} written to {to}")
-    else:
-        console.pass_all(lines)
+    with audience.members(postgres, name) as members:
+        viewers = list(members) if console.as_json else []
+        lines = csv_output.lines(((viewer,) for viewer in viewers or members), exact=exact)
+        if to:
+            with outputs.create(Path(to)) as file:
+                number = csv_output.write(lines, file)
+            console.print(f"{plural(number, 'viewer')} of {name} written to {to}")
+        else:
+            console.pass_all(lines)
     console.result({"audience": name, "viewers": viewers, "file": to})
     return 0
 
 
-def read_friends(arguments: argparse.Namespace, console: Console) -> list[friends.Pair]:
-    """Read the file's pairs, and print how it was understood."""
-    pairs, notes, columns = friends.read(csv_files.read_bytes(arguments.file), arguments.file, arguments.sheet)
-    for note in notes:
-        console.print_error(f"primetime: {note}")
-    console.print(f"{arguments.file}: {columns}")
-    if arguments.mutual:
-        return list(dict.fromkeys([*pairs, *((friend, viewer) for viewer, friend in pairs)]))
-    if pairs and not set(pairs) >= {(friend, viewer) for viewer, friend in pairs}:
-        console.print(f"{pairs[0][0]} gets suggestions from {pairs[0][1]}, and so on; add --mutual for both directions")
-    return pairs
+@contextmanager
+def read_friends(arguments: argparse.Namespace, console: Console) -> Iterator[Iterator[friends.Pair]]:
+    """Open the file's pairs, and print how it was understood."""
+    with inputs.opened(arguments.file, csv_files.KIND, friends.MAX_BYTES) as file:
+        pairs, notes, columns = friends.read(file, arguments.file, arguments.sheet)
+        for note in notes:
+            console.print_error(f"primetime: {note}")
+        console.print(f"{arguments.file}: {columns}")
+        yield pairs
 
 
 def import_friends(
-    postgres: psycopg.Connection[Any], pairs: list[friends.Pair], console: Console, allow_fewer: bool = False
+    postgres: psycopg.Connection[Any],
+    pairs: Iterable[friends.Pair],
+    console: Console,
+    allow_fewer: bool = False,
+    mutual: bool = False,
 ) -> int:
-    stored = friends.store(postgres, pairs, allow_fewer)
-    if stored < len(pairs):
-        console.print(f"{plural(len(pairs) - stored, 'pair')} with a forgotten viewer left out")
+    stored, forgotten, one_way = friends.store(postgres, pairs, allow_fewer, mutual, console.progress)
+    if one_way:
+        console.print(f"{one_way[0]} gets suggestions from {one_way[1]}, and so on; add --mutual for both directions")
+    if forgotten:
+        console.print(f"{plural(forgotten, 'pair')} with a forgotten viewer left out")
     console.print(f"{plural(stored, 'pair')} of friends imported; suggestions use them after the next show")
     console.result({"friends": stored})
     return 0

@@ -6,7 +6,7 @@ import argparse
 import sys
 from pathlib import Path
 
-from primetime.core import program
+from primetime.core import inputs, program
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, page, project
@@ -89,7 +89,9 @@ def _add_role(name: str, console: Console) -> int:
         console.print(f"already exists, unchanged: {folder}")
         console.result({"folder": str(project()), "made": []})
         return 0
-    with_role = own_role.deploy_with(name, decoded(deploy.read_bytes(), str(deploy)) if deploy.exists() else "")
+    with_role = own_role.deploy_with(
+        name, decoded(inputs.read_bytes(deploy, "a Python file"), str(deploy)) if deploy.exists() else ""
+    )
     made = _write_all(project(), files, console)
     console.print(f"{'changed' if deploy.exists() else 'created'}: {deploy}")
     deploy.write_text(with_role)

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from primetime.cli import add_topology
-from primetime.core import program
+from primetime.core import inputs, program
 from primetime.core.console import Console, table
 from primetime.core.paths import page
 from primetime.core.quantities import age
@@ -57,7 +57,12 @@ def _age(since: str | None) -> str:
 
 def _set(topology: Topology, arguments: argparse.Namespace, console: Console) -> dict[str, Any]:
     name = secrets.require_declared(topology, arguments.name)
-    text = getpass.getpass(f"{name}: ") if sys.stdin.isatty() else decoded(sys.stdin.buffer.read(), "standard input")
+    if sys.stdin.isatty():
+        text = getpass.getpass(f"{name}: ")
+    else:
+        text = decoded(
+            inputs.read_stream(sys.stdin.buffer, "standard input", "a file with the value"), "standard input"
+        )
     set_secret(topology, name, text.removesuffix("\n").removesuffix("\r"), console)
     return _print_next_steps(topology, [name], arguments, console, "set")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING, Any
 
+from primetime.core import inputs
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
@@ -35,8 +36,8 @@ def read_rundown(topology: Topology, arguments: argparse.Namespace, console: Con
         start_s = rundown.clock(arguments.start)
         if start_s is None:
             raise UsageError(f"--start {arguments.start} is not a time of day", hint="write it like 20:15")
-    content = csv_files.read_bytes(arguments.rundown)
-    parts, notes, columns = rundown.read(content, arguments.rundown, start_s, arguments.times, arguments.sheet)
+    with inputs.opened(arguments.rundown, csv_files.KIND, rundown.MAX_BYTES) as file:
+        parts, notes, columns = rundown.read(file, arguments.rundown, start_s, arguments.times, arguments.sheet)
     console.print(f"{arguments.rundown}: {columns}")
     for note in notes:
         console.print_error(f"primetime: {note}")

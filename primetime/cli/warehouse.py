@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import argparse
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -77,7 +78,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return warehouse_files.run(inventory, arguments, console)
     if arguments.action == "sql":
         if arguments.question:
-            print_rows(*warehouse.query(inventory, arguments.question), arguments.csv, console, arguments.exact)
+            with warehouse.query(inventory, arguments.question, streams=arguments.csv) as (head, rows):
+                print_rows(head, rows, arguments.csv, console, arguments.exact)
             return 0
         return warehouse.psql(inventory)
     if arguments.action == "status":
@@ -90,14 +92,17 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def print_rows(
-    head: Sequence[str], rows: Sequence[Sequence[Any]], as_csv: bool, console: Console, exact: bool = False
+    head: Sequence[str], rows: Iterable[Sequence[Any]], as_csv: bool, console: Console, exact: bool = False
 ) -> None:
-    """Print the rows of a result."""
+    """Print the rows of a result. Only CSV does not need them all in memory."""
+    if console.as_json:
+        rows = list(rows)
     if as_csv:
-        console.pass_all(csv_output.lines([head, *([text(value) for value in row] for row in rows)], exact=exact))
+        console.pass_all(csv_output.lines(chain([head], (list(map(text, row)) for row in rows)), exact=exact))
     elif head:
         console.print(table([tuple(map(text, row)) for row in rows], tuple(head)))
-    console.result({"columns": head, "rows": [[plain(value) for value in row] for row in rows]})
+    if console.as_json:
+        console.result({"columns": head, "rows": [[plain(value) for value in row] for row in rows]})
 
 
 def text(value: Any) -> str:

@@ -13,7 +13,7 @@ from primetime.archive.databases import address as databases
 from primetime.archive.databases.address import Address
 from primetime.archive.databases.mysql import CLIENTS
 from primetime.archive.databases.table import DEFAULT, names
-from primetime.core import program
+from primetime.core import inputs, program
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.event import SHOW
@@ -72,7 +72,9 @@ def export(
 def password_of(to: Address, file: Path | None) -> str | None:
     """The password from the file or a prompt. None lets the client use its own variable or password file."""
     if file:
-        return decoded(file.read_bytes(), str(file)).removesuffix("\n").removesuffix("\r")
+        return (
+            decoded(inputs.read_bytes(file, "a file with a password"), str(file)).removesuffix("\n").removesuffix("\r")
+        )
     if os.environ.get(databases.PASSWORD[to.kind]) or not sys.stdin.isatty():
         return None
     return getpass.getpass(f"Password for {to} (empty if none is needed): ") or None

@@ -12,7 +12,7 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.inventory.model import Inventory
 from primetime.storage.warehouse import csv_output
-from primetime.workflows.warehouse_files import export_file, job_output, unsettled
+from primetime.workflows.warehouse_files import export_file, job_file, unsettled
 
 
 def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -> int:
@@ -22,9 +22,11 @@ def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -
         return export(inventory, arguments, console)
     if not arguments.question:
         raise UsageError("warehouse sql --all needs a query", hint="add one like 'SELECT count(*) FROM events'")
-    answer = job_output(inventory, "ask", arguments.question)
-    console.pass_all(csv_output.lines(csv_output.parse(answer), exact=arguments.exact))
-    console.result({"csv": answer.decode()})
+    with job_file(inventory, "ask", arguments.question) as answer:
+        if console.as_json:
+            console.result({"csv": answer.read().decode()})
+        else:
+            console.pass_all(csv_output.lines(csv_output.parse(answer), exact=arguments.exact))
     for show in unsettled(inventory):
         settle = program.command("audience", "settle", show)
         console.print_error(f"primetime: the answer lacks events of {show} that are not in its file yet: run {settle}")

@@ -6,6 +6,7 @@ import os
 import tomllib
 from typing import Any
 
+from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, project
 from primetime.core.suggestions import suggestion
@@ -36,7 +37,7 @@ def read() -> dict[str, Any]:
     if not file.is_file():
         return {}
     try:
-        found = tomllib.loads(decoded(file.read_bytes(), str(file)))
+        found = tomllib.loads(decoded(inputs.read_bytes(file, "a TOML file"), str(file)))
     except tomllib.TOMLDecodeError as error:
         raise UsageError(f"{file}: invalid TOML: {error}", hint='write lines like topology = "demo"') from None
     for key, value in found.items():

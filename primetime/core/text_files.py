@@ -5,20 +5,16 @@ from __future__ import annotations
 from pathlib import Path
 
 from primetime.core.errors import UsageError
-
-MAX_BYTES = 10_000_000  # a topology with 5,000 shows has 600 KB
+from primetime.core.inputs import MAX_BYTES, read_bytes
 
 
 def read_text(path: Path, kind: str, most_bytes: int = MAX_BYTES) -> str:
     """The text of a file that should be `kind`, for example "a saved plan". Raises UsageError."""
     try:
-        with path.open("rb") as file:
-            content = file.read(most_bytes + 1)
+        content = read_bytes(path, kind, most_bytes)
     except OSError as error:
         step = "check its owner and mode" if isinstance(error, PermissionError) else f"choose {kind}"
         raise UsageError(f"{path} cannot be read ({error.strerror})", hint=step) from error
-    if len(content) > most_bytes:
-        raise UsageError(f"{path} has more than {most_bytes // 1000000} MB", hint=f"choose {kind}")
     return decoded(content, str(path))
 
 

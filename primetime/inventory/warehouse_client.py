@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 PROGRAM = "/opt/primetime/bin/audience"  # roles/warehouse/audience.py writes it
 CONNECT_S = 10
+FETCH_ROWS = 5000
 MAX_DIGITS = 4000  # Python refuses integers with more than 4,300 digits, but phones may send them
 
 
@@ -52,6 +53,14 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
         raise PrimetimeError(
             f"PostgreSQL at {host}: {reason}", hint=f"check {program.command('status')}, then run the command again"
         ) from error
+
+
+def held_cursor(postgres: psycopg.Connection[Any]) -> psycopg.ServerCursor[Any]:
+    """A cursor whose whole result PostgreSQL keeps. A slow reader holds no lock and meets no timeout."""
+    postgres.execute("SET cursor_tuple_fraction = 1")  # plan for all rows
+    cursor = postgres.cursor("result", scrollable=False, withhold=True)
+    cursor.itersize = FETCH_ROWS
+    return cursor
 
 
 def _log_in(where: str, topology: Topology, secret: str) -> psycopg.Connection[Any]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from primetime.core import project_modules
+from primetime.core import inputs, project_modules
 from primetime.core.errors import UsageError, joined
 from primetime.core.files import source_files
 from primetime.core.paths import search_path
@@ -66,7 +66,7 @@ def _run(path: Path) -> dict[str, Any]:
     project_modules.make_importable()
     try:
         values: dict[str, Any] = {"__file__": str(path)}
-        module = ast.parse(decoded(path.read_bytes(), str(path)), str(path))
+        module = ast.parse(decoded(inputs.read_bytes(path, "a Python file"), str(path)), str(path))
         for node in module.body:
             if isinstance(node, ast.AnnAssign) and node.value is None:  # as in YAML
                 name, given = ast.unparse(node.target), ast.unparse(node.annotation)

@@ -2,40 +2,60 @@
 
 from __future__ import annotations
 
-import io
 import warnings
+import zipfile
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import datetime, time, timedelta
-from itertools import islice
+from functools import partial
+from typing import Any, BinaryIO
 
 from primetime.core.errors import UsageError
+from primetime.core.inputs import require_size
+from primetime.shows.csv_text import Row
 
+MAX_XML_BYTES = 500_000_000  # a full sheet of friends has about 250 MB. Its distinct texts are all in memory.
 _ZIP, _OLD_EXCEL = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"
 
 
-def is_workbook(content: bytes) -> bool:
+def is_workbook(file: BinaryIO) -> bool:
     """Whether the file is in a spreadsheet's own format, even one that `read` refuses."""
-    return content.startswith((_ZIP, _OLD_EXCEL))
+    file.seek(0)
+    return file.read(len(_ZIP)) in (_ZIP, _OLD_EXCEL)
 
 
-def read(content: bytes, where: str, most_rows: int | None = None) -> dict[str, list[tuple[int, list[str]]]]:
-    """Return the non-empty rows of each visible sheet, with their numbers. Raises UsageError for other formats."""
+def read(file: BinaryIO, where: str) -> dict[str, Callable[[], Iterator[Row]]]:
+    """For each visible sheet, a function that yields its non-empty rows. Raises UsageError for other formats."""
     import openpyxl  # imported late: CSV files do not need it
 
-    sheets = {}
+    warnings.filterwarnings("ignore", module="openpyxl")  # about styles and extensions, which do not matter here
+    with _refusing_damage(where), zipfile.ZipFile(file) as archive:
+        unpacked = sum(part.file_size for part in archive.infolist() if part.filename.endswith((".xml", ".rels")))
+    require_size(unpacked, f"{where}, unpacked,", "a smaller workbook, or save the table as CSV", MAX_XML_BYTES)
+    with _refusing_damage(where):
+        sheets = openpyxl.load_workbook(file, read_only=True, data_only=True).worksheets
+    return {sheet.title: partial(_rows, sheet, where) for sheet in sheets if sheet.sheet_state == "visible"}
+
+
+def _rows(sheet: Any, where: str) -> Iterator[Row]:
+    with _refusing_damage(where):
+        sheet.reset_dimensions()  # some programs write wrong ones
+        for number, row in enumerate(sheet.iter_rows(), 1):
+            if any(cells := [_text(cell.value, cell.number_format or "") for cell in row]):
+                yield number, cells
+
+
+@contextmanager
+def _refusing_damage(where: str) -> Iterator[None]:
     try:
-        with warnings.catch_warnings(action="ignore"):  # about styles and extensions, which do not matter here
-            for sheet in openpyxl.load_workbook(io.BytesIO(content), read_only=True, data_only=True).worksheets:
-                if sheet.sheet_state == "visible":
-                    sheet.reset_dimensions()  # some programs write wrong ones
-                    rows = ([_text(cell.value, cell.number_format or "") for cell in row] for row in sheet.iter_rows())
-                    filled = ((number, cells) for number, cells in enumerate(rows, 1) if any(cells))
-                    sheets[sheet.title] = list(islice(filled, most_rows))
+        yield
+    except MemoryError:
+        raise
     except Exception as error:  # openpyxl passes on whatever its ZIP and XML parsers raise
         raise UsageError(
             f"{where} is not an .xlsx workbook, or is damaged or encrypted",
             hint="save it as .xlsx without a password, or as CSV",
         ) from error
-    return sheets
 
 
 def _text(value: object, number_format: str) -> str:

@@ -17,7 +17,7 @@ from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
 from primetime.core.paths import search_path
 from primetime.core.quantities import kind
-from primetime.core.text_files import decoded
+from primetime.core.text_files import read_text
 from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
 from primetime.topology import shows, values
 from primetime.topology.values import Place, Value
@@ -127,10 +127,7 @@ def _query(name: str) -> str:
 
 
 def _text(file: Path) -> str:
-    content = file.read_bytes()
-    if len(content) > MAX_BYTES:
-        raise UsageError(f"{file} has more than {MAX_BYTES // 1000} KB", hint="name a query")
-    text = decoded(content, str(file))
+    text = read_text(file, "a query", MAX_BYTES)
     if "\0" in text or not re.search(r"\bselect\b|\bfrom\b", text, re.IGNORECASE):
         raise UsageError(f"{file} contains no query", hint="write SELECT viewer FROM ...")
     return text

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ _TEXT = "tag:yaml.org,2002:str"
 # libyaml is twice as fast, but crashes on deeply nested files, which the slow parser handles
 _FAST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _DEEP = 50
+MAX_REPEATED = 1_000_000  # values; 5,000 shows that merge ten keys each repeat 100,000
 _UNNAMED = "<unicode string>"  # the name in the marks of both parsers
 _FREE_TEXT = ("polls", "title", "tags", "env", "reason", "owner")  # keys of topologies and of exceptions
 
@@ -90,6 +92,8 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
         found = list(_problems(root, where, text)) if root else []
         if found:
             raise UsageError(joined(found))
+        if root and "*" in text:
+            _limit_aliases(root, where)
         _warn_of_cut_texts(root, where, text)
         return Source(where, loader.construct_document(root) if root else None, root)
     except yaml.YAMLError as error:
@@ -112,6 +116,27 @@ def _composed(text: str, name: str) -> tuple[Any, yaml.Node | None]:
     loader = yaml.SafeLoader(text)
     loader.name = name
     return loader, loader.get_single_node()
+
+
+def _limit_aliases(root: yaml.Node, where: str) -> None:
+    """Aliases of aliases multiply, so a few lines can stand for billions of values. Merge keys copy them all."""
+    sizes, repeated = dict[yaml.Node, int](), 0
+
+    def size(node: yaml.Node) -> int:
+        nonlocal repeated
+        if node in sizes:
+            repeated += sizes[node]
+            if repeated > MAX_REPEATED:
+                problem = f"aliases and merge keys repeat more than {MAX_REPEATED:,} values"
+                raise UsageError(f"{where}{_position(node.start_mark)}: {problem}", hint="use fewer aliases of aliases")
+        else:
+            sizes[node] = 1  # also for an alias inside its own value
+            if isinstance(node, yaml.CollectionNode):
+                children = chain(*node.value) if isinstance(node, yaml.MappingNode) else node.value
+                sizes[node] += sum(map(size, children))
+        return sizes[node]
+
+    size(root)
 
 
 def _warn_of_cut_texts(root: yaml.Node | None, where: str, text: str) -> None:

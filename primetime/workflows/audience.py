@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from primetime.core.errors import UsageError
@@ -9,7 +11,7 @@ from primetime.core.event import SHOW
 from primetime.core.progress import Reporter
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import run_job
+from primetime.inventory.warehouse_client import held_cursor, run_job
 from primetime.topology import Topology
 from primetime.workflows.changing import changing
 
@@ -94,9 +96,11 @@ def require_audience(topology: Topology, name: str, counts: dict[str, int]) -> N
         raise UsageError(f"{topology.name} has no audience {name}", hint)
 
 
-def members(postgres: psycopg.Connection[Any], name: str) -> list[str]:
-    rows = postgres.execute("SELECT viewer FROM audience_members WHERE audience = %s ORDER BY viewer", [name])
-    return [viewer for (viewer,) in rows.fetchall()]
+@contextmanager
+def members(postgres: psycopg.Connection[Any], name: str) -> Iterator[Iterator[str]]:
+    with held_cursor(postgres) as cursor:
+        cursor.execute("SELECT viewer FROM audience_members WHERE audience = %s ORDER BY viewer", [name])
+        yield (viewer for (viewer,) in cursor)
 
 
 def activity(postgres: psycopg.Connection[Any], name: str) -> dict[str, dict[str, int]]:

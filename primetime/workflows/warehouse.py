@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import subprocess
 import tempfile
-from collections.abc import Callable, Sequence
-from contextlib import closing
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -18,7 +18,7 @@ from primetime.core.progress import Reporter
 from primetime.inventory.answering import using
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import libpq_host, warehouse_of
+from primetime.inventory.warehouse_client import held_cursor, libpq_host, warehouse_of
 from primetime.machines.doctor import prerequisites
 from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
@@ -41,22 +41,31 @@ class Refilled(NamedTuple):
     is_complete: bool
 
 
-def query(inventory: Inventory, question: str) -> tuple[list[str], Sequence[Sequence[Any]]]:
-    """The columns and rows of one query. Raises UsageError if PostgreSQL rejects it."""
+@contextmanager
+def query(
+    inventory: Inventory, question: str, *, streams: bool = False
+) -> Iterator[tuple[list[str], Iterable[Sequence[Any]]]]:
+    """The columns and rows of one query. Raises UsageError if PostgreSQL rejects it.
+
+    With `streams`, the rows are fetched as they are read. PostgreSQL then uses only one core.
+    """
     import psycopg
 
-    with warehouse_of(inventory, READER) as postgres:
+    with warehouse_of(inventory, READER) as postgres, held_cursor(postgres) as cursor:
         try:
-            asked = postgres.execute(question.encode())
-            head = [column.name for column in asked.description or ()]
-            rows = asked.fetchall() if head else []
+            asked = None
+            if streams:
+                with suppress(psycopg.errors.SyntaxError, psycopg.NotSupportedError):  # not one SELECT, such as SHOW
+                    asked = cursor.execute(question.encode())
+            rows = asked or postgres.execute(question.encode())
+            head = [column.name for column in rows.description or ()]
+            yield head, rows if head else ()
         except psycopg.errors.QueryCanceled as error:
             raise PrimetimeError("the query timed out", hint="limit it, or raise warehouse_reader_timeout_s") from error
         except psycopg.OperationalError:
             raise
         except psycopg.Error as error:
             raise UsageError(f"PostgreSQL: {error.diag.message_primary or error}") from error
-    return head, rows
 
 
 def psql(inventory: Inventory) -> int:

@@ -8,7 +8,8 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from typing import BinaryIO
 
 from primetime.archive.databases import address as databases
 from primetime.archive.databases.address import Address
@@ -45,17 +46,20 @@ def export_file(
     format_ = "csv" if as_csv else "parquet"
     to = open_destination(place, region, lambda: hadoop_of(inventory))
     name = f"{show}.csv" if as_csv else f"show_id={show}/events.parquet"
-    with reporter.stage("export"), writing_to(to):
+    with reporter.stage("export"), writing_to(to), ExitStack() as files:
         try:
-            content = job_output(inventory, "export", show, "--format", format_)
+            content = files.enter_context(job_file(inventory, "export", show, "--format", format_))
         except PrimetimeError as error:
             if not _lacks_file(inventory, show):
                 raise
             raise PrimetimeError(str(error), f"create it with {program.command('audience', 'settle', show)}") from None
         if as_csv and not exact:
-            content = b"".join(line + b"\n" for line in csv_output.lines(csv_output.parse(content), exact=False))
+            lines = csv_output.lines(csv_output.parse(content), exact=False)
+            content = files.enter_context(tempfile.TemporaryFile())
+            csv_output.write(lines, content)
+            content.seek(0)
         to.write(name, content)
-    return name, len(content)
+        return name, content.tell()
 
 
 def _lacks_file(inventory: Inventory, show: str) -> bool:
@@ -127,14 +131,22 @@ def unsettled(inventory: Inventory) -> list[str]:
 
 
 def job_output(inventory: Inventory, *words: str) -> bytes:
-    """The output of the warehouse's program. Raises PrimetimeError with its error message."""
-    done = subprocess.run(
-        dies_with_parent(job(inventory, *words)), capture_output=True, stdin=subprocess.DEVNULL, check=False
-    )
-    if done.returncode:
-        errors = done.stderr.decode(errors="replace").strip()
-        raise PrimetimeError(errors[-1000:] or f"the job on the warehouse host exited with code {done.returncode}")
-    return done.stdout
+    """A short output of the warehouse's program. Raises PrimetimeError with its error message."""
+    with job_file(inventory, *words) as file:
+        return file.read()
+
+
+@contextmanager
+def job_file(inventory: Inventory, *words: str) -> Iterator[BinaryIO]:
+    """The same for an output of any size, in a temporary file."""
+    with tempfile.TemporaryFile() as file:
+        command = dies_with_parent(job(inventory, *words))
+        done = subprocess.run(command, stdout=file, stderr=subprocess.PIPE, stdin=subprocess.DEVNULL, check=False)
+        if done.returncode:
+            errors = done.stderr.decode(errors="replace").strip()
+            raise PrimetimeError(errors[-1000:] or f"the job on the warehouse host exited with code {done.returncode}")
+        file.seek(0)
+        yield file
 
 
 def describe_file(inventory: Inventory, show: str) -> str:

@@ -28,7 +28,7 @@ from primetime.artifacts.release.node import NODE
 from primetime.artifacts.release.python import PYTHON
 from primetime.artifacts.release.ruby import RUBY
 from primetime.artifacts.release.runtime import Building, Runtime, Workshop
-from primetime.core import distributions
+from primetime.core import distributions, inputs
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import cache
@@ -107,7 +107,7 @@ def read(tar: Path) -> Release:
         with tarfile.open(tar) as archive:
             member = archive.next()
             file = archive.extractfile(member) if member and member.name == ABOUT else None
-            about: dict[str, Any] = json.loads(file.read()) if file else {}
+            about: dict[str, Any] = json.loads(file.read(inputs.MAX_BYTES)) if file else {}
     except (OSError, tarfile.TarError, ValueError) as error:
         raise UsageError(f"{tar} is not a release ({error})", hint="give a tar that `app deploy` has built") from None
     if about.get("format") != FORMAT:

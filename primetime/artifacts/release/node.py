@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 from primetime.artifacts.release.runtime import Building, Runtime
+from primetime.core import inputs
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.subprocesses import dies_with_parent
 
@@ -21,7 +22,7 @@ def _bring(building: Building) -> None:
         raise PrimetimeError("npm is not installed on this machine, and Node apps need it", hint="run apt install npm")
     package = building.tree / "package.json"
     try:
-        scripts = json.loads(package.read_text()).get("scripts") or {}
+        scripts = json.loads(inputs.read_bytes(package, "npm's package.json")).get("scripts") or {}
     except (OSError, ValueError, AttributeError) as error:
         raise UsageError(f"{building.source / package.name} cannot be read: {error}", hint="correct it") from None
     building.progress("installing the packages of package-lock.json")

@@ -10,6 +10,7 @@ import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
+from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.text_files import decoded
 
@@ -22,7 +23,7 @@ def read(folder: Path) -> dict[str, str]:
     """Return {process: shell command}. UsageError if the Procfile is missing or wrong."""
     path = folder / NAME
     try:
-        text = decoded(path.read_bytes(), str(path))
+        text = decoded(inputs.read_bytes(path, "a Procfile"), str(path))
     except OSError as error:
         like = "web: gunicorn shop:app --bind 127.0.0.1:$PORT"
         raise UsageError(

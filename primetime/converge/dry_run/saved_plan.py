@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from primetime.core import files, program, project_modules
+from primetime.core import files, inputs, program, project_modules
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, project, search_path
@@ -20,7 +20,6 @@ from primetime.core.text_files import read_text
 from primetime.topology import inheritance
 
 FORMAT = 1
-MAX_BYTES = 100_000_000  # enough for thousands of operations with the longest diffs
 MAX_LISTED = 5  # differences in the error message
 SOURCE_PATHS = ("deploy.py", "group_data", "roles", "templates")
 
@@ -53,7 +52,7 @@ def save(path: Path, topology: str, plan: Sequence[Mapping[str, Any]]) -> None:
 def read(path: Path, topology: str) -> tuple[str, dict[tuple[str, str], Any]]:
     """(hash of the code, operations by node and name) of a saved plan. UsageError if the file is not a plan."""
     with suppress(ValueError, KeyError, TypeError, RecursionError):
-        saved = json.loads(read_text(path, "a saved plan", MAX_BYTES))
+        saved = json.loads(read_text(path, "a saved plan", inputs.MAX_PLAN_BYTES))
         if saved["format"] == FORMAT:
             return saved["code"], _by_name(saved["operations"])
     raise UsageError(f"{path} is not a plan of this version", f"create one with {_save_command(path, topology)}")

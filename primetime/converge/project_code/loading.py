@@ -15,7 +15,7 @@ from pyinfra.context import ctx_host
 from primetime.converge.project_code import applied_roles
 from primetime.converge.project_code.mistakes import cause_of, describe, role_of
 from primetime.converge.project_code.state import ProjectState
-from primetime.core import project_modules
+from primetime.core import inputs, project_modules
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO, project
 from primetime.core.text_files import decoded
@@ -62,7 +62,7 @@ def load_config(state: ProjectState) -> None:
     """Let the project's config.py change `state.project_config`."""
     if project_modules.has_config():
         file = project() / "config.py"
-        text, names = decoded(file.read_bytes(), str(file)), {"__file__": str(file)}
+        text, names = decoded(inputs.read_bytes(file, "a Python file"), str(file)), {"__file__": str(file)}
         with state.plain():
             _run(state, file, lambda: exec(compile(text, str(file), "exec", dont_inherit=True), names))
 

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import program
+from primetime.core import inputs, program
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
@@ -215,7 +215,9 @@ def read_saved(topology: Topology, path: Path) -> dict[str, Any]:
     """Read a saved plan. UsageError if the file is not a plan of this topology."""
     save_command = topology.command("plan", "--save", str(path))
     try:
-        saved: dict[str, Any] = json.loads(decoded(path.read_bytes(), str(path)))
+        saved: dict[str, Any] = json.loads(
+            decoded(inputs.read_bytes(path, "a saved plan", inputs.MAX_PLAN_BYTES), str(path))
+        )
         named = (saved["world"], saved["steps"], saved["topology"])[2]
     except OSError as error:
         raise UsageError(f"{path} cannot be read ({error.strerror})", hint=f"save one with {save_command}") from error

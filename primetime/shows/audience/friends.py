@@ -3,19 +3,26 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Any, BinaryIO, NamedTuple
 
 from primetime.backup.imported import drop_forgotten_friends
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
+from primetime.core.progress import SILENT, Progress
 from primetime.shows import csv_files
-from primetime.shows.csv_files import Row, cell, describe_column
+from primetime.shows.csv_files import cell, describe_column
+from primetime.shows.csv_text import Row
 
 if TYPE_CHECKING:
     import psycopg
 
 VIEWER, FRIEND = "viewer", "friend"
 MAX_NAME_BYTES = 256  # of an event's `user`
+MAX_BYTES = 5_000_000_000  # 100 million pairs of e-mail addresses
+FIRST_ROWS = 100  # decide the columns
+COPY_PAIRS, PROGRESS_PAIRS = 25_000, 1_000_000
 HEADER_ROWS = 20  # a title may stand above the header
 TWO_COLUMNS = "write two columns, a viewer and a friend, for example u-17,u-42"
 ADD_HEADER = "add a header with the labels viewer and friend"
@@ -29,57 +36,105 @@ _LABELS = {
 _ROLES = {word: role for role, labels in _LABELS.items() for word in labels.split()}
 _FILLERS = {"id", "name", "nr", "s"}
 _ROUNDED = re.compile(r"\d[.,]\d+[eE]\+\d\d")  # a long number, after a spreadsheet has opened the file
+_LACKS_REVERSE = (
+    "SELECT FROM given WHERE NOT EXISTS "
+    "(SELECT FROM friends WHERE friends.viewer = given.friend AND friends.friend = given.viewer) LIMIT 1"
+)
 
 Pair = tuple[str, str]
 
 
 class Friends(NamedTuple):
-    """Distinct (viewer, friend) pairs, notes about assumptions, and a description of the columns that were used."""
+    """The (viewer, friend) pairs, notes about assumptions, and a description of the columns that were used.
 
-    pairs: list[Pair]
+    The pairs are read when they are needed, and may repeat. An invalid row then raises UsageError.
+    """
+
+    pairs: Iterator[Pair]
     notes: list[str]
     columns: str
 
 
-def read(content: bytes, where: str, sheet: str | None = None) -> Friends:
-    """Read a file of friends. Raises UsageError with the line and the cause if it is invalid or ambiguous."""
+class Imported(NamedTuple):
+    """The numbers of distinct pairs. `one_way` is the first pair, if any pair lacks its reverse."""
+
+    stored: int
+    forgotten: int
+    one_way: Pair | None
+
+
+def read(content: bytes | BinaryIO, where: str, sheet: str | None = None) -> Friends:
+    """Open a file of friends. Raises UsageError with the line and the cause if its start is invalid or ambiguous."""
     table = csv_files.read(content, where, _score, sheet)
-    header, rows = _split_at_header(table.rows)
+    header, rows = _split_at_header(list(islice(table.rows, FIRST_ROWS)))
     if not header and not any(sum(map(bool, cells)) > 1 for _, cells in rows):
         raise UsageError(f"{where}: no valid row", hint=TWO_COLUMNS)
     viewer, friend = _columns(header, rows, where)
-    pairs = dict[Pair, None]()
-    for line, cells in rows:
-        pair = cell(cells, viewer), cell(cells, friend)
-        if cells == header:  # of another file that was appended
-            continue
-        if not all(pair):
-            raise UsageError(f"{where}:{line}: not a pair", hint=TWO_COLUMNS)
-        if header and any(cells[len(header) :]):
-            raise UsageError(f"{where}:{line}: more cells than the header has", hint="write each pair on its own line")
-        for name in pair:
-            _check_name(name, f"{where}:{line}")
-        pairs[pair] = None
+    is_labelled = {VIEWER, FRIEND} <= set(map(_role, header))
+
+    def pairs(some: Iterable[Row]) -> Iterator[Pair]:
+        for line, cells in some:
+            if cells == header:  # of another file that was appended
+                continue
+            pair = cell(cells, viewer), cell(cells, friend)
+            if not all(pair):
+                raise UsageError(f"{where}:{line}: not a pair", hint=TWO_COLUMNS)
+            if not is_labelled and len(cells) - cells.count("") > 2:
+                _columns(header, [*rows, (line, cells)], where)  # names the ambiguity
+            if header and any(cells[len(header) :]):
+                raise UsageError(f"{where}:{line}: more cells than the header has", "write each pair on its own line")
+            for name in pair:
+                if len(name) * 4 > MAX_NAME_BYTES or "+" in name:  # others cannot be invalid
+                    _check_name(name, f"{where}:{line}")
+            yield pair
+
     columns = f"viewer in {describe_column(header, viewer)}, friend in {describe_column(header, friend)}"
-    return Friends(list(pairs), table.notes, columns)
+    return Friends(chain(list(pairs(rows)), pairs(table.rows)), table.notes, columns)
 
 
-def store(postgres: psycopg.Connection[Any], pairs: list[Pair], allow_fewer: bool = False) -> int:
-    """Replace all stored pairs in one transaction, leaving out forgotten viewers. Return the number stored.
+def store(
+    postgres: psycopg.Connection[Any],
+    pairs: Iterable[Pair],
+    allow_fewer: bool = False,
+    mutual: bool = False,
+    progress: Progress = SILENT.progress,
+) -> Imported:
+    """Replace all stored pairs in one transaction, leaving out forgotten viewers. `mutual` adds each reverse pair.
 
     Raises UsageError if fewer than half as many would remain, because the file is then probably incomplete.
     """
+    reverse = "UNION ALL SELECT friend, viewer FROM given" if mutual else ""
     with postgres.transaction(), postgres.cursor() as cursor:
+        cursor.execute("CREATE TEMPORARY TABLE given (LIKE friends)")
+        first = _copy(cursor, iter(pairs), progress)
         before = cursor.execute("DELETE FROM friends").rowcount
-        if len(pairs) * 2 < before and not allow_fewer:
+        # In the order of the index, which then needs no random writes.
+        insert = f"INSERT INTO friends SELECT DISTINCT * FROM (TABLE given {reverse}) AS pairs ORDER BY 1, 2"
+        distinct = cursor.execute(insert).rowcount
+        if distinct * 2 < before and not allow_fewer:
             raise UsageError(
-                f"the file has {plural(len(pairs), 'pair')} of friends, and would replace {before:,}",
+                f"the file has {plural(distinct, 'pair')} of friends, and would replace {before:,}",
                 hint="check that it is complete, or add --allow-fewer",
             )
-        with cursor.copy("COPY friends FROM STDIN") as copy:
-            for pair in pairs:
+        is_one_way = not mutual and cursor.execute(_LACKS_REVERSE).rowcount > 0
+        cursor.execute("DROP TABLE given")
+        forgotten = drop_forgotten_friends(cursor)
+    return Imported(distinct - forgotten, forgotten, first if is_one_way else None)
+
+
+def _copy(cursor: psycopg.Cursor[Any], pairs: Iterator[Pair], progress: Progress) -> Pair | None:
+    """Fill the table `given`, and return the first pair. One long COPY would queue in memory on a slow connection."""
+    first, count = None, 0
+    while batch := list(islice(pairs, COPY_PAIRS)):
+        with cursor.copy("COPY given FROM STDIN") as copy:
+            for pair in batch:
                 copy.write_row(pair)
-        return len(pairs) - drop_forgotten_friends(cursor)
+        first, count = first or batch[0], count + len(batch)
+        if count % PROGRESS_PAIRS == 0:
+            progress(f"{count:,} pairs read")
+    if count >= PROGRESS_PAIRS:
+        progress("sorting and storing them")
+    return first
 
 
 def _score(cells: list[str]) -> int:

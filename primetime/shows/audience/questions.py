@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -58,27 +59,43 @@ def by_part(postgres: psycopg.Connection[Any], show: str) -> list[PartAudience]:
         f"FROM generate_series(0, (SELECT {last} WHERE show_id = %(show)s) / %(piece)s) AS piece "
         "WHERE NOT EXISTS (SELECT FROM rundown WHERE show_id = %(show)s)"
     )
-    acted = (
-        "SELECT count(*) AS events, count(DISTINCT viewer) AS viewers FROM events "
-        "WHERE show_id = %(show)s AND pos_ms >= from_ms AND pos_ms < to_ms"
-        if live
-        else "SELECT coalesce(sum(events), 0) AS events, NULL::bigint AS viewers FROM seconds "
-        "WHERE show_id = %(show)s AND second >= from_ms / 1000 AND second < to_ms / 1000"
-    )
-    found = postgres.execute(
-        f"SELECT part, from_ms, to_ms, events, viewers FROM ({pieces}) AS parts, LATERAL ({acted}) AS acted "
-        "ORDER BY from_ms",
-        {"show": show, "piece": PIECE_MS},
-    )
-    return [PartAudience(part, from_ms, to_ms, int(events), viewers) for part, from_ms, to_ms, events, viewers in found]
+    parts = postgres.execute(f"{pieces} ORDER BY from_ms", {"show": show, "piece": PIECE_MS}).fetchall()
+    unit_ms = 1 if live else 1000
+    counts = _count_spans(postgres, show, [(start // unit_ms, end // unit_ms) for _, start, end in parts], live)
+    return [
+        PartAudience(name, start, end, *counts.get(number, (0, 0 if live else None)))
+        for number, (name, start, end) in enumerate(parts, 1)
+    ]
+
+
+def _count_spans(
+    postgres: psycopg.Connection[Any], show: str, spans: list[tuple[int, int]], is_live: bool
+) -> dict[int, tuple[int, int | None]]:
+    """Number of a span, from 1 → (events, viewers), in one pass over the show.
+
+    Spans may overlap. So all their bounds cut the show into buckets, and each span is joined with its buckets.
+    """
+    counts = 'count(*), count(DISTINCT viewer COLLATE "C") FROM events' if is_live else "sum(events), NULL FROM seconds"
+    bounds = sorted({bound for span in spans for bound in span})
+    starts, ends = ([bisect(bounds, span[side]) for span in spans] for side in (0, 1))
+    with postgres.transaction(force_rollback=True):
+        postgres.execute("SET LOCAL enable_nestloop = off")  # right after a burst, statistics show an empty table
+        found = postgres.execute(
+            f"SELECT number, {counts} JOIN (SELECT number, generate_series(first, beyond - 1) AS bucket "
+            "FROM unnest(%s::int[], %s::int[]) WITH ORDINALITY AS spans (first, beyond, number)) AS buckets "
+            f"ON bucket = width_bucket({'pos_ms' if is_live else 'second'}, %s::int[]) "
+            "WHERE show_id = %s GROUP BY number",
+            [starts, ends, bounds, show],
+        )
+        return {number: (int(events), viewers) for number, events, viewers in found}
 
 
 def coverage(postgres: psycopg.Connection[Any], show: str) -> tuple[int, int]:
     """The number of a show's events, and of those that are in no part of its rundown, if it has one."""
     row = postgres.execute(
         "SELECT coalesce(sum(events), 0), coalesce(sum(events) FILTER (WHERE "
-        "EXISTS (SELECT FROM rundown WHERE show_id = %(show)s) AND NOT EXISTS ("
-        "SELECT FROM rundown WHERE show_id = %(show)s AND second >= from_ms / 1000 AND second < to_ms / 1000)), 0) "
+        "NOT second <@ (SELECT range_agg(int4range(from_ms / 1000, to_ms / 1000)) "
+        "FROM rundown WHERE show_id = %(show)s)), 0) "
         "FROM (SELECT pos_ms / 1000 AS second, count(*) AS events FROM events WHERE show_id = %(show)s GROUP BY 1 "
         "UNION ALL SELECT second, events FROM seconds WHERE show_id = %(show)s "
         "AND NOT EXISTS (SELECT FROM shows WHERE show_id = %(show)s AND dropped IS NULL)) AS by_second",

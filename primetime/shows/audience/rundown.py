@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
-from typing import NamedTuple
+from typing import BinaryIO, NamedTuple
 
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
@@ -16,9 +16,12 @@ from primetime.shows import csv_files
 from primetime.shows.audience import rundown_columns, times
 from primetime.shows.audience.rundown_columns import DURATION, END, START, TITLE, Columns
 from primetime.shows.audience.times import HOURS_MINUTES, MINUTES_SECONDS, UNITS, Time
+from primetime.shows.csv_text import Row
 
 DAY_S = 86_400
 MAX_ROWS = 100_000  # more than one for each second of the longest show
+MAX_CELLS = 10_000_000
+MAX_BYTES = 100_000_000  # a workbook may have pictures
 EARLY_S = 3600  # a rundown may begin this long before its show
 SHORTEST_SHOW_S = 300  # if minutes and seconds give a shorter show, hours and minutes may have been meant
 TOTALS = {"total", "totals", "sum", "summe", "gesamt", "gesamtdauer", "totale", "totaal", "totalt", "suma", "razem"}
@@ -51,15 +54,15 @@ class _Row:
     name: str
 
 
-def read(content: bytes, where: str, start_s: int | None, unit: str | None = None, sheet: str | None = None) -> Rundown:
+def read(
+    content: bytes | BinaryIO, where: str, start_s: int | None, unit: str | None = None, sheet: str | None = None
+) -> Rundown:
     """Read a rundown. `start_s`: the show's start in seconds since midnight; `unit`: the meaning of times like 5:30.
 
     Raises UsageError with the line and the cause if the file is invalid or ambiguous.
     """
-    table = csv_files.read(content, where, rundown_columns.score, sheet, MAX_ROWS + 1)
-    if len(table.rows) > MAX_ROWS:
-        raise UsageError(f"{where} has more than {MAX_ROWS:,} rows", hint="choose a rundown, with a row for each part")
-    columns = rundown_columns.find(table.rows, where)
+    table = csv_files.read(content, where, rundown_columns.score, sheet)
+    columns = rundown_columns.find(_all_rows(table, where), where)
     rows, skipped = _rows(columns, where)
     notes = list(table.notes)
     if skipped:
@@ -77,6 +80,17 @@ def read(content: bytes, where: str, start_s: int | None, unit: str | None = Non
     else:
         starts, ends = _add_up(rows, columns.unit(DURATION) or unit, where)
     return Rundown(_parts(rows, starts, ends, where, notes), notes, str(columns))
+
+
+def _all_rows(table: csv_files.Table, where: str) -> list[Row]:
+    rows, cells = [], 0
+    for row in table.rows:
+        rows.append(row)
+        cells += len(row[1])
+        if len(rows) > MAX_ROWS or cells > MAX_CELLS:
+            limit = f"{MAX_CELLS:,} cells" if cells > MAX_CELLS else f"{MAX_ROWS:,} rows"
+            raise UsageError(f"{where} has more than {limit}", hint="choose a rundown, with a row for each part")
+    return rows
 
 
 def clock(text: str) -> int | None:

@@ -10,7 +10,8 @@ from itertools import pairwise
 from primetime.core.errors import UsageError
 from primetime.shows.audience import times
 from primetime.shows.audience.times import HOURS_MINUTES, MINUTES_SECONDS, UNITS
-from primetime.shows.csv_files import Row, cell, describe_column, words
+from primetime.shows.csv_files import cell, describe_column, words
+from primetime.shows.csv_text import Row
 
 START, DURATION, END, TITLE, OTHER = "start", "duration", "end", "title", "other"
 ADD_HEADER = "add a header such as start,end,title or start,duration,title"

@@ -7,6 +7,7 @@ import io
 import re
 import sys
 from collections.abc import Iterable, Iterator, Sequence
+from typing import BinaryIO
 
 # A formula starts with one of these signs, or their full-width forms. A spreadsheet that splits at another separator
 # than the comma ignores our quotes, so a cell may also begin after a semicolon, a tab or a line break.
@@ -39,10 +40,20 @@ def lines(rows: Iterable[Sequence[str]], *, exact: bool) -> Iterator[bytes]:
     return map(str.encode, exact_lines(rows) if exact else spreadsheet_lines(rows))
 
 
-def parse(content: bytes) -> Iterator[list[str]]:
+def write(lines: Iterable[bytes], file: BinaryIO) -> int:
+    """Write lines with their endings, and return their number."""
+    number = 0
+    for line in lines:
+        file.write(line + b"\n")
+        number += 1
+    return number
+
+
+def parse(content: bytes | BinaryIO) -> Iterator[list[str]]:
     """Yield the rows of exact CSV."""
     csv.field_size_limit(sys.maxsize)
-    return csv.reader(io.TextIOWrapper(io.BytesIO(content), encoding="utf-8", newline=""))
+    file = io.BytesIO(content) if isinstance(content, bytes) else content
+    return csv.reader(map(bytes.decode, file))
 
 
 def _spreadsheet_cell(text: str) -> str:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import psycopg
@@ -14,8 +16,9 @@ from primetime.agents.audience.settle import settle
 from primetime.cli import audience, show_audience, suggest
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
-from primetime.shows.audience import friends
+from primetime.shows.audience import friends, questions
 from primetime.shows.audience.rundown import Part
+from primetime.workflows import warehouse
 from tests.support.broadcasts import config, deliver, event, opened, votes
 from tests.support.servers.postgres_server import PostgresServer
 
@@ -130,14 +133,14 @@ def test_a_much_shorter_file_of_friends_replaces_nothing_unless_allowed(postgres
             with pytest.raises(UsageError, match=r"would replace 6: .* --allow-fewer"):
                 friends.store(postgres, fewer)
             assert postgres.execute("SELECT * FROM friends ORDER BY friend").fetchall() == pairs
-        assert friends.store(postgres, pairs[:3]) == 3
-        assert friends.store(postgres, [], allow_fewer=True) == 0
+        assert friends.store(postgres, pairs[:3]).stored == 3
+        assert friends.store(postgres, [], allow_fewer=True).stored == 0
 
 
 def test_an_old_file_of_friends_brings_no_forgotten_viewer_back(postgres: psycopg.Connection[Any]) -> None:
     with postgres.transaction(force_rollback=True):
         postgres.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('a'))")
-        assert friends.store(postgres, [("a", "b"), ("c", "a"), ("b", "c")]) == 1
+        assert friends.store(postgres, [("a", "b"), ("c", "a"), ("b", "c")])[:2] == (1, 2)
         assert postgres.execute("SELECT * FROM friends").fetchall() == [("b", "c")]
 
 
@@ -160,3 +163,86 @@ def test_an_exported_name_is_no_formula_unless_it_must_be_exact(
         audience.export(postgres, "odd", str(tmp_path / "odd.csv"), Console(), exact=True)
     assert capsys.readouterr().out.startswith('\'=1+1\n"u\r2"\n')
     assert (tmp_path / "odd.csv").read_bytes() == b'=1+1\n"u\r2"\n'
+
+
+@pytest.mark.parametrize(
+    ("pairs", "mutual", "stored", "has_hint"),
+    [
+        (["ab"], False, ["ab"], True),
+        (["ab", "aa"], True, ["aa", "ab", "ba"], False),
+        (["ab", "ba"], False, ["ab", "ba"], False),
+    ],
+)
+def test_the_direction_of_friends_is_named_or_doubled(postgres, capsys, pairs, mutual, stored, has_hint):
+    with postgres.transaction(force_rollback=True):
+        audience.import_friends(postgres, map(tuple, pairs), Console(), True, mutual)
+        assert sorted(map("".join, postgres.execute("TABLE friends"))) == stored
+    assert ("a gets suggestions from b" in capsys.readouterr().out) == has_hint
+
+
+def test_a_mistake_after_the_first_batch_replaces_no_friends(postgres):
+    friends.store(postgres, [("x", "y")], allow_fewer=True)
+    with pytest.raises(UsageError, match="not a pair"):
+        friends.store(postgres, friends.read(b"a,b\n" * (friends.COPY_PAIRS + 1) + b"c", "f.csv").pairs)
+    assert postgres.execute("TABLE friends").fetchall() == [("x", "y")]
+
+
+def test_100_parts_with_gaps_and_overlaps_are_counted_in_one_pass(postgres):
+    chance = Random(1)
+    events = [(chance.randrange(1000) * 500, chance.choice([None, *"abcdefgh"])) for _ in range(1000)]
+    starts = sorted(chance.sample(range(0, 600_000, 1000), 100))
+    parts = [Part(start, start + chance.randrange(1000, 12_000, 1000), "part") for start in starts]
+    scanned = "SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables WHERE relname LIKE 'events%'"
+    with postgres.transaction(force_rollback=True):
+        postgres.execute("SELECT lane.open_show('long')")
+        rows = [(f"{number:026}", *event) for number, event in enumerate(events)]
+        postgres.cursor().executemany("INSERT INTO events VALUES ('long', %s, %s, 0, %s, 'vote')", rows)
+        questions.store_rundown(postgres, "long", parts)
+        [before] = postgres.execute(scanned).fetchone()
+        counted = [(part.events, part.viewers) for part in questions.by_part(postgres, "long")]
+        assert postgres.execute(scanned).fetchone()[0] - before == len(events)
+        outside = sum(not any(part.from_ms <= at < part.to_ms for part in parts) for at, _ in events)
+        assert questions.coverage(postgres, "long") == (len(events), outside)
+    inside = [[viewer for at, viewer in events if part.from_ms <= at < part.to_ms] for part in parts]
+    assert counted == [(len(viewers), len(set(viewers) - {None})) for viewers in inside]
+
+
+@pytest.fixture
+def reader(postgres, monkeypatch):
+    with psycopg.connect(postgres.info.dsn, user="reader", password=postgres.info.password, autocommit=True) as reader:
+        monkeypatch.setattr(warehouse, "warehouse_of", lambda *_: nullcontext(reader))
+        yield reader
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT * FROM events WHERE type LIKE '%e' ORDER BY id; -- all",
+        "SELECT 1 AS a, 2 AS a WHERE false",
+        "SELECT generate_series(1, 10001)",
+        "SHOW jit",
+        "SELECT 1; SELECT 2",
+        "SET jit = off",
+    ],
+)
+def test_a_streamed_query_has_the_same_rows(reader, sql):
+    with warehouse.query(None, sql) as (head, rows):
+        whole = head, list(rows)
+    with warehouse.query(None, sql, streams=True) as (head, rows):
+        assert (head, list(rows)) == whole
+
+
+@pytest.mark.parametrize(
+    ("sql", "message"),
+    [("SELECT 1 / (20000 - n) FROM generate_series(1, 20000) AS n", "division by zero"), ("SELEC", "syntax error")],
+)
+def test_a_streamed_query_fails_before_its_first_row(reader, sql, message):
+    with pytest.raises(UsageError, match=message), warehouse.query(None, sql, streams=True):
+        pytest.fail("rows were offered")
+
+
+def test_streamed_rows_wait_in_postgresql_without_a_lock(reader, postgres):
+    with warehouse.query(None, "SELECT id FROM events, generate_series(1, 2000)", streams=True) as (_, rows):
+        next(iter(rows))
+        assert reader.execute("FETCH 1 FROM result").rowcount == 1
+        assert postgres.execute("SELECT FROM pg_locks WHERE pid = %s", [reader.info.backend_pid]).rowcount == 0

@@ -24,6 +24,7 @@ from primetime.shows.audience import friends, rundown
 from primetime.shows.report.time_range import report_window
 from primetime.storage import classify
 from primetime.storage.hbase import encoding
+from primetime.topology import yaml_source
 from primetime.topology.capacity import Load
 from primetime.workflows import rehearse
 from tests.support import limit_probes as probes
@@ -119,6 +120,10 @@ def friend(length: int) -> None:
 
 def last_part(end: str) -> None:
     rundown.read(f"start,end,title\n00:00:00,00:10:00,Opening\n00:10:00,{end},Finale".encode(), "rundown.csv", None)
+
+
+def aliases(count: int) -> None:
+    yaml_source.source(f"[&list {[0] * 999}{', *list' * count}]", "t.yml")
 
 
 def cell(size: int) -> None:
@@ -290,6 +295,13 @@ LIMITS: dict[str, tuple[Probe, Any, Any, str]] = {
     "fewest generators": (call(generators), 1, 0, "choose 1 to 50"),
     "most generators": (call(generators), 50, 51, "choose 1 to 50"),
     "bytes of a friend's name": (call(friend), 256, 257, "more than 256 bytes"),
+    "characters of a row": (
+        call(lambda size: friends.read(b"a," + b"b".rjust(size - 2), "f")),
+        10**6,
+        10**6 + 1,
+        "a row has",
+    ),
+    "values that aliases repeat": (call(aliases), 1000, 1001, "more than 1,000,000 values"),
     "end of a rundown": (call(last_part), "24:00:00", "24:00:01", "more than 24 hours"),
     "smallest count": (call(quantities.count), "1", "0", "not a whole number from 1"),
     "largest count": (call(quantities.count), "9" * 19, "1e19", "not a whole number from 1"),

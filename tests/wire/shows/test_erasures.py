@@ -246,10 +246,13 @@ def test_protect_data_keeps_a_recorded_show_but_not_a_viewer(cluster):
 def test_an_import_may_halve_the_friends_and_go_lower_only_on_request(cluster):
     pairs = [("ben", name) for name in "abcdef"]
     with cluster.server.connect("controller") as postgres:
-        assert [friends.store(postgres, pairs[:number]) for number in (6, 3)] == [6, 3]
+        assert [friends.store(postgres, pairs[:number]).stored for number in (6, 3)] == [6, 3]
         with pytest.raises(UsageError, match="would replace 3"):
             friends.store(postgres, pairs[:1])
-        assert (len(cluster.sql("TABLE friends")), friends.store(postgres, pairs[:1], allow_fewer=True)) == (3, 1)
+        assert (len(cluster.sql("TABLE friends")), friends.store(postgres, pairs[:1], allow_fewer=True).stored) == (
+            3,
+            1,
+        )
 
 
 def test_forget_reaches_ballots_and_odd_rows_and_fails_for_what_is_left(cluster):
