@@ -9,7 +9,7 @@ from pyinfra.api import deploy
 from pyinfra.api.operation import OperationMeta
 from pyinfra.operations import apt, files
 
-from primetime.converge import aws_endpoints, aws_keys, guest, systemd_unit, this_host
+from primetime.converge import aws_endpoints, aws_keys, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_group, system_user, unpack_tar
 from primetime.rolespec.settings import from_data
@@ -68,7 +68,7 @@ def _configure(settings: Shipper, spool_path: str) -> list[OperationMeta]:
     if "shipper_kinesis" in host.groups and this_host.settings(ShipperKinesis).keys_are_given:
         profile = aws_keys.profile(this_host.secret("shipper_kinesis_keys"))
         keys.append(_write_secret("keys for streams", profile, STREAM_KEYS))
-    node_name = this_host.name() if guest.is_guest() else ""  # a server keeps its own host name
+    node_name = this_host.name() if host.data.get("is_guest") else ""  # a server keeps its own host name
     config = files.template(
         name="Write shipper.toml",
         src="templates/shipper/shipper.toml.j2",
