@@ -21,7 +21,8 @@ def variables() -> dict[str, str]:
     A service with keys of its own needs nothing of the operator's AWS setup. So a shell without such variables says
     nothing about it, and it keeps those that it has.
     """
-    entries = value("base", "aws_endpoints", host.data)
+    data: Any = host.data
+    entries = value("base", "aws_endpoints", data)
     wanted = aws_endpoints.variables(entries)
     units = [unit for group, unit in _UNITS.items() if group in host.groups and _depends_on_variables(group)]
     if list(entries) != [aws_endpoints.SHELL] or not units:

@@ -20,7 +20,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from primetime.core import files
+from primetime.core import error_text, files
 from primetime.core.errors import Problem, UsageError
 from primetime.core.paths import child_environment
 from primetime.core.quantities import kind
@@ -239,7 +239,8 @@ def _from_libcloud(provider: str, pattern: str, options: dict[str, Any], network
     try:
         nodes = get_driver(provider)(*credentials, **options).list_nodes()
     except Exception as error:  # each driver has its own
-        message = f"{provider} did not list its nodes ({type(error).__name__}: {' '.join(str(error).split())[:300]})"
+        cause = " ".join(error_text.describe(error).split())[:300]
+        message = f"{provider} did not list its nodes ({type(error).__name__}: {cause})"
         for secret in filter(None, credentials):
             message = message.replace(secret, "***")
         raise UsageError(message, hint=f"check {', '.join(CREDENTIALS)} and options") from None

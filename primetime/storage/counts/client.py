@@ -99,11 +99,12 @@ class _Sentinels(Sentinel):
         errors = []
         for sentinel in self.sentinels:
             try:
-                state = sentinel.sentinel_masters().get(service_name)
+                primaries: Any = sentinel.sentinel_masters()
             except (redis.ConnectionError, redis.TimeoutError) as error:
                 errors.append(error)
                 continue
-            if state and self.check_master_state(state, service_name):
+            state = primaries.get(service_name)
+            if state and self.check_master_state(state, service_name):  # type: ignore[no-untyped-call]
                 self.sentinels = sorted(self.sentinels, key=lambda other: other is not sentinel)  # ask it first
                 return state["ip"], state["port"]
         if len(errors) < len(self.sentinels):
