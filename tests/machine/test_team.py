@@ -161,9 +161,10 @@ def test_a_checkout_that_lacks_a_colleague_s_commit_is_refused(team: Team) -> No
 
 
 def test_a_server_that_was_down_gets_what_it_has_missed(team: Team) -> None:
-    state = f"cat {STATE}/secrets/TOKEN; sort {STATE}/history"
+    state = f"cat {STATE}/secrets/TOKEN {STATE}/records; sort {STATE}/history"
     with team.without(SECOND):
         team.first.run("secret", "set", "TOKEN", given="value-meanwhile")
+        team.company.console(SECOND, f"echo {{}} >{STATE}/records")
         assert "every server must get the new key" in team.first.run("secret", "rotate", "--key", code=1)
     assert team.company.console(FIRST, state) != team.company.console(SECOND, state)
     team.company.console(SECOND, f"mkdir {JOB_FOLDER}")

@@ -131,9 +131,7 @@ class Site:
         serial, old = records.get(name, (0, None))
         if text != old:  # the time decides if the servers with the last change do not answer now
             records[name] = (max(serial + 1, int(time.time())), text)
-        content = f"{json.dumps(records)}\n"
-        behind = [each for each in keepers if each.records != records]
-        in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
+        _store(keepers, records)
 
     def record_servers(self, servers: Iterable[Server]) -> None:
         """Replace the list of claimed servers."""
@@ -191,6 +189,18 @@ def newest(found: Iterable[Found]) -> dict[str, tuple[int, str]]:
     """The newest version of each record on these servers."""
     entries = sorted((entry, name) for each in found for name, entry in each.records.items())
     return {name: entry for entry, name in entries}
+
+
+def share_records(found: Iterable[Found]) -> None:
+    """Give claimed servers the records that they have missed."""
+    keepers = [each for each in found if each.state == OURS]
+    _store(keepers, newest(keepers))
+
+
+def _store(keepers: Iterable[Found], records: Mapping[str, tuple[int, str]]) -> None:
+    content = f"{json.dumps(records)}\n"
+    behind = [each for each in keepers if each.records != records]
+    in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
 
 
 def recorded_servers(found: Iterable[Found]) -> list[Server]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from primetime.drivers.ssh import history
+from primetime.drivers.ssh.site import share_records
 from primetime.inventory import app_release
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
@@ -10,10 +11,12 @@ from primetime.topology.secrets.on_servers import ServerStore
 
 
 def share(topology: Topology) -> None:
-    """Copy secrets, history and releases. Call it under the lock."""
+    """Copy records, secrets, history and releases. Call it under the lock."""
     store = secrets.store(topology)
     assert isinstance(store, ServerStore)
+    servers = store.site.survey()
+    share_records(servers)
     store.share()
-    history.share([each for each in store.site.survey() if each.keeps_state])
+    history.share([each for each in servers if each.keeps_state])
     if topology.app:
         app_release.share(topology)
