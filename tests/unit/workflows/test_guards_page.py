@@ -1,0 +1,49 @@
+"""The refusals that docs/guards.md shows are those of the commands."""
+
+import json
+
+from primetime.core import notices
+from primetime.core.git_checkout import contains, head
+from primetime.inventory import cluster_record
+from tests.support.docs.shown_output import assert_shown
+from tests.support.guarded_cluster import KEY, NAME, GuardedCluster
+from tests.support.team import commit, git
+
+
+def test_the_page_shows_the_real_refusals(tmp_path, monkeypatch, capsys, no_local_hosts):
+    cluster, printed = GuardedCluster("nspawn", tmp_path, monkeypatch, capsys), []
+    monkeypatch.setattr("primetime.core.identity.operator", lambda: "first@laptop")
+    for function in (head, contains):
+        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
+
+    def run(*words):
+        cluster.run(words)
+        printed.append(cluster.stderr)
+        notices.listen(lambda text: printed.append(f"primetime: {text}\n"))
+
+    cluster.declare(on_air=True, protect_shows=True, protect_data=True)
+    run("converge")
+    run("down", "--yes")
+    cluster.apply()
+    cluster.declare(operators={"first": KEY, "second": KEY[:-1] + "B"})
+    cluster.apply()
+    with cluster.lock("converge"):
+        run("up")
+    run("converge", "--node", "")
+
+    git(tmp_path, "init")
+    (tmp_path / ".gitignore").write_text(f"*\n!{cluster.file.name}\n")
+    commit(tmp_path)
+    cluster.declare(protect_data=True)
+    cluster.apply()
+    git(tmp_path, "stash")
+    run("converge")
+    applied = {"commit": "4f1c9a7be203", "by": "first@laptop", "at": "2027-03-01 09:30 UTC"}
+    cluster_record.write(cluster.topology, "applied", json.dumps(applied))
+    run("converge")
+    cluster_record.write(cluster.topology, "guards", "{")
+    run("down", "--yes")
+
+    notices.listen(lambda _: None)
+    text = "".join(printed).replace(str(cluster.file), NAME).replace(NAME, "tv-production")
+    assert_shown("docs/guards.md", text.replace("bin/primetime", "primetime"))
