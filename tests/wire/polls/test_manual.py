@@ -1,0 +1,41 @@
+"""The output that docs/run/polls.md shows is real."""
+
+import re
+
+from tests.support.docs.shown_output import assert_shown
+from tests.support.poll_studio import Studio, instant
+from tests.support.polls import ballot
+from tests.support.viewers import viewer
+
+POLL = '{question: "Who should win tonight?", choices: {a: Team Berlin, b: Team Hamburg}}'
+
+
+def test_the_page_shows_what_the_commands_print(server, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with Studio(tmp_path, server, monkeypatch, "marked", "Africa/Tunis") as studio:  # CET all year
+
+        def vote(choice, first, count, token_s=3600):
+            votes = [ballot(viewer(first + number), choice, show=studio.show) for number in range(count)]
+            instant()
+            for start in range(0, count, 100):
+                studio.send(votes[start : start + 100], token_s=token_s)
+            studio.ship()
+
+        studio.declare(POLL)
+        vote("b", 0, 12)
+        runs = [studio.poll("open")]
+        vote("b", 0, 40)
+        vote("a", 0, 1204)
+        vote("b", 2000, 733)
+        vote("b", 3000, 9, token_s=-5)
+        runs += [studio.poll("close")]
+        vote("a", 4000, 31)
+        runs += [studio.poll("result", "--wait", "--output", "notary"), studio.poll("open", "--again")]
+        vote("a", 0, 100)
+        vote("b", 100, 120, token_s=-5)
+        runs += [studio.poll("result"), studio.poll("open", "--again")]
+    printed = "".join(run.text for run in runs)
+    # The weekday and the unit of a short time vary.
+    assert_shown(
+        "docs/run/polls.md", re.sub(r"(?<=open for )[^,]+", "4 s", printed.replace(f"{studio.start:%a} ", "Thu "))
+    )
