@@ -31,6 +31,7 @@ from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.collector_server import SHOW, collector, event, kill_group
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import shipper_config
+from tests.support.viewers import viewer as viewer_name
 from tests.support.waiting import wait_for
 
 SHOWS = (SHOW, "news")
@@ -162,7 +163,7 @@ class Cluster(ExitStack):
     def traffic(self):
         """New events, and some that their phones repeat."""
         for host in self.hosts:
-            users = [f"u-{self.random.getrandbits(48)}" for _ in range(self.random.randint(5, 50))]
+            users = [viewer_name(self.random.getrandbits(48)) for _ in range(self.random.randint(5, 50))]
             events = [event(show=self.random.choice(SHOWS), user=user) for user in users]
             for batch in (events, events[: self.random.randint(1, 3)]):
                 assert host.server.post(batch).status == 204

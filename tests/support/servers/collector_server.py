@@ -32,6 +32,7 @@ from tests.support.servers.programs import nginx_folder
 from tests.support.waiting import wait_for
 
 SHOW = "quiz-20261121"
+VIEWER = "ann+tv@example.org"
 AS_COLLECTOR = {} if os.geteuid() else {"user": NOBODY, "group": NOBODY, "extra_groups": []}  # for Popen
 SEGMENT_NAME = re.compile(rf"({ULID.pattern})-w(\d\d)-(\d{{10}})\.(open|sealed|closed)")
 HEADER = re.compile(rb"(P([12]) ([1-9]\d*) (\d+) ([1-9]\d*) (\d+) (?:([1-9]\d*) )?)([0-9a-f]{8})\n")
@@ -135,7 +136,7 @@ def new_id() -> str:
 
 def event(**changes: Any) -> dict[str, Any]:
     """A valid event; a change to None leaves its key out."""
-    base: dict[str, Any] = {"id": new_id(), "show": SHOW, "pos_ms": 1500, "user": "ann", "type": "answer"}
+    base: dict[str, Any] = {"id": new_id(), "show": SHOW, "pos_ms": 1500, "user": VIEWER, "type": "answer"}
     return {key: value for key, value in {**base, **changes}.items() if value is not None}
 
 

@@ -50,3 +50,28 @@ for (const [allRounds, more] of [[false, []], [true, ["open"]]]) {
     assert.deepEqual(seen, ["closed", "open", "final", ...more])
   })
 }
+
+for (const [kind, token, requests, outcome] of [["no", undefined, 1, "saved"], ["a fixed", "old", 1, "wrong"], ["a fetched", () => "old", 4, "wrong"]]) {
+  test(`an unverified vote of a client with ${kind} token is sent ${requests} times, and then reported`, async (context) => {
+    let nowMs = 0
+    context.mock.method(performance, "now", () => (nowMs += 60000))
+    const { mock } = context.mock.method(globalThis, "fetch", async () => new Response(null, { status: 204, headers: { "Primetime-Verified": "0 wrong" } }))
+    const client = new PrimetimeClient(COLLECTOR, { token })
+    context.after(() => client.close())
+    await client.save({ show: "quiz", pos_ms: 1, type: "open" })
+    const told = await client.save({ show: "quiz", pos_ms: 1, type: "vote" }).then(() => "saved", (error) => error.unverified)
+    assert.deepEqual([told, mock.calls.length - 1], [outcome, requests])
+    assert.match(client.trouble, /does not count/)
+  })
+}
+
+test("a vote of another viewer does not take the token away while the backend hangs", async (context) => {
+  const verified = (body) => (body.includes("guest") ? "0 stray" : "all"), tokens = ["ann"]
+  context.mock.method(globalThis, "fetch", async (url, { body }) => new Response(null, { status: 204, headers: { "Primetime-Verified": verified(body) } }))
+  const client = new PrimetimeClient(COLLECTOR, { token: () => tokens.pop() ?? new Promise(() => {}) })
+  context.after(() => client.close())
+  client.send({ show: "quiz", pos_ms: 1, type: "vote", user: "guest" })
+  while (!client.trouble.includes("stray")) await new Promise(setImmediate)
+  await client.save({ show: "quiz", pos_ms: 1, type: "vote", user: "ann" })
+  assert.equal(client.waiting().length, 1)
+})

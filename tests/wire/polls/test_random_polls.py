@@ -26,6 +26,7 @@ from tests.support.polls import SPEC, Shipper, ballot, nonzero, recount
 from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import collector
 from tests.support.shipping import SHOW
+from tests.support.viewers import viewer
 
 
 class Evening:
@@ -38,11 +39,11 @@ class Evening:
 
     def vote(self, phase, nginx):
         random, has_token = self.random, self.random.random() < 0.8
-        users, choices = [None, *(f"u-{n}" for n in range(60))], [*SPEC.choices, 1989, "unknown"]
+        users, choices = [None, *map(viewer, range(60))], [*SPEC.choices, 1989, "unknown"]
         votes = [ballot(random.choice(users), random.choice(choices), random.randrange(4) * 700) for _ in range(12)]
         votes += [vote for vote, _ in random.sample(list(self.phases), min(6, len(self.phases)))]
         query = f"?t={viewer_token('first', SHOW, '*', 3600)}" if has_token else ""
-        body = b"[%b]" % b",".join([*votes, ballot("u-1", "a", poll="other")])
+        body = b"[%b]" % b",".join([*votes, ballot(viewer(1), "a", poll="other")])
         assert nginx.request("POST", f"/events{query}", body).status == 204
         for vote in votes:
             self.phases[vote, has_token].add(phase)

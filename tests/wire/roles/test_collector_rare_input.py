@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.servers.collector_server import SHOW, Server, collector, compact, event
+from tests.support.servers.collector_server import SHOW, VIEWER, Server, collector, compact, event
 from tests.support.servers.tokens import by_python, post
 
 
@@ -38,6 +38,6 @@ def test_metrics_are_only_read(server: Server) -> None:
 
 
 def test_the_beginning_of_a_signature_is_not_enough() -> None:
-    token = by_python("first", SHOW, "ann")
+    token = by_python("first", SHOW, VIEWER)
     with collector(tokens="required") as server:
         assert [post(server, each, event()).status for each in (token, token[:-4], f"{token}AAAA")] == [204, 401, 401]

@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from tests.support.servers.collector_server import SHOW, Server, collector, compact, event, new_id
+from tests.support.servers.collector_server import SHOW, VIEWER, Server, collector, compact, event, new_id
 
 GOOD = compact(event())
 NOT_UTF8 = (b"\xff", b"\x80", b"\xc3", b"\xc0\xaf", b"\xe0\x80\xaf", b"\xed\xa0\x80", b"\xf4\x90\x80\x80", b"\xf5")
@@ -56,10 +56,13 @@ EVENTS = {
         edited(":1500", f":{bad}")
         for bad in ("-1", "-0", "1.0", "1e3", "01", "00", '"1500"', "86400001", "1" * 400, "null", "[]", "+1", "0x10")
     ],
-    "has a user that is not a string": [compact(event(user=7)), edited('"ann"', "null")],
+    "has a user that is not a string": [compact(event(user=7)), edited(f'"{VIEWER}"', "null")],
     "has a type that is not a string": [compact(event(type=["vote"]))],
     "has a type longer than 64 bytes": [compact(event(type="x" * 65)), edited('"answer"', '"' + "ü" * 33 + '"')],
-    "has a user longer than 256 bytes": [compact(event(user="x" * 257)), edited('"ann"', '"' + "\\u0041" * 43 + '"')],
+    "has a user longer than 256 bytes": [
+        compact(event(user="x" * 257)),
+        edited(f'"{VIEWER}"', '"' + "\\u0041" * 43 + '"'),
+    ],
     "has id, show or pos_ms twice": [
         edited('"user"', f'"id":"{new_id()}","user"'),
         edited('"user"', f'"show":"{SHOW}","user"'),
