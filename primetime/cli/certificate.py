@@ -65,7 +65,7 @@ def _show(topology: Topology, arguments: argparse.Namespace, console: Console) -
             )
             return 0 if leaf.days_left() >= 0 else 3
     if not source:
-        console.print(phones.NO_HTTPS)
+        console.print_wrapped(phones.NO_HTTPS)
         console.result({"topology": topology.name, "source": source})
         return 0
     stored = _present(topology) if source == "given" else None

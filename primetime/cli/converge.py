@@ -59,7 +59,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if undeclared:
         console.print(changes.undeclared_sentence(topology, undeclared))
     if phones.lacks_https(topology):
-        console.print(phones.NO_HTTPS)
+        console.print_wrapped(phones.NO_HTTPS)
     for message in (*app_warnings(topology), *unapplied_settings.on_hosts(topology)):
         console.print(message)
     if arguments.save and not report.errors:

@@ -127,7 +127,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.what == "reset":
         return _reset(topology, options, arguments, console)
     if why_no_hosts:
-        console.print(f"{why_no_hosts}, so the demo runs as your processes")
+        console.print_wrapped(f"{why_no_hosts}, so the demo runs as your processes")
     recipe = demo.recipe_for(topology)
     console.expect(recipe.name, list(recipe.estimates), recipe.estimates)
     running = demo.start(topology, options, console, overrides_of(arguments))
@@ -189,16 +189,16 @@ def _print_demo(running: Demo, console: Console) -> None:
         console.print("\n".join([*processes.limits(), ""]))
     _print_seeded(console, running.planted)
     if running.certificate is None:
-        console.print(f"no rehearsal: {topology.name} needs all of {', '.join(plant_seed.NEEDS)}")
+        console.print_wrapped(f"no rehearsal: {topology.name} needs all of {', '.join(plant_seed.NEEDS)}")
     for sentence in running.certificate.text_lines() if running.certificate else ():
-        console.print(sentence)
+        console.print_wrapped(sentence)
 
 
 def _print_seeded(console: Console, planted: demo.SeededState) -> None:
     if planted:
         shows = ", ".join(planted["shows"]) or "no show"
-        console.print(f"seeded {plural(planted['updates'], 'update')} of {shows} (seed {planted['seed']})")
-        console.print(f"sha256 of the seeded state: {planted['sha256']}")
+        console.print_wrapped(f"seeded {plural(planted['updates'], 'update')} of {shows} (seed {planted['seed']})")
+        console.print_wrapped(f"sha256 of the seeded state: {planted['sha256']}")
 
 
 def _print_next_steps(running: Demo, console: Console) -> None:
@@ -216,6 +216,8 @@ def _print_next_steps(running: Demo, console: Console) -> None:
             (topology.command("ledger"), "check that no event is missing"),
             (topology.command("logs"), "read the services' logs"),
         ]
+    if running.certificate:
+        rows.insert(0, (topology.command("stage", "--share"), "let phones in your network vote on the live page"))
     console.print()
     console.print(table([*rows, (topology.command("down"), "delete everything")], ("next steps", "")))
 
@@ -228,7 +230,7 @@ def _stage(running: Demo, console: Console) -> str:
     except PrimetimeError as error:
         console.print(f"no live page: {error}")
         return ""
-    console.print(f"live page, served until `down`: {address}")
+    console.print_wrapped(f"live page, served until `down`: {address}")
     return address
 
 
