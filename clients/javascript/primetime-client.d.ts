@@ -66,6 +66,8 @@ export declare class PrimetimeClient {
   takeParked(): Parked[]
   /** Why something that `send` took is not on a collector's disk, may be lost before it is, or does not count; null when all is well. */
   trouble: string | null
+  /** The collector's clock minus this device's at the last acknowledgement, up to 1000 too low. */
+  readonly skewMs: number | null
   /** Opens a connection at a random moment within `withinMs` (60000 when left out). */
   connect(withinMs?: number): Promise<void>
   /** Keeps a connection open with a request about every 20 s, until `keepWarm(false)` or `close()`. */

@@ -57,7 +57,8 @@ export class ShowClock extends EventTarget {
     this.enter("searching")
     const stream = await navigator.mediaDevices.getUserMedia(MICROPHONE)
     own(() => stream.getTracks().forEach((track) => track.stop()))
-    await context.audioWorklet.addModule(new URL("./primetime-signal-worklet.js", import.meta.url))
+    // Without the query, Vite makes a data: URL of this small file, which `script-src 'self'` forbids.
+    await context.audioWorklet.addModule(new URL("./primetime-signal-worklet.js?no-inline", import.meta.url))
     const worker = new Worker(new URL("./primetime-signal-worker.js", import.meta.url), { type: "module" })
     own(() => worker.terminate())
     const { port1, port2 } = new MessageChannel()
@@ -76,7 +77,9 @@ export class ShowClock extends EventTarget {
     session.source = context.createMediaStreamSource(stream) // referenced, so that it is not collected
     session.source.connect(tap).connect(context.destination) // the tap's output is silence
     session.context = context
-    context.resume().catch(() => {})
+    const resume = () => context.resume().catch(() => {})
+    context.onstatechange = () => context.state !== "running" && this.session === session && resume() // iOS, after a call
+    resume()
     this.enter("searching") // the time of the permission dialog does not count
   }
 

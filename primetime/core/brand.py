@@ -34,7 +34,12 @@ class Colours:
     def is_dark(self) -> bool:
         return _luminance(self.background) < _luminance(self.text)
 
-    def css(self) -> str:
+    def inverted_css(self) -> str:
+        """The rule for the live page's other theme, in which text and background change places."""
+        inverted = Colours(self.text, self.background, readable_shade(self.accent, self.text))
+        return inverted.css(f"[data-theme={'dark' if inverted.is_dark else 'light'}]")
+
+    def css(self, condition: str = "") -> str:
         """A rule that replaces the variables of all pages, in light and dark mode alike."""
         paper, ink = self.background, self.text
         variables = {
@@ -49,7 +54,7 @@ class Colours:
         }
         scheme = "dark" if self.is_dark else "light"
         listed = " ".join(f"--{name}: {colour};" for name, colour in variables.items())
-        rule = f"html:root:root {{ {listed} color-scheme: {scheme}; }}"
+        rule = f"html:root:root{condition} {{ {listed} color-scheme: {scheme}; }}"
         return f"@media screen {{ {rule} }}\n" if self.is_dark else f"{rule}\n"  # light text is unreadable on paper
 
 

@@ -37,6 +37,7 @@ PAGES = {
     "/stage.js": ("stage.js", "text/javascript"),
     "/brand.css": (pages.BRAND_CSS, "text/css"),
     "/texts.js": ("texts.js", "text/javascript"),
+    "/storage.js": ("storage.js", "text/javascript"),
     "/felt.js": ("felt.js", "text/javascript"),
     "/fit.js": ("fit.js", "text/javascript"),
     "/polls.js": ("polls.js", "text/javascript"),

@@ -17,7 +17,7 @@ _SECTIONS = {  # for the page's script
 def content(name: str, brand: Brand) -> str:
     """A file as browsers get it. UsageError if the brand's logo cannot be read."""
     if name == BRAND_CSS:
-        return brand.css()
+        return brand.css() + (brand.colours.inverted_css() if brand.colours else "")
     if name in _SECTIONS:
         texts = brand.texts.sections(*_SECTIONS[name])
         return html.render(__package__, f"page/{name}", brand=brand, logo=brand.logo_url(), t=brand.texts, texts=texts)

@@ -98,7 +98,7 @@ def html(recording: Recording, brand: Brand | None = None) -> bytes:
     page, style = read("stage.html"), read("stage.css") + read(pages.BRAND_CSS)
     # `<` is escaped, so that no string can end the script element
     changes = orjson.dumps(recording.changes()).decode().replace("<", "\\u003c")
-    names = ("texts.js", "map.js", "felt.js", "fit.js", "polls.js", "stage.js")
+    names = ("texts.js", "map.js", "storage.js", "felt.js", "fit.js", "polls.js", "stage.js")
     texts, path_map, *scripts = (_LINKS.sub("", read(name)) for name in names)
     exports = "{ PathMap, element, isHidden }"
     scoped = f"const {exports} = (() => {{\n{path_map}\nreturn {exports}\n}})()"

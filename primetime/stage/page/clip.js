@@ -1,5 +1,6 @@
 // Plays the demo's clip from the dialog with the QR code, and shows the question that phones have open meanwhile.
 
+import { readStored } from "/storage.js"
 import { t } from "/texts.js"
 
 const screen = document.getElementById("code")
@@ -19,7 +20,7 @@ button.addEventListener("click", () => {
 
 async function play(own) {
   const clip = await (await fetch("/questions")).json()
-  const response = await fetch("/clip.wav", { headers: { Authorization: `Bearer ${sessionStorage.getItem("token")}` } })
+  const response = await fetch("/clip.wav", { headers: { Authorization: `Bearer ${readStored("sessionStorage", "token")}` } })
   if (!response.ok) throw new Error(await response.text())
   const source = new AudioBufferSourceNode(own, { buffer: await own.decodeAudioData(await response.arrayBuffer()) })
   if (context !== own) return

@@ -3,7 +3,7 @@
 import { ShowClock } from "/primetime-signal.js"
 import { t } from "/texts.js"
 
-const panel = element("div", { id: "follow" })
+const panel = element("footer", { id: "follow" })
 const button = element("button", { id: "listen", type: "button", textContent: t("vote.listen") })
 const status = element("span", { id: "listening" })
 let clip = null
@@ -14,7 +14,7 @@ let cancels = []
 document.head.append(element("link", { rel: "stylesheet", href: "/follow.css" }))
 panel.setAttribute("aria-live", "polite")
 panel.append(button, status)
-document.querySelector("header").append(panel)
+document.body.append(panel)
 button.addEventListener("click", toggle)
 load()
 
@@ -46,7 +46,7 @@ async function load() {
 }
 
 function toggle() {
-  if (!isSecureContext) location.assign(clip.secure_url)
+  if (!isSecureContext) document.dispatchEvent(new CustomEvent("move", { detail: clip.secure_url }))
   else if (clock.state !== "off") clock.stop()
   else clock.listen().catch(() => (status.textContent = t("vote.no_microphone")))
 }

@@ -4,6 +4,7 @@ import { showFelt } from "/felt.js"
 import { fitTexts } from "/fit.js"
 import { showPolls } from "/polls.js"
 import { PathMap, element, isHidden } from "/map.js"
+import { readStored, writeStored } from "/storage.js"
 import { cause, number, t } from "/texts.js"
 
 const WHEN = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "medium", timeStyle: "medium" })
@@ -16,11 +17,12 @@ const STALE_MS = 3000
 const token = (() => {
   const given = location.hash.slice(1)
   if (given) {
-    sessionStorage.setItem("token", given)
+    writeStored("sessionStorage", "token", given)
     history.replaceState(null, "", location.pathname)
   }
-  return sessionStorage.getItem("token") ?? ""
+  return readStored("sessionStorage", "token") ?? ""
 })()
+addEventListener("hashchange", () => location.reload()) // a new link differs only in its token
 
 const map = new PathMap($("places"), $("flows"), openNode)
 let snapshot = null
@@ -492,16 +494,32 @@ function list(entries) {
 
 const other = { dark: "light", light: "dark" }
 
+// Safari needs the prefix before version 16.4.
+async function toggleFullScreen() {
+  const root = document.documentElement
+  if (document.fullscreenElement ?? document.webkitFullscreenElement) await (document.exitFullscreen ?? document.webkitExitFullscreen).call(document)
+  else await (root.requestFullscreen ?? root.webkitRequestFullscreen).call(root)
+}
+
+// WebKit puts the full-screen page above the dialogs that are open. The dialog with the focus stays on top.
+function raiseDialogs() {
+  const hasFocus = (dialog) => Number(dialog.contains(document.activeElement))
+  for (const dialog of [...document.querySelectorAll("dialog[open]")].sort((a, b) => hasFocus(a) - hasFocus(b))) {
+    dialog.close()
+    dialog.showModal()
+  }
+}
+
 const KEYS = {
   d: () => ($("drawer").open ? $("drawer").close() : $("drawer").showModal()),
-  f: () => (document.fullscreenElement ? document.exitFullscreen() : document.documentElement.requestFullscreen().catch(() => {})),
+  f: () => toggleFullScreen().catch(() => {}), // an iPhone has none
   s: () => recording || ask("/script", "POST").catch(() => refuse(t("live.no_server"))),
   w: () => recording || save().catch(() => refuse(t("live.no_server"))),
   " ": () => recording && pause(recording.playing),
   q: () => ($("code").open ? $("code").close() : $("code").showModal()),
   t: () => {
     const root = document.documentElement
-    root.dataset.theme = other[root.dataset.theme ?? (matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light")]
+    root.dataset.theme = other[getComputedStyle(root).colorScheme]
   },
 }
 
@@ -519,6 +537,7 @@ document.addEventListener("keydown", (event) => {
   const moment = snapshot?.moments.find((each) => each.key === key)
   if (moment && (!$("code").open || isOnPollScreen(moment.id))) begin(moment.id)
 })
+for (const change of ["fullscreenchange", "webkitfullscreenchange"]) document.addEventListener(change, raiseDialogs)
 $("open-drawer").addEventListener("click", KEYS.d)
 $("scan").addEventListener("click", KEYS.q)
 $("turn").addEventListener("click", KEYS.s)

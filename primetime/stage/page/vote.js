@@ -1,6 +1,7 @@
 // The voting page. Each vote has its own id, and is sent again with the same id until it is acknowledged.
 
 import { clipQuestion, questionFields } from "/follow.js"
+import { readStored, writeStored } from "/storage.js"
 import { t } from "/texts.js"
 
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
@@ -8,10 +9,34 @@ const MANY = 10 // with more choices, the buttons are smaller
 const SETTLED = [204, 400, 403, 421] // no retry after these
 const said = document.getElementById("said")
 const choices = document.getElementById("choices")
-const user = (localStorage.user ??= `phone-${random(16).toLowerCase()}`)
+takeOver()
+const user = readStored("localStorage", "user") ?? `phone-${random(16).toLowerCase()}`
+writeStored("localStorage", "user", user)
 let here = null // a position in the show, with its time
-const votes = JSON.parse(sessionStorage.votes ?? "{}") // poll → its last vote: { body, label, openedMs, status, savedMs, words }
+const votes = JSON.parse(readStored("sessionStorage", "votes") ?? "{}") // poll → its last vote: { body, label, openedMs, status, savedMs, words }
 let room = null // the last answer of /poll
+
+// The page with HTTPS has a storage of its own, so the phone's name and saved votes come along in the fragment.
+function moveTo(address) {
+  location.assign(`${address}#${encodeURIComponent(JSON.stringify([user, Object.entries(votes)]))}`)
+}
+
+function takeOver() {
+  try {
+    const [name, entries] = JSON.parse(decodeURIComponent(location.hash.slice(1)))
+    const saved = entries.filter(([, vote]) => vote.status === 204) // a link must not cast a vote
+    writeStored("localStorage", "user", name.match(/^phone-[0-9a-z]{16}$/)[0])
+    writeStored("sessionStorage", "votes", JSON.stringify(Object.fromEntries(saved)))
+    history.replaceState(null, "", location.pathname)
+  } catch {} // no such fragment
+}
+
+// AbortSignal.timeout needs iOS 16.
+function timeout(ms) {
+  const patience = new AbortController()
+  setTimeout(() => patience.abort(), ms)
+  return patience.signal
+}
 
 function random(length) {
   return [...crypto.getRandomValues(new Uint8Array(length))].map((byte) => CROCKFORD[byte % 32]).join("")
@@ -29,7 +54,7 @@ function ulid() {
 
 async function follow() {
   try {
-    room = await (await fetch("/poll", { signal: AbortSignal.timeout?.(5000) })).json()
+    room = await (await fetch("/poll", { signal: timeout(5000) })).json()
     if (!here) Object.values(votes).forEach(send) // left by a reload
     here ??= { pos_ms: room.pos_ms, at: performance.now() }
     draw()
@@ -49,20 +74,26 @@ function draw() {
     document.getElementById("question").textContent = poll.question
     choices.replaceChildren(...poll.choices.map((choice, index) => button(poll, choice, poll.labels[index])))
   }
-  const last = votes[poll.poll], vote = last?.openedMs === poll.opened_ms && last // an opening voids earlier votes
+  const last = votes[poll.poll], vote = (last?.openedMs === poll.opened_ms || last?.savedMs >= (poll.opened_ms ?? Infinity)) && last // an opening voids earlier votes
   const state = poll.state === "unopened" && !poll.takes_votes ? "soon" : poll.state === "closing" ? "open" : poll.state
   const status = vote ? statusOf(vote, poll) : poll.takes_votes ? t(last ? "vote.again" : "vote.choose") : t(state === "soon" ? "poll.soon" : "poll.closed")
   if (said.textContent !== status) said.textContent = status // a screen reader announces each change
   const total = vote || !poll.takes_votes ? Object.values(poll.votes ?? {}).reduce((sum, count) => sum + count, 0) : 0
   document.getElementById("state").textContent = t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : "")
+  const most = poll.final && total ? Math.max(...Object.values(poll.votes)) : NaN
+  const winners = poll.choices.filter((choice) => poll.votes?.[choice] === most)
+  choices.classList.toggle("decided", winners.length > 0)
   poll.choices.forEach((choice, index) => {
     const row = choices.children[index], share = total ? (100 * poll.votes[choice]) / total : 0
     const isChosen = Boolean(vote) && vote.body.choice === choice, isSaved = isChosen && isInTime(vote, poll)
     row.disabled = !poll.takes_votes
     row.setAttribute("aria-pressed", String(isChosen))
     row.classList.toggle("saved", isSaved)
+    row.classList.toggle("winner", winners.includes(choice))
+    const notes = [winners.includes(choice) && t(winners.length > 1 ? "poll.tie" : "vote.winner"), winners.length && isSaved && t("vote.yours")]
+    row.querySelector("small").textContent = notes.filter(Boolean).join(" · ")
     row.style.backgroundSize = `${share}% 100%`
-    row.lastChild.textContent = (isSaved ? "✓ " : "") + (total ? `${Math.round(share)} %` : "")
+    row.lastChild.textContent = (isSaved && !winners.length ? "✓ " : "") + (total ? `${Math.round(share)} %` : "")
   })
 }
 
@@ -80,7 +111,9 @@ function statusOf(vote, poll) {
 function button({ poll, opened_ms: openedMs }, choice, label) {
   const made = document.createElement("button")
   made.type = "button"
-  made.append(label, document.createElement("span"))
+  const name = document.createElement("b")
+  name.append(label, document.createElement("small"))
+  made.append(name, document.createElement("span"))
   made.addEventListener("click", () => {
     const body = { id: ulid(), user, poll, choice, pos_ms: Math.round(here.pos_ms + performance.now() - here.at), ...questionFields() }
     send((votes[poll] = { body, label, openedMs }))
@@ -93,7 +126,7 @@ async function send(vote) {
   const isOver = vote.body.poll === room.poll ? room.final || room.opened_ms !== vote.openedMs : vote.status === 409
   if (isOver || votes[vote.body.poll] !== vote || SETTLED.includes(vote.status)) return
   try {
-    const answer = await fetch("/votes", { method: "POST", body: JSON.stringify(vote.body), signal: AbortSignal.timeout?.(10000) })
+    const answer = await fetch("/votes", { method: "POST", body: JSON.stringify(vote.body), signal: timeout(10000) })
     Object.assign(vote, { status: answer.status, savedMs: Number(answer.headers.get("Saved-Ms")), words: await answer.text() })
   } catch {
     vote.status = 0
@@ -104,8 +137,9 @@ async function send(vote) {
 
 function remember() {
   draw()
-  sessionStorage.votes = JSON.stringify(votes)
+  writeStored("sessionStorage", "votes", JSON.stringify(votes))
 }
 
 document.addEventListener("question", draw)
+document.addEventListener("move", ({ detail }) => moveTo(detail))
 follow()
