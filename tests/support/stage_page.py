@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from selenium.webdriver.common.by import By
+from selenium.webdriver import ActionChains
 
 from primetime.stage import poller
 from primetime.workflows.control.snapshot import Node, Poll, Proof
@@ -33,12 +33,7 @@ def told() -> FakeReadings:
 
 
 def sized(browser: Any, width: int, height: int, scheme: str = "light", motion: str = "no-preference") -> None:
-    metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
-    browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
-    features = [("prefers-color-scheme", scheme), ("prefers-reduced-motion", motion)]
-    browser.execute_cdp_cmd(
-        "Emulation.setEmulatedMedia", {"features": [{"name": name, "value": value} for name, value in features]}
-    )
+    browser.emulate(width, height, scheme, motion)
 
 
 def open_(browser: Any, running: Running, width: int = 1280, height: int = 720) -> None:
@@ -53,7 +48,7 @@ def text(browser: Any, id_: str) -> str:
 
 
 def press(browser: Any, *keys: str) -> None:
-    browser.find_element(By.TAG_NAME, "body").send_keys(*keys)
+    ActionChains(browser).send_keys(*keys).perform()
 
 
 def collectors(count: int) -> list[Node]:
@@ -66,18 +61,19 @@ def collectors(count: int) -> list[Node]:
 
 
 @pytest.fixture
-def saved(browser: Any, running: Running, tmp_path: Path) -> Path:
+def saved(browser: Any, engine: str, running: Running, tmp_path: Path) -> Path:
     """A session in which 1,111 came, and then 77,777, as the page saves it."""
-    folder = {"behavior": "allow", "downloadPath": str(tmp_path)}
-    browser.execute_cdp_cmd("Browser.setDownloadBehavior", folder)
     open_(browser, running)
     for total, word in ((1_111, "1,111"), (78_888, "78,888")):
         running.told.total = total
         wait_for(lambda word=word: text(browser, "last") == word, word)
         wait_for(lambda word=word: recorded(running, word), f"{word} is recorded")
-    press(browser, "w")
-    wait_for(lambda: bool(list(tmp_path.glob("quiz-*.html"))), "the page is saved")
-    return next(tmp_path.glob("quiz-*.html"))
+    if engine == "webkit":  # MiniBrowser asks for a file name, which WebDriver cannot answer
+        (tmp_path / "quiz-1.html").write_text(running.invoke("GET", "/session.html")[1])
+    else:
+        browser.download_to(tmp_path)
+        press(browser, "w")
+    return wait_for(lambda: [path for path in tmp_path.glob("quiz-*.html") if path.stat().st_size], "the saved page")[0]
 
 
 def recorded(running: Running, word: str) -> bool:

@@ -28,3 +28,24 @@ def moto_server() -> Iterator[Moto]:
     """A server for each file, so that no file depends on what another one has configured."""
     with running() as server:
         yield server
+
+
+@pytest.fixture(scope="module", params=["chromium", "firefox", "webkit"])
+def engine(request):
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def shared_browser(engine, tmp_path_factory):
+    from tests.support.browser import ENGINES  # imported late: most tests need no Selenium
+
+    with ENGINES[engine](tmp_path_factory.mktemp(engine) / "profile", any_certificate=True) as driver:
+        yield driver
+
+
+@pytest.fixture
+def browser(shared_browser):
+    """Runs a test in each engine. One browser runs at a time, for all tests of a file."""
+    shared_browser.take_errors()
+    yield shared_browser
+    shared_browser.get("about:blank")

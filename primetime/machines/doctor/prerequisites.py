@@ -62,7 +62,15 @@ TEST = {
     "strace": "strace",
     "haproxy": "haproxy",
 }
-TEST_RELEASE = {**TEST, "chromium": "chromium", "chromedriver": "chromium-driver", "shellcheck": "shellcheck"}
+TEST_RELEASE = {
+    **TEST,
+    "chromium": "chromium",
+    "chromedriver": "chromium-driver",
+    "firefox-esr": "firefox-esr",
+    "WebKitWebDriver": "webkit2gtk-driver",
+    "Xvfb": "xvfb",
+    "shellcheck": "shellcheck",
+}
 TEST_ALL = {
     **TEST_RELEASE,
     "pipx": "pipx",

@@ -66,10 +66,9 @@ def test_only_keys_secrets_and_records_of_tests_are_removed(tmp_path: Path, monk
 
 
 def test_tests_with_a_browser_run_if_it_is_installed() -> None:
-    """Chromium comes with `test --all` alone."""
-    files = [
-        path for path in (REPO / "tests").rglob("test_*.py") if "from tests.support.browser import" in path.read_text()
-    ]
+    """The browsers come only with `test --release` and `--all`."""
+    signs = ("from tests.support.browser import", "browser.get(")
+    files = [path for path in (REPO / "tests").rglob("test_*.py") if any(map(path.read_text().__contains__, signs))]
     assert files and [path.name for path in files if "mark.long" not in path.read_text()] == []
 
 

@@ -24,7 +24,6 @@ from primetime.shows.report import clients
 from primetime.shows.report.time_range import Window
 from primetime.storage.spool.client_report import ClientReport, parse
 from primetime.storage.spool.directory import Spool
-from tests.support.browser import chromium
 from tests.support.client_reports import report
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.servers.prometheus_server import prometheus_server
@@ -65,9 +64,9 @@ def origin(tmp_path: Path) -> Iterator[str]:
         pages.shutdown()
 
 
-@pytest.mark.long  # needs Chromium
-def test_a_page_that_is_left_reports_its_events_and_uncaught_errors(origin: str, tmp_path: Path) -> None:
-    with collector(origins=(origin,)) as server, chromium(tmp_path / "profile") as browser:
+@pytest.mark.long  # needs browsers
+def test_a_page_that_is_left_reports_its_events_and_uncaught_errors(browser, origin: str) -> None:
+    with collector(origins=(origin,)) as server:
         Spool(server.spool).declare_format()
         wait_for(lambda: server.post(report()).status == 204, "the collector accepts reports")
         browser.get(f"{origin}/index.html#http://127.0.0.1:{server.settings.port}")

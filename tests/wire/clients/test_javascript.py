@@ -1,13 +1,10 @@
-"""The reference client for browsers, in Debian's Chromium, with real collectors on another origin."""
+"""The reference client for browsers, in three engines, with real collectors on another origin."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterator
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from threading import Thread
 from typing import Any
 
 import pytest
@@ -15,51 +12,39 @@ import pytest
 from bench.ports import free_port
 from primetime.core.event import ULID
 from primetime.core.paths import REPO
-from tests.support.browser import chromium
 from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import SHOW, Server, collector, new_id
+from tests.support.servers.static_files import served
+from tests.support.viewers import NAMES
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium
+pytestmark = pytest.mark.long  # needs browsers
 
 PAGE = """<!doctype html><meta charset="utf-8"><title>client</title>
 <script type="module">
   import { PrimetimeClient } from "./primetime-client.js"
-  window.open_client = (address) => { window.client = new PrimetimeClient([address], { timeoutMs: 2000 }) }
+  window.open_client = (url, token) => { window.client = new PrimetimeClient([url], { timeoutMs: 2000, token }) }
   window.ready = true
 </script>
 """
 SEND = "return Array.from({length: arguments[0]}, (_, n) => client.send({...arguments[1], pos_ms: n}))"
 
 
-class _Quiet(SimpleHTTPRequestHandler):
-    def log_message(self, format: str, *args: Any) -> None:
-        pass
-
-
-@pytest.fixture(scope="module")
+@pytest.fixture
 def origin(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """Where the page is served from."""
     folder = tmp_path_factory.mktemp("page")
     (folder / "index.html").write_text(PAGE)
     for name in ("primetime-client.js", "example.html"):
         (folder / name).write_text((REPO / "clients" / "javascript" / name).read_text())
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=folder)) as pages:
-        Thread(target=pages.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{pages.server_port}"
-        pages.shutdown()
+    with served(folder) as origin:
+        yield origin
 
 
 @pytest.fixture
 def server(origin: str) -> Iterator[Server]:
     with collector(origins=(origin,)) as running:
         yield running
-
-
-@pytest.fixture
-def browser(tmp_path: Path) -> Iterator[Any]:
-    with chromium(tmp_path / "profile") as driver:
-        yield driver
 
 
 def visit(browser: Any, origin: str, server: Server) -> None:
@@ -103,6 +88,7 @@ def test_nothing_is_lost_while_collectors_are_killed(browser: Any, origin: str, 
     assert stored_ids(server) == sorted(ids)
 
 
+@pytest.mark.gate
 def test_the_next_page_sends_what_a_closed_one_could_not_send(browser: Any, origin: str, server: Server) -> None:
     visit(browser, origin, server)
     server.kill()
@@ -148,6 +134,7 @@ def test_a_page_of_an_undeclared_origin_keeps_its_events(browser: Any, origin: s
         assert waits(browser) == 1
 
 
+@pytest.mark.parametrize("engine", ["chromium"], indirect=True)  # the others cannot be taken offline
 def test_events_are_sent_when_the_browser_is_online_again(browser: Any, origin: str, server: Server) -> None:
     visit(browser, origin, server)
     ids = send(browser, 1)
@@ -276,10 +263,53 @@ def test_an_expired_token_is_replaced(browser: Any, origin: str) -> None:
         assert (stored_ids(server), browser.execute_script("return tokens")) == (ids, [])
 
 
-def test_events_go_over_https(origin: str, tmp_path: Path) -> None:
+@pytest.fixture
+def marking(origin: str) -> Iterator[Server]:
+    with collector(origins=(origin,), tokens="marked") as running:
+        (running.spool / "spool.P2").touch()  # as a shipper does
+        yield running
+
+
+def visit_with_tokens(browser: Any, origin: str, server: Server, *answers: str) -> None:
+    """Open the page with a client whose `token` gives these answers in turn, and then repeats the last one."""
+    browser.get(f"{origin}/index.html")
+    wait_for(lambda: browser.execute_script("return window.ready"), "the page's module")
+    script = "const [url, ...all] = arguments; open_client(url, async () => (all.length > 1 ? all.shift() : all[0]))"
+    browser.execute_script(script, f"http://127.0.0.1:{server.settings.port}", *answers)
+
+
+def verified_users(server: Server) -> set[str]:
+    records = [record for segment in server.segments() for record in segment.records]
+    return {json.loads(line)["user"] for each in records for line in each.events[: len(each.events) - each.unverified]}
+
+
+@pytest.mark.gate
+def test_the_beacon_of_a_first_vote_has_a_valid_token_for_any_name(browser: Any, origin: str, marking: Server) -> None:
+    for name in NAMES:
+        visit_with_tokens(browser, origin, marking, viewer_token("first", SHOW, name))
+        wait_for(lambda: browser.execute_script("return client.pass"), "a token before the first event")
+        browser.execute_async_script("client.close().then(arguments[0])")
+        send(browser, 1, user=name, type="vote")
+        browser.get("about:blank")
+        wait_for(lambda name=name: name in verified_users(marking), f"the vote of {name}")
+
+
+@pytest.mark.gate
+def test_a_traced_page_resends_an_unverified_vote_and_learns_if_that_fails(browser, origin, marking) -> None:
+    tokens = (viewer_token(key, SHOW, NAMES[0]) for key in ("unknown", "first"))
+    visit_with_tokens(browser, origin, marking, "Service Unavailable", *tokens)
+    script = """
+        const [show, users, done] = arguments, plain = fetch
+        window.fetch = (url, init) => plain(url, { ...init, credentials: "include", headers: { traceparent: "0" } })
+        const vote = (user) => client.save({ show, pos_ms: 1, user, type: "vote" })
+        Promise.all(users.map((user) => vote(user).then(() => "counts", (error) => error.unverified))).then(done)"""
+    assert browser.execute_async_script(script, SHOW, ["guest", NAMES[0]]) == ["stray", "counts"]
+    assert verified_users(marking) == {NAMES[0]}
+
+
+def test_events_go_over_https(browser: Any, origin: str) -> None:
     with (
         collector(origins=(origin,), certificate="own", https_port=free_port()) as server,
-        chromium(tmp_path / "profile", any_certificate=True) as browser,
     ):
         browser.get(f"{origin}/index.html")
         wait_for(lambda: browser.execute_script("return window.ready"), "the page's module")

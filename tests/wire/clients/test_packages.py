@@ -18,6 +18,7 @@ BUDGET = 7000  # bytes of the browser client, compressed as servers send it; doc
 # What a program may write, and one line that its types have to refuse.
 TYPESCRIPT = """
 import { PrimetimeClient, newId } from "primetime-client"
+import { followPoll } from "primetime-client/polls"
 import { ClientReports } from "primetime-client/reports"
 import { ShowClock } from "primetime-client/signal"
 const client = new PrimetimeClient(["https://one.example"], { storage: localStorage, prefix: "p", timeoutMs: 1 })
@@ -30,6 +31,7 @@ const clock = new ShowClock([{ show: "quiz", toMs: 60000, startsAt: new Date() }
 clock.listen().then(() => clock.state === "locked" && clock.now()?.pos_ms)
 clock.at("quiz", 1000, () => client.send(clock.stamp({ type: "vote" })))()
 new ClientReports(client, { version: "1.0", sample: 1, device: "tv" }).error()
+followPoll("https://one.example", "quiz", "final", (poll) => poll.round)
 // @ts-expect-error: an event has a show
 client.send({ pos_ms: 1 })
 """

@@ -5,10 +5,7 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import threading
 from dataclasses import replace
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 import redis
@@ -18,10 +15,11 @@ from primetime.core.poll_spec import PollSpec
 from primetime.shows.polls import clocks, read_tokens
 from primetime.shows.polls.stores import Stores
 from tests.support import python_client
-from tests.support.browser import chromium
 from tests.support.ledger_checks import surveying
+from tests.support.poll_studio import instant
 from tests.support.polls import SPEC, Operator, Shipper, ballot, nonzero
 from tests.support.servers.collector_server import collector
+from tests.support.servers.static_files import served
 from tests.support.shipping import SHOW
 from tests.support.stage_page import text
 from tests.support.waiting import TIMEOUT_S, wait_for
@@ -175,25 +173,36 @@ def test_the_browser_client_saves_a_vote_and_follows_to_the_final_result(nginx, 
     assert page.returncode == 0
 
 
-@pytest.mark.long  # needs Chromium
-def test_the_example_votes_and_its_overlay_shows_the_result(server, tmp_path):
-    with (
-        ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=REPO)) as files,
-        collector(origins=(origin := f"http://127.0.0.1:{files.server_port}",)) as nginx,
-        chromium(tmp_path / "profile") as browser,
-    ):
-        threading.Thread(target=files.serve_forever, daemon=True).start()
-        try:
-            cluster = Cluster(nginx, server, "secret")
-            browser.get(f"{origin}/examples/quiz/?collector={cluster.url}&poll=final")
-            wait_for(lambda: browser.find_elements("tag name", "button"))[0].click()
-            wait_for(lambda: text(browser, "status") == "✓ Your vote for Anna <b> is saved.")
-            browser.get(f"{origin}/examples/quiz/overlay.html?collector={cluster.url}&poll=final#{cluster.token}")
-            assert cluster.finish()["votes"] is None and cluster.operator.result().tally.votes["a"] == 2
-            wait_for(lambda: text(browser, "state") == "Final result" and "100.0 %" in text(browser, "choices"))
-            assert (
-                browser.execute_script("return getComputedStyle(document.body).backgroundColor") == "rgba(0, 0, 0, 0)"
-            )
-            browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/overlay.png")
-        finally:
-            files.shutdown()
+@pytest.mark.long  # needs browsers
+def test_the_example_votes_and_its_overlay_shows_the_result(browser, server, tmp_path):
+    with served(REPO) as origin, collector(origins=(origin,)) as nginx:
+        cluster = Cluster(nginx, server, "secret")
+        browser.get(f"{origin}/examples/quiz/?collector={cluster.url}&poll=final")
+        wait_for(lambda: browser.find_elements("tag name", "button"))[0].click()
+        wait_for(lambda: text(browser, "status") == "✓ Your vote for Anna <b> is saved.")
+        for token in ("revoked", cluster.token):  # only the fragment changes
+            browser.get(f"{origin}/examples/quiz/overlay.html?collector={cluster.url}&poll=final#{token}")
+        assert cluster.finish()["votes"] is None and cluster.operator.result().tally.votes["a"] == 2
+        wait_for(lambda: text(browser, "state") == "Final result" and "100.0 %" in text(browser, "choices"))
+        assert browser.execute_script("return getComputedStyle(document.body).backgroundColor") == "rgba(0, 0, 0, 0)"
+        browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/overlay.png")
+
+
+@pytest.mark.long  # needs browsers
+def test_the_example_asks_for_a_new_vote_only_if_the_opening_moves_past_the_old_one(browser, server):
+    with served(REPO) as origin, collector(origins=(origin,)) as nginx:
+        operator = Operator(server, spec=replace(SPEC, counts="live"))
+        shipper = Shipper(nginx.spool, operator.hbase, server)
+        operator.open()
+        shipper.publish()
+        browser.get(f"{origin}/examples/quiz/?collector=http://127.0.0.1:{nginx.settings.port}&poll=final")
+        wait_for(lambda: browser.find_elements("tag name", "button"))[0].click()
+        wait_for(lambda: "is saved" in text(browser, "status"))
+        operator.open(instant() - 600_000, is_stated=True)
+        shipper.ship()
+        shipper.publish()
+        wait_for(lambda: "100.0 %" in text(browser, "choices"), "the answer with the new opening")
+        assert "is saved" in text(browser, "status")
+        operator.open(instant(), is_stated=True)
+        shipper.publish()
+        wait_for(lambda: "started over" in text(browser, "status"))

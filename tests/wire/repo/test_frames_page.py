@@ -12,7 +12,6 @@ import pytest
 from selenium_axe_python import Axe
 
 from bench.ports import free_port
-from tests.support.browser import chromium
 from tests.support.servers import frames
 from tests.support.waiting import wait_for
 
@@ -32,7 +31,7 @@ class Page:
 
 
 @pytest.fixture(scope="module")
-def page(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
+def page(shared_browser: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
     folder = tmp_path_factory.mktemp("film")
     with ExitStack() as stack:
         cloud = stack.enter_context(frames.cloud(folder))
@@ -45,9 +44,9 @@ def page(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Page]:
         config = folder / "jobs.toml"
         stack.callback(frames.worker(environment, config, jobs, 30, "resize", "judge", "collect").kill)
         frames.wait_until_up(web)
-        browser = stack.enter_context(chromium(folder / "profile", 1280, 1000))
-        browser.get(environment["WEB_URL"])
-        yield Page(browser, folder)
+        shared_browser.emulate(1280, 1000, "light", "no-preference")
+        shared_browser.get(environment["WEB_URL"])
+        yield Page(shared_browser, folder)
 
 
 def test_a_visitor_becomes_a_frame(page: Page) -> None:
@@ -59,7 +58,7 @@ def test_a_visitor_becomes_a_frame(page: Page) -> None:
     wait_for(lambda: "You are frame" in page.text("said"), "the word that it is theirs")
     wait_for(lambda: page.text("count") == "1", "the frame among those that are approved")
     assert len(page.browser.find_elements("css selector", "#recent li")) == 1
-    assert [line for line in page.browser.get_log("browser") if line["level"] == "SEVERE"] == []
+    assert page.browser.take_errors() == []
 
 
 def test_the_page_is_accessible(page: Page) -> None:

@@ -20,7 +20,6 @@ from primetime.shows.report.time_range import Window
 from primetime.shows.report.timeline import Mark
 from primetime.stage.client_timeline import ClientTimeline
 from primetime.workflows.control.snapshot import Curve
-from tests.support.browser import chromium
 from tests.support.monitoring.felt_evening import BEGINS, EVERY_S, RUNS, WINDOW, history
 from tests.support.servers.prometheus_server import prometheus_server
 from tests.support.servers.stage import FakeReadings, stage
@@ -129,16 +128,16 @@ return boxes.some((box) => box.scrollHeight > box.clientHeight + 1) || document.
 """
 
 
-@pytest.mark.long  # needs Chromium
+@pytest.mark.long  # needs browsers
 @pytest.mark.parametrize("language", languages())
 def test_the_live_page_and_its_recording_draw_the_timeline(
-    prometheus: Prometheus, tmp_path: Path, language: str
+    browser, prometheus: Prometheus, tmp_path: Path, language: str
 ) -> None:
     brand = Brand(language=language)
     readings = FakeReadings(
         clients=ClientTimeline(prometheus, lambda: RUNS, brand.texts, WINDOW.until.timestamp).read()
     )
-    with stage(readings, brand=brand) as running, chromium(tmp_path / "profile") as browser:
+    with stage(readings, brand=brand) as running:
         readings.nodes = [*collectors(2), *readings.nodes[2:]]
         running.watch._curve = Curve("quiz", (1, 5, 9, 3, 7))
         open_(browser, running)

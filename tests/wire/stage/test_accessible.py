@@ -13,13 +13,12 @@ from selenium.webdriver.common.by import By
 from primetime.shows.report.timeline import Mark
 from primetime.stage.phone_votes import Audience
 from primetime.workflows.control.snapshot import AppVersion, Clients, Node
-from tests.support.browser import chromium
 from tests.support.servers.collector_server import SHOW
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import SIZES, open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium
+pytestmark = pytest.mark.long  # needs browsers
 
 AXE = (Path(selenium_axe_python.__file__).parent / "axe-core" / "axe.min.js").read_text()
 RUN = """
@@ -28,12 +27,6 @@ axe.run(document, { resultTypes: ["violations"] }).then((found) => done(found.vi
 """
 GRAVE = ("serious", "critical")
 SCHEMES = ("light", "dark")
-
-
-@pytest.fixture(scope="module")
-def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    with chromium(tmp_path_factory.mktemp("browser") / "profile") as driver:
-        yield driver
 
 
 @pytest.fixture

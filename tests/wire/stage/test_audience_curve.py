@@ -17,7 +17,6 @@ from primetime.stage import audience_curve
 from primetime.stage.audience_curve import AudienceCurve
 from primetime.workflows.control.snapshot import Curve
 from tests.support.broadcasts import deliver, event
-from tests.support.browser import chromium
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.stage import FakeReadings, stage
 from tests.support.waiting import wait_for
@@ -86,8 +85,10 @@ def test_while_postgresql_is_away_the_last_one_stays(warehouse: PostgresServer) 
     assert curve.read() == last
 
 
-@pytest.mark.long  # needs Chromium
-def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.long  # needs browsers
+def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(
+    browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     drawn = [Curve("quiz-3", (1, 2, 3, 4, 5), PARTS), None]
 
@@ -99,17 +100,16 @@ def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(tmp_path: Path, monke
         def readers(self) -> Any:
             return replace(super().readers(), audience=Reader())
 
-    with chromium(tmp_path / "profile") as browser:
-        for told, shown in ((Asked(), True), (FakeReadings(), False)):
-            with stage(told) as running:
-                browser.get("about:blank")
-                browser.get(running.url)
-                wait_for(lambda: "live" in said(browser, "contact"), "the page is live")
-                if shown:
-                    wait_for(lambda: said(browser, "crowd-says"), "the curve is there")
-                    assert said(browser, "crowd-says") == "peak: 5 in minute 4; best average: Finale"
-                    assert said(browser, "crowd-name") == "viewers per minute of quiz-3"
-                assert browser.find_element("id", "crowd").is_displayed() == shown
+    for told, shown in ((Asked(), True), (FakeReadings(), False)):
+        with stage(told) as running:
+            browser.get("about:blank")
+            browser.get(running.url)
+            wait_for(lambda: "live" in said(browser, "contact"), "the page is live")
+            if shown:
+                wait_for(lambda: said(browser, "crowd-says"), "the curve is there")
+                assert said(browser, "crowd-says") == "peak: 5 in minute 4; best average: Finale"
+                assert said(browser, "crowd-name") == "viewers per minute of quiz-3"
+            assert browser.find_element("id", "crowd").is_displayed() == shown
 
 
 def said(browser: Any, id_: str) -> str:

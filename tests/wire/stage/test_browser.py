@@ -1,4 +1,4 @@
-"""The live page in Debian's Chromium: numbers change, keys work, the layout is right, nothing is loaded remotely."""
+"""The live page in three engines: numbers change, keys work, the layout is right, nothing is loaded remotely."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import NOW_MS, SIZES, collectors, open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium
+pytestmark = pytest.mark.long  # needs browsers
 
 OVERFLOWING = """
 const words = ["header *", ".hero p:not(#counted)", ".proof dd", ".proof dt", "#buttons button", ".phones b",
@@ -90,12 +90,6 @@ return dataset.node || dataset.moment || id
 def running(told: FakeReadings) -> Iterator[Running]:
     with stage(told) as found:
         yield found
-
-
-@pytest.fixture(scope="module")
-def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    with chromium(tmp_path_factory.mktemp("browser") / "profile") as driver:
-        yield driver
 
 
 def test_the_number_moves_and_the_token_does_not_stay_in_the_address(browser: Any, running: Running) -> None:
@@ -240,20 +234,16 @@ def test_everything_is_reached_by_tab_and_a_machine_opens_by_enter(browser: Any,
     browser.execute_script("document.activeElement.blur()")
     reached = []
     for _ in range(13):
-        press_active(browser, Keys.TAB)
+        press(browser, Keys.TAB)
         reached.append(browser.execute_script(FOCUSED))
     assert {"collector-1", "store-1", "redis-1", "burst", "kill", "unplug", "open-drawer"} <= set(reached)
     browser.execute_script("document.querySelector('[data-node=\"store-1\"]').focus()")
-    press_active(browser, Keys.ENTER)
+    press(browser, Keys.ENTER)
     wait_for(lambda: "a line" in text(browser, "node-body"), "the end of its log")
-    press_active(browser, "b")
-    press_active(browser, Keys.ESCAPE)
+    press(browser, "b")
+    press(browser, Keys.ESCAPE)
     assert not browser.execute_script("return document.getElementById('node').open")
     assert running.cluster.did == []
-
-
-def press_active(browser: Any, key: str) -> None:
-    browser.switch_to.active_element.send_keys(key)
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

@@ -182,9 +182,12 @@ def test_a_phone_that_hears_the_clip_opens_the_question_at_its_moment_and_votes(
 
         browser.get(f"{PLAIN}/vote")
         wait_for(lambda: "Needs HTTPS" in text(browser, "listening"), "the plain page has no microphone")
+        wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "main button:enabled"))[0].click()
+        wait_for(lambda: "is saved" in text(browser, "said"), "a vote on the plain page")
         browser.find_element(By.ID, "listen").click()
         wait_for(lambda: browser.current_url == f"{SECURE}/vote", "the page with HTTPS")
         wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "#listen:enabled"), "it can listen")
+        wait_for(lambda: "is saved" in text(browser, "said"), "the vote on the page with HTTPS")
         browser.execute_script(WATCH, list(questions))
         browser.find_element(By.ID, "listen").click()
 
@@ -193,3 +196,4 @@ def test_a_phone_that_hears_the_clip_opens_the_question_at_its_moment_and_votes(
             return [event["pos_ms"] for event in map(json.loads, server.stored()) if event["data"] == data]
 
         phone.wait_for_vote_at_cue({name: question.pos_ms for name, question in questions.items()}, stored_ms)
+        assert len({json.loads(event)["user"] for event in server.stored()}) == 1

@@ -8,12 +8,9 @@ from __future__ import annotations
 import json
 import os
 import re
-import threading
-from collections.abc import Iterator
+import time
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
-from functools import partial
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from string import ascii_letters
 from typing import Any
@@ -40,17 +37,18 @@ from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
 from primetime.workflows.control.snapshot import Curve, Node
-from tests.support.browser import chromium
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot
 from tests.support.rehearsal.certificates import PASSED
 from tests.support.servers.collector_server import collector
 from tests.support.servers.stage import FakeReadings, stage
+from tests.support.servers.static_files import served
 from tests.support.shipping import RECEIVED_MS, SHOW
 from tests.support.stage_page import SIZES, open_, press, sized, text
+from tests.support.viewers import viewer
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium
+pytestmark = pytest.mark.long  # needs browsers
 
 LOGO = (
     '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 9"><circle cx="4.5" cy="4.5" r="4" fill="#f5c518"/></svg>'
@@ -141,12 +139,6 @@ class Readings(FakeReadings):
         return {node.name: {"at_ms": self.at_ms, "sinks": sinks} for node in self.nodes if node.kind == "shipper"}
 
 
-@pytest.fixture(scope="module")
-def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
-    with chromium(tmp_path_factory.mktemp("browser") / "profile") as driver:
-        yield driver
-
-
 def brand_of(language: str, folder: Path) -> Brand:
     (folder / "logo.svg").write_text(LOGO)
     brand = BRANDS[language]
@@ -175,22 +167,25 @@ def faults(browser: Any, screenshot: str = "") -> list[str]:
     found += re.findall(
         r".{0,30}(?:undefined|NaN|\[object ).{0,30}", browser.execute_script("return document.body.outerHTML")
     )
-    return found + [entry["message"] for entry in browser.get_log("browser") if entry["level"] == "SEVERE"]
+    return found + browser.take_errors()
 
 
 def leave(browser: Any) -> None:
     """Close the page before its server stops, which would be logged."""
     browser.get("about:blank")
-    browser.get_log("browser")
+    browser.take_errors()
 
 
 def test_each_kind_of_fault_is_found(browser: Any, tmp_path: Path) -> None:
-    both = "<p style='position: fixed; top: 0'>"
-    (tmp_path / "bad.html").write_text(f"<body>{both}3 for undefined</p>{both}other</p><script>broken()</script>")
-    browser.get((tmp_path / "bad.html").as_uri())
+    both, script = "<p style='position: fixed; top: 0; margin: 0'>", "<script>onresize = () => broken()</script>"
+    (tmp_path / "bad.html").write_text(f"<body>{both}3 for undefined</p>{both}other</p>{script}")
+    with served(tmp_path) as origin:
+        browser.get(f"{origin}/bad.html")
     found = "\n".join(faults(browser))
     assert (
-        "1280: 3 for undefined / other" in found and ">3 for undefined<" in found and "broken is not defined" in found
+        "1280: 3 for undefined / other" in found
+        and ">3 for undefined<" in found
+        and re.search("ReferenceError.*broken", found)
     )
 
 
@@ -236,7 +231,7 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, n
     spec, brand, hbase = POLLS[name], brand_of("de", tmp_path), ReadHbase()
     operator, room = Operator(None, hbase, spec), Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True)
     for number, choice in enumerate("abbbbcc" * 6):
-        hbase.store(ballot(f"u-{number}", choice))
+        hbase.store(ballot(viewer(number), choice))
     leave(browser)
     with stage(told, audience=Audience(SHOW, [], room=room), brand=brand) as running:
         running.watch.room = room
@@ -265,6 +260,69 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, n
     pieces = in_hbase.read_ballots(hbase, SHOW, result.poll.result.ballots_sha256)
     browser.get(notary.write(result, pieces, brand, tmp_path / "notary").as_uri())
     assert problems + faults(browser, f"poll-{name}-notary") == []
+
+
+ON_TOP = "return document.elementFromPoint(innerWidth / 2, innerHeight / 2).closest('dialog')?.id"
+FRAMED = """
+return [...document.querySelectorAll("main button")].map((row) => getComputedStyle(row).boxShadow !== "none")
+"""
+
+
+@pytest.mark.gate
+def test_the_finale_fills_the_full_screen_and_a_phone_marks_the_winner(browser, engine, told, tmp_path):
+    spec, hbase, folder = POLLS["teams"], ReadHbase(), os.environ.get("STAGE_SCREENSHOTS", tmp_path)
+    operator, room = Operator(None, hbase, spec), Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True)
+    for number, choice in enumerate("aabbbbc" * 6):
+        hbase.store(ballot(viewer(number), choice))
+    operator.open(RECEIVED_MS)
+    audience, brand = Audience(SHOW, [], room=room), replace(brand_of("nl", tmp_path), language="de")
+    with collector() as server, stage(told, audience=audience, brand=brand) as running:
+        running.watch.room, audience.collectors = room, [("127.0.0.1", server.settings.port)]
+        browser.get(f"http://127.0.0.1:{running.port}/vote")
+        wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "main button:enabled"))[2].click()
+        wait_for(lambda: "gespeichert." in text(browser, "said"), "the saved vote")
+
+        open_(browser, running)
+        press(browser, "q", "f")
+        wait_for(lambda: browser.execute_script("return Boolean(document.fullscreenElement)"), "the full screen")
+        operator.close(int(time.time() * 1000))
+        operator.result()
+        wait_for(lambda: "Endergebnis" in text(browser, "board-state"), "the result")
+        browser.save_screenshot(f"{folder}/finale-{engine}.png")
+        assert browser.execute_script(ON_TOP) == "code"
+        press(browser, "f")
+        wait_for(lambda: browser.execute_script("return !document.fullscreenElement"), "the window")
+
+        browser.get(f"http://127.0.0.1:{running.port}/vote")
+        sized(browser, 390, 664)
+        wait_for(lambda: text(browser, "state") == "Endergebnis", "the result on the phone")
+        notes = [note.text for note in browser.find_elements(By.CSS_SELECTOR, "main small")]
+        assert (notes, browser.execute_script(FRAMED)) == (["", "Gewonnen", "Ihre Stimme"], [False, True, False])
+        wait_for(lambda: not browser.execute_script("return document.getAnimations().length"), "the bars")
+        browser.save_screenshot(f"{folder}/phone-result-{engine}.png")
+        leave(browser)
+
+
+@pytest.mark.gate
+def test_a_new_link_works_in_the_old_tab(browser):
+    with stage() as running:
+        browser.get(f"http://127.0.0.1:{running.port}/#of-the-last-start")
+        wait_for(lambda: "open the url" in text(browser, "stop").lower(), "the advice")
+        browser.get(running.url)
+        wait_for(lambda: "live" in text(browser, "contact") and not text(browser, "stop").strip(), "the live page")
+        leave(browser)
+
+
+@pytest.mark.parametrize("language", ["nl", "de"], ids=["dark", "light"])
+def test_the_key_t_swaps_the_colours_of_a_brand(browser, language, tmp_path):
+    colours = "const { color, backgroundColor } = getComputedStyle(document.body); return [color, backgroundColor]"
+    with stage(brand=brand_of(language, tmp_path)) as running:
+        open_(browser, running)
+        for _ in range(2):
+            before = browser.execute_script(colours)
+            press(browser, "t")
+            assert browser.execute_script(colours) == before[::-1]
+        leave(browser)
 
 
 def test_a_phone_always_shows_whether_its_vote_is_saved(browser):
@@ -318,17 +376,13 @@ def test_the_example_shows_forty_choices_and_takes_votes_during_the_grace(browse
     (tmp_path / "polls" / SHOW / "room").write_text(json.dumps(answer | {"state": "closing"}))
     for folder in ("examples", "clients"):
         (tmp_path / folder).symlink_to(REPO / folder)
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as files:
-        threading.Thread(target=files.serve_forever, daemon=True).start()
-        try:
-            sized(browser, *size)
-            browser.get(f"http://127.0.0.1:{files.server_port}/examples/quiz/{name}.html")
-            wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "button:enabled"))[0].click()
-            browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/quiz-{name}.png")
-            assert browser.execute_script(IN_VIEW, part) and browser.execute_script(FONT_PX, "button") >= 18
-        finally:
-            leave(browser)
-            files.shutdown()
+    with served(tmp_path) as origin:
+        sized(browser, *size)
+        browser.get(f"{origin}/examples/quiz/{name}.html")
+        wait_for(lambda: browser.find_elements(By.CSS_SELECTOR, "button:enabled"))[0].click()
+        browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/quiz-{name}.png")
+        assert browser.execute_script(IN_VIEW, part) and browser.execute_script(FONT_PX, "button") >= 18
+        leave(browser)
 
 
 @pytest.mark.parametrize("language", BRANDS)
@@ -343,7 +397,7 @@ def test_the_voting_page_has_no_faults(browser: Any, language: str, tmp_path: Pa
 
 
 @pytest.mark.parametrize("language", BRANDS)
-def test_the_report_has_no_faults(browser: Any, language: str, tmp_path: Path) -> None:
+def test_the_report_has_no_faults(browser: Any, engine: str, language: str, tmp_path: Path) -> None:
     now = datetime(2026, 11, 28, 19, 35, tzinfo=UTC)
     window, shipped = (
         Window(now, now + timedelta(minutes=10), "as requested"),
@@ -361,6 +415,8 @@ def test_the_report_has_no_faults(browser: Any, language: str, tmp_path: Path) -
     if folder := os.environ.get("STAGE_SCREENSHOTS"):
         sized(browser, 1100, 1900)
         browser.save_screenshot(f"{folder}/report-{language}.png")
+    if engine != "chromium":  # only Chromium can show a page as it is printed
+        return
     browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"media": "print"})
     red = browser.execute_script("return parseInt(getComputedStyle(document.body).color.slice(4))")
     sized(browser, 1280, 720)

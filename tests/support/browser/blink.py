@@ -11,6 +11,8 @@ from selenium import webdriver
 from selenium.webdriver.chrome.options import Options
 from selenium.webdriver.chrome.service import Service
 
+from tests.support.suite.capabilities import require
+
 ARGUMENTS = (
     "--headless",
     "--no-sandbox",  # tests run as root
@@ -23,6 +25,21 @@ ARGUMENTS = (
 )
 
 
+class Chromium(webdriver.Chrome):
+    def emulate(self, width, height, scheme, motion):
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False}
+        self.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+        wishes = {"prefers-color-scheme": scheme, "prefers-reduced-motion": motion}
+        features = [{"name": name, "value": value} for name, value in wishes.items()]
+        self.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+
+    def take_errors(self):
+        return [entry["message"] for entry in self.get_log("browser") if entry["level"] == "SEVERE"]
+
+    def download_to(self, folder):
+        self.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": str(folder)})
+
+
 @contextmanager
 def chromium(
     profile: Path,
@@ -30,12 +47,14 @@ def chromium(
     height: int = 720,
     *,
     any_certificate: bool = False,
+    storage: bool = True,
     microphone: Path | None = None,
 ) -> Iterator[Any]:
     """A browser with a new profile; gone afterwards with all of its processes.
 
     `microphone` is a WAV file that pages hear in a loop, without a permission dialog.
     """
+    require("chromium", "chromedriver")
     options = Options()
     options.binary_location = "/usr/bin/chromium"
     for argument in (*ARGUMENTS, f"--user-data-dir={profile}", f"--window-size={width},{height}"):
@@ -44,8 +63,10 @@ def chromium(
         options.add_argument("--use-fake-ui-for-media-stream")
         options.add_argument("--use-fake-device-for-media-stream")
         options.add_argument(f"--use-file-for-fake-audio-capture={microphone}")
+    if not storage:
+        options.add_experimental_option("prefs", {"profile.default_content_setting_values.cookies": 2})
     options.accept_insecure_certs = any_certificate
-    driver = webdriver.Chrome(options, Service("/usr/bin/chromedriver"))
+    driver = Chromium(options, Service("/usr/bin/chromedriver"))
     try:
         yield driver
     finally:
