@@ -10,8 +10,9 @@ import re
 import subprocess
 import sys
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Collection
 from contextlib import ExitStack
+from operator import sub
 from pathlib import Path
 from statistics import median
 from typing import Any
@@ -25,48 +26,49 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.quantities import count, seconds
 from primetime.core.subprocesses import dies_with_parent
-from primetime.core.waiting import wait_for
+from primetime.core.waiting import wait_until
 from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.environment import machine
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
 
-CONNECTIONS, DAY_S = 256, 86_400
+CONNECTIONS, LONGEST_S = 256, 3600
+WARM_VOTES, WARM_WITHIN_S = 5000, 120
+NO_VOTES = "a collector accepts no votes, so there is no result"
 
 
 class Case:
-    """A running collector, and the file of requests for it."""
+    """A running collector, and a sender that repeats a file of requests until the `stack` is closed."""
 
     def __init__(self, stack: ExitStack, requests: Path, tokens: str, templates: Path) -> None:
-        self.requests, self.tokens, self.metrics_port, self.acked = requests, tokens, free_port(), 0
+        self.tokens, self.metrics_port = tokens, free_port()
         settings: dict[str, Any] = {"certificate": "own", "origins": (Browsers.origin,), "tokens": tokens}
-        self.server = stack.enter_context(
-            servers.collector(SERVER_CORE, templates=templates, metrics_port=self.metrics_port, **settings)
-        )
-
-    def measure_us(self, lasting_s: float) -> float:
-        """Microseconds of CPU for a vote."""
-        command = [
-            "taskset",
-            "-c",
-            str(GENERATOR_CORE),
-            "wrk",
-            "-t1",
-            f"-c{CONNECTIONS}",
-            f"-d{max(1, round(lasting_s))}s",
-        ]
+        settings |= {"metrics_port": self.metrics_port, "handshake_wait_ms": 0, "client_timeout_s": WARM_WITHIN_S}
+        self.server = stack.enter_context(servers.collector(SERVER_CORE, templates=templates, **settings))
+        command = ["taskset", "-c", str(GENERATOR_CORE), "wrk", "-t1", f"-c{CONNECTIONS}", f"-d{LONGEST_S}s"]
         command += ["-s", str(REPO / "bench/wrk/recorded.lua"), f"https://127.0.0.1:{self.server.https_port}"]
-        before_s = self.server.cpu_seconds()
-        output = subprocess.run(dies_with_parent([*command, "--", str(self.requests)]), capture_output=True, text=True)
-        if not (match := re.search(r"([1-9]\d*) requests in", output.stdout)) or "Non-2xx" in output.stdout:
-            raise PrimetimeError(f"some requests failed, so there is no result: {output.stdout}{output.stderr}")
-        self.acked += int(match[1])
-        return (self.server.cpu_seconds() - before_s) * 1e6 / int(match[1])
+        stack.callback(stack.enter_context(subprocess.Popen(dies_with_parent([*command, "--", str(requests)]))).kill)
 
-    def has_verified_all(self) -> bool:
-        with http_client.urlopen(f"http://127.0.0.1:{self.metrics_port}/metrics", 10) as response:
-            counts = re.findall(rb'tokens_total\{result="(?:good|limited)"\} (\d+)', response.read())
-        return self.tokens == "off" or sum(map(int, counts)) >= self.acked
+    def read(self) -> tuple[float, int]:
+        """The CPU seconds and the votes on disk so far. PrimetimeError if a token was not accepted."""
+        with http_client.urlopen(f"http://127.0.0.1:{self.metrics_port}/metrics", WARM_WITHIN_S) as response:
+            metrics, cpu_s = response.read().decode(), self.server.cpu_seconds()
+        votes = int(re.findall(r"collector_events_total (\d+)", metrics)[0])
+        verified = re.findall(r'tokens_total\{result="(?:good|limited)"\} (\d+)', metrics)
+        if self.tokens != "off" and sum(map(int, verified)) < votes:
+            raise PrimetimeError("some tokens were not accepted, so there is no result")
+        return cpu_s, votes
+
+
+def measure_us(cases: Collection[Case], lasting_s: float) -> list[float]:
+    """Each case's microseconds of CPU for a vote, once its handshakes are over."""
+    wait_until(lambda: all(case.read()[1] > WARM_VOTES for case in cases), WARM_WITHIN_S, lambda: NO_VOTES, 1)
+    before = [case.read() for case in cases]
+    time.sleep(lasting_s)
+    spent = [tuple(map(sub, case.read(), then)) for case, then in zip(cases, before, strict=True)]
+    if not all(votes for _, votes in spent):
+        raise PrimetimeError(NO_VOTES)
+    return [cpu_s * 1e6 / votes for cpu_s, votes in spent]
 
 
 def start_cases(stack: ExitStack, viewers: int, since: str | None) -> dict[str, Case]:
@@ -74,7 +76,7 @@ def start_cases(stack: ExitStack, viewers: int, since: str | None) -> dict[str, 
     burst = Burst(new_run(time.time_ns() // 1_000_000), Plan(wrk.SHOW, viewers, 5, batch=1, poll="q1"))
     bare, real = folder / "bare", folder / "real"
     bare.write_bytes(b"\0".join([*burst.http_of(range(viewers)), b""]))
-    real.write_bytes(b"\0".join([*burst.http_of(range(viewers), Browsers("first", int(time.time()) + DAY_S)), b""]))
+    real.write_bytes(b"\0".join([*burst.http_of(range(viewers), Browsers("first", int(time.time()) + LONGEST_S)), b""]))
     cases = {
         "bare": Case(stack, bare, "off", servers.TEMPLATES),
         "a browser's, token ignored": Case(stack, real, "off", servers.TEMPLATES),
@@ -92,17 +94,14 @@ def main() -> None:
     parser.add_argument("--since", metavar="REVISION", help="also measure the collector of this revision")
     parser.add_argument("--viewers", type=count, default="1e5", help="different tokens (default: 1e5)")
     parser.add_argument("--rounds", type=count, default="5", help="runs, of which the median counts (default: 5)")
-    parser.add_argument("--for", dest="lasting", type=seconds, default="15s", help="length of a run (default: 15s)")
+    parser.add_argument("--for", dest="lasting", type=seconds, default="8s", help="length of a run (default: 8s)")
     arguments = parser.parse_args()
     ready()
     with ExitStack() as stack:
         cases, rounds = start_cases(stack, arguments.viewers, arguments.since), []
-        pool = stack.enter_context(ThreadPoolExecutor(len(cases)))
         for _ in range(arguments.rounds):
-            rounds.append(list(pool.map(lambda case: case.measure_us(arguments.lasting), cases.values())))
+            rounds.append(measure_us(cases.values(), arguments.lasting))
             print(", ".join(f"{us:.1f} µs" for us in rounds[-1]), file=sys.stderr)
-        if not all(wait_for(case.has_verified_all, 10) for case in cases.values()):
-            raise PrimetimeError("some tokens were not accepted, so there is no result")
     rows = [
         (name, f"{median(us[at] for us in rounds):.1f}", f"{median(us[at] / us[0] for us in rounds):.2f}")
         for at, name in enumerate(cases)
