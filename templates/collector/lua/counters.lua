@@ -16,6 +16,7 @@ local M = {
 local requests = { events = {}, beacon = {}, other = {} } -- route -> status -> count
 local written = { commits = 0, failed = 0, events = 0, unverified = 0, bytes = 0, micros = 0 }
 local by_seconds, by_events = {}, {} -- by bucket
+local tokens = {} -- by result
 local leaving = false
 
 local function place(bounds, value)
@@ -65,6 +66,7 @@ end
 -- Flushes this worker's counts to shared memory.
 function M.tell()
     for route, by_status in pairs(requests) do add("requests " .. route, by_status) end
+    add("tokens", tokens)
     add("written", written)
     add("by_seconds", by_seconds)
     add("by_events", by_events)
@@ -74,6 +76,11 @@ end
 function M.leave()
     leaving = true
     M.tell()
+end
+
+-- Counts the result of a request's token. It is flushed with the response.
+function M.token(result)
+    up(tokens, result)
 end
 
 -- Counts a response on one of the routes.

@@ -2,58 +2,52 @@
 -- Viewer tokens, signed by the app's backend: v1.ENDS.SHOW.VIEWER.SIGNATURE. ENDS is the expiry in epoch seconds, and
 -- VIEWER is percent-encoded. SIGNATURE is the first 16 bytes of the HMAC-SHA256 of everything before the last dot, in
 -- base64url. A token comes in `Authorization: Bearer`, or in `?t=` from beacons, which cannot set headers. The viewer
--- `*` is a trusted backend that sends for everyone. There are two keys, so that one can be rotated while the other is
--- in use.
+-- `*` is a trusted backend that sends for everyone.
 
 local ffi = require "ffi"
 local config = require "collector.config"
+local counters = require "collector.counters"
+local signature = require "collector.signature"
 
 local C = ffi.C
 
-ffi.cdef [[
-const void *EVP_sha256(void);
-unsigned char *HMAC(const void *hash, const void *key, int key_length, const char *data, size_t length,
-                    unsigned char *result, unsigned int *result_length);
-int CRYPTO_memcmp(const void *a, const void *b, size_t length);
-]]
+ffi.cdef "size_t strspn(const char *text, const char *accepted);"
 
-local SIGNED, WINDOW_S = 16, 10
+local DOT, WINDOW_S = 0x2E, 10
 local MAX_REPORTS = 5 -- of one viewer in a window; a page sends one or two
-local digest = ffi.new("unsigned char[64]")
-local sent = ngx.shared.tokens
-
-local keys = {}
-if config.tokens ~= "off" then
-    for key in io.lines(config.token_keys) do keys[#keys + 1] = key end
-end
+local sent, count = ngx.shared.tokens, counters.token
 
 -- `marks`: events without a valid token are accepted, and stored as unverified.
 local M = { required = config.tokens == "required", marks = config.tokens == "marked" }
 
-local function is_signed(text, signature)
-    local wanted, good = ngx.decode_base64(signature:gsub("-", "+"):gsub("_", "/") .. "=="), false
-    if not wanted or #wanted ~= SIGNED then return false end
-    for _, key in ipairs(keys) do
-        C.HMAC(C.EVP_sha256(), key, #key, text, #text, digest, nil)
-        if C.CRYPTO_memcmp(digest, wanted, SIGNED) == 0 then good = true end
-    end
-    return good
+local last_show -- most tokens are for one show
+
+local function is_show(name)
+    if name ~= last_show and not name:find("^[a-z0-9-]+$") then return false end
+    last_show = name
+    return true
 end
 
--- Returns ENDS, SHOW and VIEWER of a token with a good signature.
+-- Returns ENDS, SHOW and VIEWER of a token with a good signature. LuaJIT compiles plain searches, but no patterns.
 local function parse(token)
-    local text, ends, show, viewer, signature = token:match("^(v1%.(%d+)%.([a-z0-9-]+)%.([^.]+))%.([%w_-]+)$")
-    if text and is_signed(text, signature) then return ends, show, viewer end
+    local last_dot = #token - signature.LENGTH
+    if last_dot < 4 or token:byte(last_dot) ~= DOT or token:sub(1, 3) ~= "v1." then return end
+    local after_ends = token:find(".", 4, true)
+    local after_show = token:find(".", after_ends + 1, true)
+    if not after_show or after_show + 1 == last_dot or token:find(".", after_show + 1, true) ~= last_dot then return end
+    if not signature.is_good(token, last_dot - 1) then return end
+    local ends, show = token:sub(4, after_ends - 1), token:sub(after_ends + 1, after_show - 1)
+    if ends == "" or C.strspn(ends, "0123456789") ~= #ends or not is_show(show) then return end
+    return ends, show, token:sub(after_show + 1, last_dot - 1)
 end
 
 -- An address has the token as it is, or encoded once more like any parameter. Only the signature tells which, so the
 -- likelier form goes first.
 local function parse_parameter(token)
-    local first, second = token, ngx.unescape_uri(token)
-    if token:find("%25", 1, true) then first, second = second, first end
-    local ends, show, viewer = parse(first)
-    if ends or first == second then return ends, show, viewer end
-    return parse(second)
+    local is_encoded = token:find("%25", 1, true)
+    local ends, show, viewer = parse(is_encoded and ngx.unescape_uri(token) or token)
+    if ends then return ends, show, viewer end
+    return parse(is_encoded and token or ngx.unescape_uri(token))
 end
 
 -- Returns the token's claim, { show, viewer }; or nil, the metric label for the failure, and an error message.
@@ -72,10 +66,6 @@ local function read()
     end
     if tonumber(ends) <= ngx.time() then return nil, "ended", "the token has ended: get a new one" end
     return { show = show, viewer = viewer ~= "*" and ngx.unescape_uri(viewer) or nil }
-end
-
-local function count(word)
-    ngx.shared.counters:incr("tokens " .. word, 1, 0)
 end
 
 -- Call before reading the body. Returns the claim; or nil, plus an HTTP status and a message if tokens are required.

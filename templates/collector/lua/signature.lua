@@ -1,0 +1,71 @@
+-- Managed by primetime (roles/collector); edits are lost
+-- Checks the signatures of viewer tokens: the first 16 bytes of an HMAC-SHA256 (RFC 2104), in base64url. There are two
+-- keys, so that one can be rotated while the other is in use. OpenSSL's own HMAC looks up its algorithm and allocates
+-- for each call, which takes far longer than the hash. So each key's two padded blocks are hashed once, at the start.
+
+local ffi = require "ffi"
+local bit = require "bit"
+local config = require "collector.config"
+local decode_base64url = require "ngx.base64".decode_base64url
+
+local C = ffi.C
+
+ffi.cdef [[
+typedef struct { unsigned int h[8], Nl, Nh, data[16], num, md_len; } SHA256_CTX;
+int SHA256_Init(SHA256_CTX *state);
+int SHA256_Update(SHA256_CTX *state, const void *data, size_t length);
+int SHA256_Final(unsigned char *digest, SHA256_CTX *state);
+int CRYPTO_memcmp(const void *a, const void *b, size_t length);
+]]
+
+local BLOCK, DIGEST, SIGNED, STATE = 64, 32, 16, ffi.sizeof("SHA256_CTX")
+local state, digest = ffi.new("SHA256_CTX"), ffi.new("unsigned char[?]", DIGEST)
+
+local M = { LENGTH = 22 } -- characters
+
+local function begin_hash(data, length)
+    local begun = ffi.new("SHA256_CTX")
+    C.SHA256_Init(begun)
+    C.SHA256_Update(begun, data, length)
+    return begun
+end
+
+local function finish_hash(begun, data, length)
+    ffi.copy(state, begun, STATE)
+    C.SHA256_Update(state, data, length)
+    C.SHA256_Final(digest, state)
+end
+
+local function hash_padded(key, pad)
+    local block = ffi.new("unsigned char[?]", BLOCK)
+    if #key > BLOCK then C.SHA256_Final(block, begin_hash(key, #key)) else ffi.copy(block, key, #key) end
+    for i = 0, BLOCK - 1 do block[i] = bit.bxor(block[i], pad) end
+    return begin_hash(block, BLOCK)
+end
+
+local keys = {}
+for key in io.lines(config.token_keys) do
+    keys[#keys + 1] = { inner = hash_padded(key, 0x36), outer = hash_padded(key, 0x5C) }
+end
+
+local function is_signed_by(key, text, length, wanted)
+    finish_hash(key.inner, text, length)
+    finish_hash(key.outer, digest, DIGEST)
+    return C.CRYPTO_memcmp(digest, wanted, SIGNED) == 0
+end
+
+-- Whether `token` ends with the signature of its first `length` bytes. The key of the last good token is tried first.
+function M.is_good(token, length)
+    local wanted = decode_base64url(token:sub(-M.LENGTH))
+    if not wanted or #wanted ~= SIGNED or not keys[1] then return false end
+    if is_signed_by(keys[1], token, length, wanted) then return true end
+    for number = 2, #keys do
+        if is_signed_by(keys[number], token, length, wanted) then
+            keys[1], keys[number] = keys[number], keys[1]
+            return true
+        end
+    end
+    return false
+end
+
+return M
