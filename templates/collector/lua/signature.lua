@@ -6,7 +6,7 @@
 local ffi = require "ffi"
 local bit = require "bit"
 local config = require "collector.config"
-local decode_base64url = require "ngx.base64".decode_base64url
+require "resty.core.base" -- declares ngx_str_t
 
 local C = ffi.C
 
@@ -16,10 +16,12 @@ int SHA256_Init(SHA256_CTX *state);
 int SHA256_Update(SHA256_CTX *state, const void *data, size_t length);
 int SHA256_Final(unsigned char *digest, SHA256_CTX *state);
 int CRYPTO_memcmp(const void *a, const void *b, size_t length);
+intptr_t ngx_decode_base64url(ngx_str_t *decoded, ngx_str_t *text);
 ]]
 
 local BLOCK, DIGEST, SIGNED, STATE = 64, 32, 16, ffi.sizeof("SHA256_CTX")
 local state, digest = ffi.new("SHA256_CTX"), ffi.new("unsigned char[?]", DIGEST)
+local wanted, decoded, encoded = ffi.new("unsigned char[?]", DIGEST), ffi.new("ngx_str_t"), ffi.new("ngx_str_t")
 
 local M = { LENGTH = 22 } -- characters
 
@@ -48,19 +50,20 @@ for key in io.lines(config.token_keys) do
     keys[#keys + 1] = { inner = hash_padded(key, 0x36), outer = hash_padded(key, 0x5C) }
 end
 
-local function is_signed_by(key, text, length, wanted)
+local function is_signed_by(key, text, length)
     finish_hash(key.inner, text, length)
     finish_hash(key.outer, digest, DIGEST)
     return C.CRYPTO_memcmp(digest, wanted, SIGNED) == 0
 end
 
--- Whether `token` ends with the signature of its first `length` bytes. The key of the last good token is tried first.
+-- Whether the `length` bytes at the pointer `token` are followed by a separator and their signature.
+-- The key of the last good token is tried first.
 function M.is_good(token, length)
-    local wanted = decode_base64url(token:sub(-M.LENGTH))
-    if not wanted or #wanted ~= SIGNED or not keys[1] then return false end
-    if is_signed_by(keys[1], token, length, wanted) then return true end
+    decoded.data, encoded.data, encoded.len = wanted, token + length + 1, M.LENGTH
+    if C.ngx_decode_base64url(decoded, encoded) ~= 0 or decoded.len ~= SIGNED or not keys[1] then return false end
+    if is_signed_by(keys[1], token, length) then return true end
     for number = 2, #keys do
-        if is_signed_by(keys[number], token, length, wanted) then
+        if is_signed_by(keys[number], token, length) then
             keys[1], keys[number] = keys[number], keys[1]
             return true
         end

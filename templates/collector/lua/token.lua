@@ -9,11 +9,15 @@ local config = require "collector.config"
 local counters = require "collector.counters"
 local signature = require "collector.signature"
 
-local C = ffi.C
+local C, bytes = ffi.C, ffi.typeof("const uint8_t *")
 
-ffi.cdef "size_t strspn(const char *text, const char *accepted);"
+ffi.cdef [[
+int memcmp(const void *a, const void *b, size_t n);
+size_t strspn(const char *text, const char *accepted);
+long long strtoll(const char *text, char **after, int base);
+]]
 
-local DOT, WINDOW_S = 0x2E, 10
+local VERSION, DOT, WINDOW_S = "v1.", 0x2E, 10
 local MAX_REPORTS = 5 -- of one viewer in a window; a page sends one or two
 local sent, count = ngx.shared.tokens, counters.token
 
@@ -22,23 +26,23 @@ local M = { required = config.tokens == "required", marks = config.tokens == "ma
 
 local last_show -- most tokens are for one show
 
-local function is_show(name)
-    if name ~= last_show and not name:find("^[a-z0-9-]+$") then return false end
-    last_show = name
-    return true
+local function show_at(text, length)
+    if last_show and length == #last_show and C.memcmp(text, last_show, length) == 0 then return last_show end
+    last_show = ffi.string(text, length):match("^[a-z0-9-]+$")
+    return last_show
 end
 
--- Returns ENDS, SHOW and VIEWER of a token with a good signature. LuaJIT compiles plain searches, but no patterns.
+-- Returns ENDS, SHOW and VIEWER of a token with a good signature. It runs for every request, so it creates few strings,
+-- and uses no patterns, which LuaJIT cannot compile. A dot's position in `token` is the offset of the field after it.
 local function parse(token)
-    local last_dot = #token - signature.LENGTH
-    if last_dot < 4 or token:byte(last_dot) ~= DOT or token:sub(1, 3) ~= "v1." then return end
-    local after_ends = token:find(".", 4, true)
-    local after_show = token:find(".", after_ends + 1, true)
-    if not after_show or after_show + 1 == last_dot or token:find(".", after_show + 1, true) ~= last_dot then return end
-    if not signature.is_good(token, last_dot - 1) then return end
-    local ends, show = token:sub(4, after_ends - 1), token:sub(after_ends + 1, after_show - 1)
-    if ends == "" or C.strspn(ends, "0123456789") ~= #ends or not is_show(show) then return end
-    return ends, show, token:sub(after_show + 1, last_dot - 1)
+    local p, last_dot = ffi.cast(bytes, token), #token - signature.LENGTH
+    if last_dot <= #VERSION or C.memcmp(p, VERSION, #VERSION) ~= 0 then return end
+    local digits = tonumber(C.strspn(p + #VERSION, "0123456789"))
+    local show_dot = #VERSION + digits + 1
+    local viewer_dot = digits > 0 and token:byte(show_dot) == DOT and token:find(".", show_dot + 1, true)
+    if not viewer_dot or viewer_dot + 1 == last_dot or token:find(".", viewer_dot + 1, true) ~= last_dot then return end
+    local show = signature.is_good(p, last_dot - 1) and show_at(p + show_dot, viewer_dot - show_dot - 1)
+    if show then return tonumber(C.strtoll(p + #VERSION, nil, 10)), show, token:sub(viewer_dot + 1, last_dot - 1) end
 end
 
 -- An address has the token as it is, or encoded once more like any parameter. Only the signature tells which, so the
@@ -64,8 +68,10 @@ local function read()
         if parameter then ends, show, viewer = parse_parameter(parameter) end
         if not ends then return nil, "wrong", "the token is not signed by a key that this collector knows" end
     end
-    if tonumber(ends) <= ngx.time() then return nil, "ended", "the token has ended: get a new one" end
-    return { show = show, viewer = viewer ~= "*" and ngx.unescape_uri(viewer) or nil }
+    if ends <= ngx.time() then return nil, "ended", "the token has ended: get a new one" end
+    if viewer == "*" then return { show = show } end
+    local is_escaped = viewer:find("%", 1, true) or viewer:find("+", 1, true)
+    return { show = show, viewer = is_escaped and ngx.unescape_uri(viewer) or viewer }
 end
 
 -- Call before reading the body. Returns the claim; or nil, plus an HTTP status and a message if tokens are required.

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import hmac
 import json
 import subprocess
 import time
@@ -81,6 +83,46 @@ def test_a_token_is_for_one_viewer_and_one_show(server: Server) -> None:
     assert "has another user than its token" in post(server, token, event(user="cy"), event(user="di")).text
     assert "has another user than its token" in post(server, token, event(user="")).text
     assert "has another show than its token" in post(server, token, event(user="cy", show="news")).text
+
+
+def test_keys_and_tokens_of_any_length_agree_with_python_s_hmac():
+    keys = ["k" * length for length in (1, 63, 64, 65, 200)] + ["schlüssel"]
+    with collector(tokens="required") as server:
+        (server.root / "tls" / "tokens.keys").write_text("\n".join(keys) + "\n")
+        server.kill()
+        server.start()
+        for length in range(1, 131):  # across two blocks of SHA-256, and long enough to be compiled
+            viewer, key = "v" * length, keys[length % len(keys)]
+            assert post(server, by_python(key, SHOW, viewer), event(user=viewer)).status == 204
+            assert post(server, by_python(f"{key}x", SHOW, viewer), event(user=viewer)).status == 401
+
+
+def test_a_cut_or_changed_token_is_refused(server):
+    token = by_python("first", SHOW, "ida")
+    cut = [token[:at] for at in range(1, len(token))]
+    changed = {token[:at] + other + token[at + 1 :] for at in range(len(token) - 1) for other in ".7="} - {token}
+    assert {post(server, each, event(user="ida")).status for each in (*cut, *changed, f"{token}A")} == {401}
+    assert post(server, token, event(user="ida")).status == 204
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "v2.{0}.{1}.a",
+        "v1..{1}.a",
+        "v1.1e12.{1}.a",
+        "v1.{0}..a",
+        "v1.{0}.Quiz.a",
+        "v1.{0}.{1}.",
+        "v1.{0}.{1}",
+        "v1.{0}.{1}.a.b",
+    ],
+)
+def test_a_signed_text_that_is_no_token_is_refused(server, text):
+    text = text.format(9_999_999_999, SHOW)
+    signature = base64.urlsafe_b64encode(hmac.digest(b"first", text.encode(), "sha256")[:16]).decode().rstrip("=")
+    answer = post(server, f"{text}.{signature}", event(user="a"))
+    assert answer.status == 401 and "not signed" in answer.text
 
 
 def test_a_backend_sends_for_everyone(server: Server) -> None:
