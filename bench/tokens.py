@@ -71,12 +71,16 @@ def measure_us(cases: Collection[Case], lasting_s: float) -> list[float]:
     return [cpu_s * 1e6 / votes for cpu_s, votes in spent]
 
 
+def _write_requests(file: Path, requests: list[bytes]) -> None:
+    file.write_bytes(b"".join(b"%d\n%b" % (len(request), request) for request in requests))
+
+
 def start_cases(stack: ExitStack, viewers: int, since: str | None) -> dict[str, Case]:
     folder = stack.enter_context(servers.folder())
     burst = Burst(new_run(time.time_ns() // 1_000_000), Plan(wrk.SHOW, viewers, 5, batch=1, poll="q1"))
     bare, real = folder / "bare", folder / "real"
-    bare.write_bytes(b"\0".join([*burst.http_of(range(viewers)), b""]))
-    real.write_bytes(b"\0".join([*burst.http_of(range(viewers), Browsers("first", int(time.time()) + LONGEST_S)), b""]))
+    _write_requests(bare, burst.http_of(range(viewers)))
+    _write_requests(real, burst.http_of(range(viewers), Browsers("first", int(time.time()) + LONGEST_S)))
     cases = {
         "bare": Case(stack, bare, "off", servers.TEMPLATES),
         "a browser's, token ignored": Case(stack, real, "off", servers.TEMPLATES),

@@ -1,15 +1,12 @@
--- Sends the requests of a file in turn. Each ends with a zero byte. Arguments: the file.
-local requests, turn = {}, 0
+-- Sends the requests of a file, again and again. Each follows a line with its length. Arguments: the file.
+-- They are not kept in memory: LuaJIT hashes only parts of a string, so many similar ones take quadratic time.
+local file
 
 function init(arguments)
-    local text, at = assert(io.open(arguments[1], "rb")):read("*a"), 1
-    while at <= #text do
-        local after = text:find("\0", at, true)
-        requests[#requests + 1], at = text:sub(at, after - 1), after + 1
-    end
+    file = assert(io.open(arguments[1], "rb"))
 end
 
 function request()
-    turn = turn % #requests + 1
-    return requests[turn]
+    if not file:read(0) then file:seek("set") end
+    return file:read(tonumber(file:read("*l")))
 end
