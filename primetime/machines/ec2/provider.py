@@ -11,7 +11,7 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
-from primetime.inventory import backup_places
+from primetime.inventory import backup_places, phones
 from primetime.inventory.ec2 import live, own_keys
 from primetime.inventory.ec2 import queues as ec2_queues
 from primetime.inventory.ec2.resources import Aws, find, find_balancers
@@ -68,7 +68,8 @@ class Ec2Provider(Provider):
         preflight = preview.check_preflight(services, topology, planned) if planned.plan.steps else None
         if options.refresh_prices:
             preview.refresh_prices(planned)
-        viewers, needs = real_viewers.of_shows(topology), crowds.of_shows(topology)
+        viewers = real_viewers.of_shows(topology)
+        needs = crowds.of_shows(topology, phones.settings(topology).checks_tokens)
         unreservable = list(refusals.reservation_warnings(services, topology))
         lacking = config_bundle.warnings(topology)
         lines = [
