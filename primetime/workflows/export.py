@@ -32,12 +32,13 @@ def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_di
     from primetime.drivers.aws.iam import Account, StsDriver
     from primetime.machines.ec2.demo import policy as of_demos
     from primetime.machines.ec2.policies import key_policy
+    from primetime.machines.ec2.policies.documents import fitted
     from primetime.machines.ec2.policies.operator_policy import notes, policy
     from primetime.topology import cloud_of
 
     region = regions.configured_region() if for_demo else cloud_of(topology).region
     owner = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
-    document = of_demos.policy(region, owner) if for_demo else policy(topology, owner)
+    document = of_demos.policy(region, owner) if for_demo else fitted(policy(topology, owner))
     remarks = notes(document)[: 1 if is_divided else None]  # the second one is about its size
     return document, [of_demos.WARNING] if for_demo else [*remarks, *key_policy.notes(cloud_of(topology), owner)]
 

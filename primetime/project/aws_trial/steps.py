@@ -46,7 +46,7 @@ def grant_policy(trial: Trial) -> None:
     _require(code == 0, "export iam-policy failed")
     operator_role.create(trial.services, trial.name, json.loads(text), trial.expires, trial.progress)
     # Without the resources: a digest with the account's twelve digits would give them away.
-    actions = [[statement["Sid"], statement["Action"]] for statement in json.loads(text)["Statement"]]
+    actions = [[statement.get("Sid", ""), statement["Action"]] for statement in json.loads(text)["Statement"]]
     trial.measured["policy_sha256"] = hashlib.sha256(json.dumps(actions).encode()).hexdigest()
     trial.run("plan")
 

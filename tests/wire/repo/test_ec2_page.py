@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import REPO
+from primetime.machines.ec2.policies.documents import MANAGED_CHARACTERS, characters
 from tests.conftest import Cli
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.proxy import proxy_before
@@ -29,7 +30,7 @@ def test_the_page_leads_to_a_first_show(moto: Moto, tmp_path: Path, monkeypatch:
         page.create_project(lambda topology: None)
         lines = [line for line in page.lines if not line.removeprefix("primetime ").startswith(NEED_HOSTS)]
         said = {line.split()[1]: page.run(line.replace("primetime up", "primetime up --no-wait")) for line in lines}
-    assert json.loads((page.project / "policy.json").read_text())["Statement"]
+    assert characters(json.loads((page.project / "policy.json").read_text())) <= MANAGED_CHARACTERS
     assert list(said) == ["export", "certificate", "plan", "up", "status", "show", "scale", "down"]
     assert "AWS will refuse" not in said["plan"] and "(AWS price list, " in said["plan"]
     assert re.search(r"collector: phones connect to https://vote\.example\.org", said["up"])

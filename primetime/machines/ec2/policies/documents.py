@@ -14,6 +14,13 @@ def characters(document: Mapping[str, Any]) -> int:
     return len(json.dumps(document, separators=(",", ":")))
 
 
+def fitted(document: dict[str, Any]) -> dict[str, Any]:
+    """The document, without the optional names of its statements if only these keep it from being a managed policy."""
+    unnamed = [{key: value for key, value in each.items() if key != "Sid"} for each in document["Statement"]]
+    shorter = document | {"Statement": unnamed}
+    return shorter if characters(shorter) <= MANAGED_CHARACTERS < characters(document) else document
+
+
 def divided(document: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Documents that each fit into a managed policy, and together allow the same."""
     parts: list[list[Any]] = [[]]
