@@ -150,6 +150,17 @@ void salts(u64 count, const u8 *ids, u8 *out) {
     }
 }
 
+/* Sorts digests by their first byte. `ends` has 256 zeros, and gets the end of each part in `out`. */
+void partition(u64 count, const u8 *hashes, u64 *ends, u8 *out) {
+    for (u64 n = 0; n < count; n++) ends[hashes[n * DIGEST_LENGTH]] += DIGEST_LENGTH;
+    for (u64 part = 0, start = 0; part < 256; part++) {
+        u64 size = ends[part];
+        ends[part] = start;
+        start += size;
+    }
+    for (; count--; hashes += DIGEST_LENGTH) ends[*hashes] = put(out + ends[*hashes], hashes, DIGEST_LENGTH) - out;
+}
+
 /* Identities in Redis. */
 
 enum { BUCKET_BITS = 10, BUCKETS = 1 << BUCKET_BITS }; /* as in event.py */
@@ -246,6 +257,18 @@ u64 value_lines(u64 count, const u8 *data, const u64 *starts, u8 *out) {
         size += value_length(cell) + 1;
     }
     return size;
+}
+
+/* Writes the digest with which each cell's qualifier ends, and its time. Returns 0 if a qualifier is too short. */
+u64 digests_and_times(u64 count, const u8 *data, const u64 *starts, u8 *hashes, u64 *times) {
+    for (u64 n = 0; n < count; n++) {
+        const u8 *cell = data + starts[n];
+        u64 stamp = value_offset(cell) - STAMP_LENGTH;
+        if (stamp < qualifier_offset(cell) + DIGEST_LENGTH) return 0;
+        hashes = put(hashes, cell + stamp - DIGEST_LENGTH, DIGEST_LENGTH);
+        times[n] = big_endian(cell + stamp, 8);
+    }
+    return 1;
 }
 
 static int is_same_row(const u8 *cell, const u8 *other) {

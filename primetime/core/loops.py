@@ -21,6 +21,7 @@ from primetime.core.event import BUCKET_BITS, DIGEST_LENGTH, ID_LENGTH, digest, 
 SOURCE = paths.PACKAGE / "core" / "loops.c"
 BUNDLED = SOURCE.with_name("libloops.so")
 STAMP_LENGTH = 9
+PARTITIONS = 256
 _Memory = ctypes.c_char * 0  # passed as a pointer to a buffer of any length
 
 
@@ -78,6 +79,22 @@ def salts(ids: bytes) -> bytes:
     out = bytearray(len(ids) // ID_LENGTH)
     call("salts", len(out), ids, out)
     return bytes(out)
+
+
+def partition(hashes: bytes | bytearray) -> list[bytes]:
+    """Split digests into PARTITIONS parts, by their first byte."""
+    count, rest = divmod(len(hashes), DIGEST_LENGTH)
+    if rest:
+        raise ValueError(f"{len(hashes)} bytes are no whole digests")
+    if not library():
+        parts = [_numbers(()) for _ in range(PARTITIONS)]
+        for first, number in zip(hashes[::DIGEST_LENGTH], array("Q", hashes), strict=True):
+            parts[first].append(number)
+        return [part.tobytes() for part in parts]
+    ends, out = zeros(PARTITIONS), bytearray(len(hashes))
+    call("partition", count, hashes, ends, out)
+    whole = bytes(out)
+    return [whole[start:end] for start, end in pairwise([0, *ends])]
 
 
 def buckets(hashes: bytes, labels: Sequence[int]) -> tuple[list[int], list[int], list[int]]:

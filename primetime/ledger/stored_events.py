@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from zlib import crc32
 
+from primetime.core import loops
 from primetime.core.event import DIGEST_LENGTH, SALTS, rows_of_show
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -22,7 +23,7 @@ from primetime.storage.tables import digests, erasures, evidence, forgotten
 from primetime.storage.tables.ledger import DONE, is_merged
 
 PROBED_SHOWS = 5  # the latest ones; looking at every show would take longer with each week
-DIGEST_PARTITIONS = 256  # only one part of the digests is a Python set at a time
+PARTITIONED_BYTES = 1024 * 1024  # of digests at a time
 _NO_TABLE = "dropped"  # in place of the identity of a table that does not exist
 
 
@@ -178,16 +179,16 @@ class Digests:
     """A multiset of digests with 8 bytes for each."""
 
     def __init__(self, joined: bytes | bytearray = b"") -> None:
-        self._parts = [array("Q") for _ in range(DIGEST_PARTITIONS)]
+        self._parts = [array("Q") for _ in range(loops.PARTITIONS)]  # only one is a Python set at a time
         self.add(joined)
 
     def __len__(self) -> int:
         return sum(map(len, self._parts))
 
     def add(self, joined: bytes | bytearray) -> None:
-        parts = self._parts
-        for digest in array("Q", joined):
-            parts[digest % DIGEST_PARTITIONS].append(digest)
+        for at in range(0, len(joined), PARTITIONED_BYTES):
+            for part, more in zip(self._parts, loops.partition(joined[at : at + PARTITIONED_BYTES]), strict=True):
+                part.frombytes(more)
 
     def add_keys(self, qualifiers: Iterable[bytes]) -> None:
         joined = bytearray()

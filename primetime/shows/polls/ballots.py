@@ -15,7 +15,7 @@ from typing import IO
 import msgspec
 
 from primetime.core import loops
-from primetime.core.event import DIGEST_LENGTH, SALTS, rows_of_show
+from primetime.core.event import SALTS, rows_of_show
 from primetime.core.paths import home
 from primetime.storage.classify import MAX_USER, CountFields, Data, Rejected, kind, poll_and_choice, select, short
 from primetime.storage.hbase import Hbase, side_by_side
@@ -81,8 +81,7 @@ class _Partitions:
                 buffer.clear()
 
     def _add_chunk(self, page: KeyValues, part: slice) -> None:
-        cells = page.cells(part)
-        lines, digests = [cell[2] for cell in cells], [cell[1][-DIGEST_LENGTH:] for cell in cells]
+        lines, digests, times_ms = page.columns(part)
         distinct = dict.fromkeys(digests)
         distinct.pop(self._last_digest, None)  # its versions began in the chunk before
         self._identities += b"".join(distinct)
@@ -91,14 +90,16 @@ class _Partitions:
         are_verified = map(eq, array("Q", b"".join(digests)), array("Q", loops.Texts(lines).digests()))
         (opened_ms, closed_ms, choices), name = self._poll.window, self._poll.name
         buffers, salt = self._buffers, self._salt
-        for cell, event, digest, verified in zip(cells, _decode(lines), digests, are_verified, strict=True):
+        for line, event, digest, at_ms, verified in zip(
+            lines, _decode(lines), digests, times_ms, are_verified, strict=True
+        ):
             if event.type != "vote" or type(data := event.data) is not Data:
                 continue
             if type(data.poll) is not str or type(data.choice) is not str:
-                data = _as_text(data, cell[2])
+                data = _as_text(data, line)
             if data.poll != name:
                 continue
-            user, choice, at_ms = event.user, data.choice, cell[3]
+            user, choice = event.user, data.choice
             if user is None:
                 user, choice = "\0" + event.id, ""
             elif type(choice) is not str or choice not in choices:
@@ -116,7 +117,7 @@ class _Partitions:
             yield _decode_receipts(b"".join([_ARRAY_MARKER, (written + len(buffer)).to_bytes(4), *on_disk, *buffer]))
 
 
-def _decode(lines: list[bytes]) -> list[CountFields]:
+def _decode(lines: Sequence[bytes]) -> list[CountFields]:
     with suppress(msgspec.MsgspecError, RecursionError, UnicodeDecodeError):
         return list(map(_decode_event, lines))
     return list(map(_decode_leniently, lines))

@@ -11,10 +11,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, islice, pairwise
 from operator import itemgetter
-from struct import Struct
+from struct import Struct, unpack
 from typing import Any
 
 from primetime.core import loops
+from primetime.core.event import DIGEST_LENGTH
 from primetime.storage.hbase.encoding import FAMILY, PART_CELLS, Cell
 from primetime.storage.hbase.multi_request import KEY_FIXED, EncodedPut, EncodedRows, encoded
 
@@ -74,6 +75,15 @@ class KeyValues:
         if len(values) == len(self.starts[part]):  # no value contains a newline, as is true of events
             return values
         return [value for _, _, value, _ in self.cells(part)]
+
+    def columns(self, part: slice = ALL) -> tuple[Sequence[bytes], Sequence[bytes], Sequence[int]]:
+        """Return the values, the digests with which the qualifiers end, and the times."""
+        starts = self.starts[part]
+        digests, times = bytearray(len(starts) * DIGEST_LENGTH), loops.zeros(len(starts))
+        if loops.library() and loops.call("digests_and_times", len(starts), self.data, starts, digests, times):
+            return self.values(part), unpack(f"{DIGEST_LENGTH}s" * len(starts), digests), times
+        cells = self.cells(part)
+        return [cell[2] for cell in cells], [cell[1][-DIGEST_LENGTH:] for cell in cells], [cell[3] for cell in cells]
 
     def sort(self, ranks: Sequence[int]) -> Sequence[int]:
         """Sort the cells by their `ranks`, which are not negative, then by qualifier. Returns the sorted ranks."""

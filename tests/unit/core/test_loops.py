@@ -168,6 +168,22 @@ def test_cells_that_are_cut_off_or_have_a_wrong_length_are_refused():
             KeyValues(cell + wrong)
 
 
+@pytest.mark.parametrize("count", [0, 1, 3000])
+def test_digests_are_partitioned_by_their_first_byte(count):
+    digests = loops.cut(Random(count).randbytes(8 * count), 8) * 2
+    expected = [b"".join(digest for digest in digests if digest[0] == first) for first in range(256)]
+    assert loops.partition(b"".join(digests)) == expected
+    with pytest.raises(ValueError, match="no whole digests"):
+        loops.partition(b"short")
+
+
+@pytest.mark.parametrize("shortest", [7, 8])
+def test_columns_have_the_value_digest_and_time_of_each_cell(shortest):
+    cells = [cell for cell in drawn_cells() if len(cell[1]) >= shortest]
+    expected = [(value, name[-8:], at_ms) for _, name, value, at_ms in cells[3:]]
+    assert list(zip(*key_values(cells).columns(slice(3, None)), strict=True)) == expected
+
+
 def drawn_cells():
     """In HBase's order. Some rows are wider than a page, and some are the beginning of the next one."""
     chance = Random(7)
