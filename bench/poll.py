@@ -21,7 +21,7 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Any, NamedTuple
 
-from bench import servers, wrk
+from bench import servers, services, wrk
 from bench.accept import GENERATOR_CORE, SERVER_CORE, ready
 from primetime.agents.shipper.poll_publisher import ANSWERS_FILE, EVERY_S, answer_line
 from primetime.core import http_client
@@ -125,9 +125,12 @@ def _time_poll(topology: str, voters: int, within_s: float) -> Timing:
     names = show, poll, "-t", topology
     _command("open", *names)
     burst, first_sent, last_acked = _send(inventory, Plan(show, voters, within_s, poll=poll))
+    before = services.cpu_ms(inventory.topology.name)
     _command("close", *names)
     final, usage = _command("result", *names, "--timeout", "10m")
     accept_s, final_s = last_acked - first_sent, time.monotonic() - last_acked
+    if busiest := services.describe_since(inventory.topology.name, before):
+        print(f"CPU from the last 204 to the result: {busiest}", file=sys.stderr)
     expected = Counter(json.loads(burst.event(number))["data"]["choice"] for number in range(voters))
     if Counter(final["votes"]) != expected:
         raise PrimetimeError(f"the result is {final['votes']}, but the votes were {dict(expected)}")

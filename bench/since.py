@@ -21,6 +21,7 @@ from operator import sub
 from pathlib import Path
 from typing import Any
 
+from bench import services
 from bench.revisions import COMMAND_S, HOUR, Side, revision
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
@@ -37,7 +38,7 @@ from primetime.storage.hbase import admin
 from primetime.topology import load
 from primetime.workflows.ledger import RUNS
 
-PARTS = ("first", "demo", "commands", "verify", "million", "https", "stored", "hosts", "checks")
+PARTS = ("first", "demo", "commands", "verify", "million", "https", "bursts", "stored", "hosts", "checks")
 DEMO = ("demo", "--no-stage")
 MANY, FEW = 40, 4  # hosts
 OWN_CHECKS = 10
@@ -133,6 +134,20 @@ def million_over_https(side: Side) -> Took:
         "of it the generator, and reading back": (None, cpu_s - hosts_s),
         "over HTTPS, from the last 204 until readable": (certificate["stored_seconds"] - accepted, None),
     }
+
+
+def three_bursts(updates: str, side: Side) -> Took:
+    """Measure bursts in a row on a new demo, which is alone on the machine."""
+    took: Took = {}
+    with running([side], DEMO):
+        for turn in ("first", "second", "third"):
+            before = services.cpu_ms(side.network)
+            _, cpu_s, said = side.command("rehearse", "--updates", updates, "--in", "5s", "--batch", "10", "--json")
+            print(f"{side.name}: {turn} burst: {services.describe_since(side.network, before)}", file=sys.stderr)
+            certificate = json.loads(said.splitlines()[-1])
+            took[f"{turn} burst, accepted"] = certificate["accept_seconds"], cpu_s
+            took[f"{turn} burst, readable"] = certificate["stored_seconds"], None
+    return took
 
 
 def rehearse_all(side: Side, events: int) -> None:
@@ -256,6 +271,8 @@ def run_parts(arguments: argparse.Namespace, codes: dict[str, Path], scratch: Pa
                 ("https", million_over_https),
             ):
                 failures += measure(both, what, rounds if part in parts else 0, found)
+    if "bursts" in parts:
+        failures += measure(sides(), partial(three_bursts, arguments.updates), arguments.demos, found)
     if "stored" in parts:
         with running(sides(), DEMO) as both:
             for side in both:
@@ -283,6 +300,7 @@ def main() -> None:
     parser.add_argument("--demos", type=int, default=2, help="number of demos of each revision (default: 2)")
     parser.add_argument("--rounds", type=int, default=3, help="rounds of all other measurements (default: 3)")
     parser.add_argument("--events", default="1e5", help="events in the show of an hour (default: 1e5)")
+    parser.add_argument("--updates", default="1e6", help="events in each of three bursts in a row (default: 1e6)")
     parser.add_argument("--stored", default="1e7", help="events for ledger, backup and restore (default: 1e7)")
     parser.add_argument("--only", action="append", choices=PARTS, help="only this part (repeatable)")
     arguments = parser.parse_args()
