@@ -31,5 +31,5 @@ def choose(topology: Topology, plan: Plan) -> tuple[Plan, str | Browsers]:
             f"one backend's token: use --batch {most} for a token of each viewer"
         )
         return plan, phones.signed(key, plan.show, ends_s)
-    origin = next((origin for origin in collector.sent_origins if origin != "*"), Browsers.origin)
+    origin = next((origin for origin in collector.origins if origin != "*"), Browsers.origin)
     return replace(plan, viewer_tokens=True), Browsers(key, ends_s, origin)

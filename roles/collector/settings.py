@@ -127,13 +127,6 @@ class Collector(RoleSettings):
         return self.certificate == "given"
 
     @property
-    def sent_origins(self) -> list[str]:
-        """The origins as browsers send them, without default ports."""
-        default_ports = {"https": ":443", "http": ":80"}
-        sent = (origin.removesuffix(default_ports.get(origin.partition(":")[0], "")) for origin in self.origins)
-        return list(dict.fromkeys(sent))
-
-    @property
     def checks_tokens(self) -> bool:
         return self.tokens != "off"
 

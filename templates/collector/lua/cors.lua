@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
 -- CORS, as in the Fetch standard: pages from the declared origins (collector_origins) may send events and read the
--- responses. nginx.conf adds the headers of every response, and the handlers call preflight(). Off without origins.
+-- responses. nginx.conf calls headers() for every response, and the handlers call preflight(). Off without origins.
 
 local answer = require "collector.answer"
 local config = require "collector.config"
@@ -8,7 +8,29 @@ local config = require "collector.config"
 local KEEP_S = 7200 -- how long a browser may cache a preflight; this is Chromium's maximum
 local USUAL_HEADERS = "Content-Type, Content-Encoding, Authorization"
 
+local declared = {}
+for _, written in ipairs(config.origins) do
+    local origin = written:match("^(https://.+):443$") or written:match("^(http://.+):80$") or written -- as browsers send it
+    declared[origin] = origin
+end
+
 local M = {}
+
+local function allowed()
+    local origin = ngx.var.http_origin
+    return origin and (declared[origin] or declared["*"])
+end
+
+-- Always sets Vary: a cache must not serve one origin's response to another.
+function M.headers()
+    ngx.header["Vary"] = "Origin"
+    local origin = allowed()
+    if not origin then return end
+    ngx.header["Access-Control-Allow-Origin"] = origin
+    -- Collectors read no cookies. But a beacon with a content type, and many HTTP libraries, ask to send credentials.
+    if origin ~= "*" then ngx.header["Access-Control-Allow-Credentials"] = "true" end
+    ngx.header["Access-Control-Expose-Headers"] = "Retry-After, Date, Primetime-Verified" -- Date: to renew tokens
+end
 
 -- Responds to a preflight. Allows all headers that it asks for, since tracing libraries and frameworks add their own.
 function M.grant(method)
@@ -23,7 +45,7 @@ end
 function M.preflight(method)
     if not config.origins[1] or ngx.req.get_method() ~= "OPTIONS" or not ngx.var.http_origin then return nil end
     ngx.header["Cache-Control"] = "no-store"
-    if ngx.var.allowed_origin ~= "" then
+    if allowed() then
         M.grant(method)
     else
         answer.text(403, "this origin is not declared: add it to collector_origins")

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
-from tests.support.servers.collector_server import Server, collector, compact, event
+from bench import servers
+from tests.support.servers.collector_server import SHOW, Server, collector, compact, event
+from tests.support.servers.tokens import by_python
 
 ORIGIN, OTHER = "https://vote.example.org", "https://elsewhere.example.org"
 
@@ -73,7 +77,7 @@ def test_the_page_can_also_read_a_refusal(server: Server, body: bytes) -> None:
 
 @pytest.mark.parametrize("origin", [OTHER, "null", ORIGIN.upper(), f"{ORIGIN}.evil.example", "*", ""])
 def test_a_page_of_another_origin_cannot_read_the_answer(server: Server, origin: str) -> None:
-    answer = server.request("POST", "/events", compact([event()]), Origin=origin)
+    answer = server.request("POST", "/events", compact([event(user="ann")]), Origin=origin)
     assert (answer.status, answer.headers["Vary"]) == (204, "Origin")
     assert "Access-Control-Allow-Origin" not in answer.headers
 
@@ -95,3 +99,20 @@ def test_any_origin_is_allowed_when_that_is_declared() -> None:
 @pytest.mark.parametrize("method", ["GET", "OPTIONS", "POST"])
 def test_the_beacon_is_never_cached(server: Server, path: str, method: str) -> None:
     assert server.request(method, path, Origin=ORIGIN).headers["Cache-Control"] == "no-store"
+
+
+@pytest.mark.needs("history")
+def test_a_project_s_copy_of_the_nginx_conf_of_0_5_0_still_works(monkeypatch):
+    origin = "https://vote.example.org"
+    with servers.templates_of("564b5b2e") as templates:
+        shutil.copytree(servers.TEMPLATES / "lua", templates / "lua", dirs_exist_ok=True)
+        monkeypatch.setattr(
+            "tests.support.servers.collector_server.render", partial(servers.render, templates=templates)
+        )
+        with collector(origins=(origin,), tokens="required") as old:
+            path = f"/events?t={by_python('first', SHOW, 'ann')}"
+            for answer in (
+                old.request("OPTIONS", path, Origin=origin),
+                old.request("POST", path, compact([event(user="ann")]), Origin=origin),
+            ):
+                assert (answer.status, answer.headers["Access-Control-Allow-Origin"]) == (204, origin)
