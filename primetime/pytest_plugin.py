@@ -6,6 +6,7 @@ pytest loads this module in every run, also of other projects, so the rest of pr
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -14,6 +15,23 @@ from testinfra.backend import BACKENDS
 SCHEME = "primetime://"
 BACKEND_MODULE = "primetime.verify.cluster_backend"
 BACKENDS["primetime"] = f"{BACKEND_MODULE}.ClusterBackend"
+
+
+def pytest_load_initial_conftests(early_config: pytest.Config, args: list[str]) -> None:
+    """With hosts of primetime, collect each role's verify.py, and let all tests import the project's code."""
+    if any(SCHEME in word for word in args):
+        from primetime.rolespec import project_packages
+        from primetime.rolespec.settings import settings_classes
+
+        project_packages.activate()
+        settings_classes()  # imports `roles` before a project's roles/__init__.py can hide the built-in ones
+        early_config.addinivalue_line("python_files", "roles/*/verify.py")
+
+
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    """Without __init__.py, the checks of all roles have the same module name."""
+    if collector.path.match("roles/*/verify.py"):
+        sys.modules.pop("verify", None)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -53,9 +71,13 @@ def _primetime_backend(_testinfra_host: Any) -> Any:
 
 
 @pytest.fixture(scope="module")
-def node(_primetime_backend: Any) -> Any:
+def node(request: pytest.FixtureRequest, _primetime_backend: Any) -> Any:
     """The host's LiveNode: its name, address, settings, peers and secrets."""
-    return _primetime_backend.cluster.node(_primetime_backend.node_name)
+    from primetime.rolespec.project_variables import for_project
+    from primetime.verify.check_files import is_built_in
+
+    found = _primetime_backend.cluster.node(_primetime_backend.node_name)
+    return found if is_built_in(request.path) else replace(found, data=for_project(found.data, found.variables))
 
 
 @pytest.fixture(scope="module")

@@ -17,13 +17,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from primetime.artifacts import loops
-from primetime.artifacts.pip import host_markers, run_pip
 from primetime.core import distributions
 from primetime.core.architectures import AMD64, MACHINES
 from primetime.core.build_once import build_once
 from primetime.core.files import source_files
 from primetime.core.loops import BUNDLED, SOURCE
 from primetime.core.paths import PACKAGE, REPO, cache
+from primetime.core.pip import host_markers, run_pip
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 

@@ -17,8 +17,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from primetime.artifacts.download_errors import download_error
 from primetime.core import file_lock
+from primetime.core.download_errors import download_error
 from primetime.core.paths import cache, program_beside
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent

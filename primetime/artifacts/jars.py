@@ -13,8 +13,8 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from primetime.artifacts.download_errors import download_error
 from primetime.core.build_once import build_once
+from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
 from primetime.core.progress import Progress

@@ -18,10 +18,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
-from primetime.artifacts.download_errors import download_error
 from primetime.core import files
 from primetime.core.build_once import build_once
 from primetime.core.distributions import DISTRIBUTIONS
+from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, page
 from primetime.core.progress import Progress

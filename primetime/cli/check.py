@@ -22,7 +22,9 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError("this folder is not in a project", hint=f"change to one, or run {command('init', 'my-show')}")
     findings = declarations.read()
     problems = list(dict.fromkeys([*findings.problems, *templates.problems(), *drills.problems()]))
-    warnings = () if problems else (*drills.warnings(findings.providers), *role_checks.warnings())
+    warnings = (
+        () if problems else (*drills.warnings(findings.providers), *role_checks.warnings(), *declarations.warnings())
+    )
     for warning in [*pipelines.missing_approval(), *warnings]:
         console.print(f"warning: {warning}".replace(f"{project()}/", ""))
     for problem in problems:

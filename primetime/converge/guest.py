@@ -21,6 +21,7 @@ from primetime.core.ssh_forward import reason
 from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.site import OURS, Found, in_parallel
+from primetime.rolespec import project_variables
 from primetime.rolespec.settings import data_dirs
 
 # Operations that place configuration or programs. Any other may create a folder for data, which must outlive `down`.
@@ -55,7 +56,7 @@ def new_login(host: Host, line: str, connect_s: int | None = None) -> str:
 
 
 def _server(host: Host) -> Found:
-    return Found(Server(str(host.name), host.data.address), host.data.ssh_config, OURS)
+    return Found(Server(str(host.name), project_variables.own(host.data, "address")), host.data.ssh_config, OURS)
 
 
 def _declared(state: State, host: Host) -> dict[str, list[str]]:

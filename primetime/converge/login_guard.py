@@ -84,8 +84,8 @@ class LoginGuard:
         problem += f", so the change of {', '.join(undone)} is undone" if undone else ""
         if "/etc/ssh" in undone and not (host.data.get("is_guest") or host.data.get("base_keep_root_login")):
             problem += (
-                "\nprimetime logs in to this host as root, with a key. To allow that despite PermitRootLogin, "
-                "add this line to group_data/all.py: base_keep_root_login = True"
+                "\nprimetime logs in to this host as root, with a key. To allow that despite PermitRootLogin or "
+                "AllowUsers, add this line to group_data/all.py: base_keep_root_login = True"
             )
         if isinstance(host.connector, NamedLocalConnector):  # a new member can serve all the same
             self._state.warnings.append(problem)

@@ -11,6 +11,7 @@ fi
 [[ -d $saved ]] || exit 0
 IFS=: read -r user _ _ _ _ home shell <"$saved/account"
 keys=$home/.ssh/authorized_keys
+root_login=/etc/systemd/system/ssh.service.d/primetime.conf
 of_sshd=(/etc/ssh /etc/default/ssh /etc/systemd/system/ssh.service{,.d})
 paths=("${of_sshd[@]}" "$keys" /etc/hosts.{allow,deny} /etc/pam.d/sshd /etc/security/access.conf /etc/sudoers{,.d})
 
@@ -54,13 +55,16 @@ save)
     ;;
 reload) # a role may leave that to the next boot
     for path in "${of_sshd[@]}"; do
-        ! differs "$path" || exec systemctl try-reload-or-restart ssh
+        differs "$path" || continue
+        [[ ! -e $root_login ]] || exec systemctl restart ssh # which computes its options again
+        exec systemctl try-reload-or-restart ssh
     done
     ;;
 inspect) # for a host that has no key to log in to itself
-    options=$(systemctl show --value --property=ExecStart ssh | grep -o -- '-oPermitRootLogin=[a-z-]*' || true)
+    options=()
+    [[ ! -e $root_login ]] || options=(-oPermitRootLogin=prohibit-password -oAllow{Users,Groups}=root)
     refusing='permitrootlogin (no|forced.*)|pubkeyauthentication no|deny(users|groups) (root|\*)'
-    settings=$(sshd -T ${options:+"$options"} -C user=root,host=localhost,addr=127.0.0.1)
+    settings=$(sshd -T "${options[@]}" -C user=root,host=localhost,addr=127.0.0.1)
     if differs /etc/ssh; then
         ! grep -xE "$refusing" <<<"$settings" || exit 1
         for list in allowusers allowgroups; do

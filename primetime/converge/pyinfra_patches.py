@@ -10,7 +10,7 @@ import functools
 import inspect
 import shlex
 import sys
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from copy import copy
 from pathlib import Path
@@ -28,6 +28,7 @@ from pyinfra.context import ContextObject
 from primetime.converge.masked_secrets import refuse_value
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
+from primetime.rolespec import project_variables
 
 # Replaced functions of pyinfra, as (module, name).
 REPLACED: tuple[tuple[Any, str], ...] = (
@@ -157,13 +158,21 @@ class _MergedData(HostData):
         raise AttributeError(f"Host `{self.__dict__['host'].name}` has no data `{key}`")
 
 
-def merge_data(host: Host) -> dict[str, Any]:
+def merge_data(host: Host, variables: Collection[str] = ()) -> dict[str, Any]:
     """Merge the data of all groups of a host, since pyinfra looks up 30 names per operation in each of them.
 
-    Global arguments, such as `_sudo`, are left out: they are meant for the project's code.
+    Global arguments, such as `_sudo`, are left out: they are meant for the project's code. For that code, the
+    `data_defaults` of a deploy outrank primetime's data, but not the project's `variables`.
     """
     original = host.data
     merged: dict[str, Any] = {name: value for name, value in original.dict().items() if not name.startswith("_")}
+    merged |= merged.get(project_variables.OWN_DATA, {})
+
+    def defaults() -> dict[str, Any]:
+        shared = project_variables.shared_in(host.get_deploy_data())
+        return {name: value for name, value in shared.items() if name not in variables}
+
+    vars(original)["datas"] = (original.datas[0], defaults, *original.datas[1:])
     host.data = _MergedData(host)
     assigned = original.override_datas
     vars(host.data).update(original=original, override_datas=assigned, datas=(assigned, merged, host.get_deploy_data))

@@ -11,6 +11,7 @@ from pyinfra.facts.server import Command
 
 from primetime.drivers.ssh import on_server, packaged_services
 from primetime.drivers.ssh.site import PYTHON, source_of_call
+from primetime.rolespec import project_variables
 
 __all__ = ["keeps"]
 
@@ -27,7 +28,7 @@ def keeps(service: str) -> bool:
         return False
     listeners = json.loads(host.get_fact(Command, command=packaged_services.listeners_command()))
     wanted = packaged_services.endpoints(host.groups, host.data)
-    blocking = packaged_services.in_the_way(listeners, wanted, host.data.address)
+    blocking = packaged_services.in_the_way(listeners, wanted, project_variables.own(host.data, "address"))
     return service not in map(packaged_services.service_of, blocking)
 
 

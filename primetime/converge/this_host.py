@@ -17,7 +17,7 @@ from pyinfra.facts.server import Command
 
 from primetime.converge import masked_secrets
 from primetime.core import distributions
-from primetime.rolespec import RoleSettings
+from primetime.rolespec import RoleSettings, project_variables
 from primetime.rolespec.settings import from_data, packages_of
 from primetime.topology import Cloud, cloud_of, load
 from primetime.topology.abilities import Ability
@@ -85,7 +85,7 @@ class Peer:
 def _data(key: str) -> Any:
     """A value that the topology gives this host. pyinfra prints a DeployError without a traceback."""
     try:
-        return getattr(host.data, key)
+        return project_variables.own(host.data, key)
     except AttributeError:
         if hasattr(host.data, "topology_name"):
             raise

@@ -6,6 +6,7 @@ import ast
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path
 
 from primetime.core.files import source_files
@@ -14,10 +15,31 @@ from primetime.core.paths import REPO, project
 _ENTRIES = ("deploy.py", "group_data", "roles")
 
 
+class _ProjectFirst:
+    """Finds a project's `deploy` or `tests` before primetime's files of these names, which are no libraries."""
+
+    @staticmethod
+    def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        if path is not None or name in ("primetime", "roles") or not (name == "deploy" or (REPO / name).is_dir()):
+            return None
+        own = PathFinder.find_spec(name, [str(project())])
+        if own and not own.loader:  # a folder without __init__.py, whose path would follow sys.path
+            own.submodule_search_locations = [str(project() / name), str(REPO / name)]
+        other = PathFinder.find_spec(name, [entry for entry in sys.path if entry not in (str(REPO), "")])
+        return other if other and other.loader else own
+
+
+def is_bundled() -> bool:
+    """Whether this is the copy of a project on an instance of EC2."""
+    return project() == REPO / "project"
+
+
 def make_importable() -> None:
     """Let this process import from the project's folder, after all installed packages, as pyinfra does."""
     if project() != REPO and str(project()) not in sys.path:
         sys.path.append(str(project()))
+    if project() != REPO and _ProjectFirst not in sys.meta_path:
+        sys.meta_path.insert(0, _ProjectFirst)
 
 
 def has_config() -> bool:

@@ -19,7 +19,7 @@ from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.show_schedule import showtimes
-from primetime.rolespec import heap
+from primetime.rolespec import heap, project_variables
 from primetime.rolespec.settings import problems
 from primetime.topology import NodeSpec, Topology, app, load, series
 from primetime.topology.abilities import Ability
@@ -112,7 +112,12 @@ def _watched(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
 
 def pyinfra_groups(name: str = "") -> dict[str, Sequence[Any]]:
     """Inventory groups for pyinfra: {"all": [(host, data)], "redis": [host], ...}. Default: the project's topology."""
-    plain_pyinfra.prepare()
+    with plain_pyinfra.without_traceback():
+        plain_pyinfra.prepare()
+        return _plain_groups(name)
+
+
+def _plain_groups(name: str) -> dict[str, Sequence[Any]]:
     topology = load(name or default_topology())
     if topology.can(Ability.SHARE_SERVERS):
         raise UsageError(
@@ -138,7 +143,10 @@ def groups_of(inventory: Inventory, here: str = "") -> dict[str, Sequence[Any]]:
     if not here:
         secrets.check(inventory.topology)
     nodes = [node for node in inventory.topology.nodes if here in ("", node.name)]
-    everyone = [(node.name, host_data(inventory, node)) for node in nodes]
+    everyone = [
+        (node.name, project_variables.for_project(host_data(inventory, node), inventory.settings(node)))
+        for node in nodes
+    ]
     groups: dict[str, Sequence[Any]] = {
         group: [node.name for node in nodes if group in node.groups]
         for group in inventory.topology.all_groups()

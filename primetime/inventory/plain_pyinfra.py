@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
-from primetime.artifacts import role_packages
+from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, search_path
 from primetime.inventory.selection import hosts_by_group
+from primetime.rolespec import project_packages
 from primetime.topology import Topology
 
 
@@ -20,8 +22,19 @@ def prepare() -> None:
     from pyinfra.api import util
 
     sys.path.insert(0, str(REPO))  # a roles/__init__.py in the current folder would hide the built-in roles
-    role_packages.activate()
+    project_packages.activate()
     vars(util)["FileSystemLoader"] = lambda current: FileSystemLoader([current, *reversed(search_path())])
+
+
+@contextmanager
+def without_traceback() -> Iterator[None]:
+    """End pyinfra's command with the message of a PrimetimeError. Other programs get the exception."""
+    try:
+        yield
+    except PrimetimeError as error:
+        if getattr(sys.modules.get("pyinfra"), "is_cli", False):
+            raise SystemExit(f"primetime: {error}") from None
+        raise
 
 
 def limit_by_groups(topology: Topology) -> None:

@@ -17,6 +17,7 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import role_files
 from primetime.core.suggestions import suggestion
+from primetime.rolespec import project_packages
 
 __all__ = ["Alert"]
 
@@ -55,7 +56,9 @@ class Alert:
 
 def declared() -> dict[str, tuple[Alert, ...]]:
     """Role → its alerts."""
-    return {role: importlib.import_module(f"roles.{role}.alerts").ALERTS for role in role_files("alerts.py")}
+    return project_packages.run_with(
+        lambda: {role: importlib.import_module(f"roles.{role}.alerts").ALERTS for role in role_files("alerts.py")}
+    )
 
 
 def of(groups: Iterable[str], overrides: Mapping[str, Any] | None = None) -> list[Alert]:

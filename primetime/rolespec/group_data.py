@@ -10,11 +10,12 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from primetime.core import inputs, project_modules
-from primetime.core.errors import UsageError, joined
+from primetime.core import inputs
+from primetime.core.errors import PrimetimeError, UsageError, joined
 from primetime.core.files import source_files
 from primetime.core.paths import search_path
 from primetime.core.text_files import decoded
+from primetime.rolespec import project_packages
 from primetime.rolespec.settings import problems
 
 ALWAYS_RUNS = "primetime_always_runs"  # see always_runs.py
@@ -63,7 +64,6 @@ def values_in(path: Path) -> dict[str, Any]:
 
 
 def _run(path: Path) -> dict[str, Any]:
-    project_modules.make_importable()
     try:
         values: dict[str, Any] = {"__file__": str(path)}
         module = ast.parse(decoded(inputs.read_bytes(path, "a Python file"), str(path)), str(path))
@@ -73,15 +73,16 @@ def _run(path: Path) -> dict[str, Any]:
                 raise UsageError(
                     f"{path}:{node.lineno}: {name} gets no value", f"write = instead of :, as in {name} = {given}"
                 )
-        exec(compile(module, str(path), "exec", dont_inherit=True), values)
-    except UsageError:
+        project_packages.run_with(lambda: exec(compile(module, str(path), "exec", dont_inherit=True), values))
+    except PrimetimeError:
         raise
     except SyntaxError as error:
         raise UsageError(f"{path}:{error.lineno}: syntax error: {error.msg}", hint=_LIKE) from None
     except Exception as error:
         frames = traceback.extract_tb(error.__traceback__)
         line = next((frame.lineno for frame in reversed(frames) if frame.filename == str(path)), 1)
-        raise UsageError(f"{path}:{line}: {type(error).__name__}: {error}", hint=_LIKE) from None
+        hint = f"list its package in {project_packages.FILE}" if isinstance(error, ModuleNotFoundError) else _LIKE
+        raise UsageError(f"{path}:{line}: {type(error).__name__}: {error}", hint) from None
     return {name: value for name, value in values.items() if not name.startswith("__")}
 
 

@@ -14,7 +14,7 @@ import types
 import typing
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import MISSING, Field, dataclass, fields
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -22,7 +22,7 @@ from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
-from primetime.rolespec import role_folders
+from primetime.rolespec import project_packages, project_variables, role_folders
 from primetime.rolespec.role_settings import RoleSettings, adopted
 
 __all__ = ["from_data", "known", "settings_classes"]
@@ -61,7 +61,8 @@ def _load_classes(folders: tuple[Path, ...]) -> Mapping[str, type[RoleSettings]]
     files = role_files("settings.py")
     for role, file in files.items():
         try:
-            for cls in importlib.import_module(f"roles.{role}.settings").SETTINGS:
+            load = partial(importlib.import_module, f"roles.{role}.settings")
+            for cls in (load() if file.parents[2] == REPO else project_packages.run_with(load)).SETTINGS:
                 classes[cls.group] = adopted(cls)
                 if folders[0] not in file.parents:
                     of_project[cls.group] = file
@@ -143,7 +144,7 @@ def value(group: str, name: str, data: Mapping[str, Any]) -> Any:
 
 
 def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSettings]] | None = None) -> list[Problem]:
-    """Errors in the keys and values of `data`. Keys without the prefix of a role are ignored."""
+    """Errors in the keys and values of `data`. Keys without a role's prefix, and the project's own, are ignored."""
     by_group = {cls.group: cls for cls in (settings_classes().values() if classes is None else classes)}
     found = []
     for key, value in data.items():
@@ -155,6 +156,8 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
             continue
         name = key.removeprefix(f"{cls.group}_")
         names = {field.name: field for field in fields(cls)}
+        if name not in names and project_variables.is_read(key):
+            continue
         if name not in names:
             hint = _hint_for_unknown(cls.group, name, names)
             found.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from primetime.inventory.host_data import host_data
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
+from primetime.rolespec.project_variables import own, shared_in
 from primetime.rolespec.role_settings import RoleSettings
 from primetime.rolespec.settings import from_data
 from primetime.topology import NodeSpec, Topology, load
@@ -31,6 +32,9 @@ class LiveNode:
     data: Mapping[str, Any] = field(repr=False)
     ssh_config: str = field(repr=False)
     in_maintenance: frozenset[str] = frozenset()  # other hosts, which may be away
+    variables: Mapping[str, Any] = field(
+        default_factory=dict, repr=False
+    )  # the project's, which its checks get in `data`
 
     def settings(self, cls: type[S]) -> S:
         """The host's settings of one class: `node.settings(Redis).port`."""
@@ -42,7 +46,7 @@ class LiveNode:
 
     def peers(self, group: str) -> list[SimpleNamespace]:
         """The hosts of a group, each with `name` and `address`."""
-        return [SimpleNamespace(**peer) for peer in self.data["cluster"].get(group, [])]
+        return [SimpleNamespace(**peer) for peer in own(self.data, "cluster").get(group, [])]
 
     def serving_peers(self, group: str) -> list[SimpleNamespace]:
         """The same without other hosts that are in maintenance."""
@@ -50,11 +54,11 @@ class LiveNode:
 
     def heap_mb(self, group: str) -> int:
         """The heap of a group's JVM on this host, in MiB."""
-        return int(self.data["heap_mb"][group])
+        return int(own(self.data, "heap_mb")[group])
 
     def memory(self) -> tuple[int, bool]:
         """The host's declared memory in MiB, and whether JVMs use a share of it."""
-        return int(self.data["memory_mb"]), bool(self.data["heap_mb"])
+        return int(own(self.data, "memory_mb")), bool(own(self.data, "heap_mb"))
 
     def secret(self, name: str) -> Value:
         """The value of one of the topology's secrets."""
@@ -68,7 +72,10 @@ class LiveNode:
 def live_node(inventory: Inventory, spec: NodeSpec, in_maintenance: frozenset[str]) -> LiveNode:
     data = {**inventory.settings(spec), **host_data(inventory, spec)}
     where = inventory.located[spec.name]
-    return LiveNode(spec.name, where.address, spec.groups, data, where.ssh_config, in_maintenance - {spec.name})
+    variables = shared_in(inventory.settings(spec))
+    return LiveNode(
+        spec.name, where.address, spec.groups, data, where.ssh_config, in_maintenance - {spec.name}, variables
+    )
 
 
 def observe_network(inventory: Inventory, answering: list[LiveNode], names: Collection[str]) -> Network:

@@ -15,10 +15,10 @@ from types import ModuleType
 
 import pytest
 
-from primetime.artifacts import role_packages
 from primetime.core import connections
 from primetime.core.paths import REPO, project
 from primetime.pytest_plugin import SCHEME
+from primetime.rolespec import project_packages
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import handover
 from primetime.verify import cluster_backend
@@ -114,7 +114,7 @@ def _interrupt(*_: object) -> None:
 def main(scratch: Path) -> int:
     signal.signal(signal.SIGINT, _interrupt)
     signal.signal(signal.SIGTERM, _interrupt)
-    role_packages.activate()
+    project_packages.activate()
     job: Job = pickle.loads((scratch / JOB_FILE).read_bytes())
     job = replace(job, folder=Path(os.path.normpath(job.folder)))  # pytest's paths have no ".."
     for address, route in job.routes.items():

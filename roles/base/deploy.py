@@ -18,6 +18,7 @@ from primetime.converge.operations import (
 from primetime.converge.restart import UNITS, is_active, reapply, reload_due, restart_due
 from primetime.core.errors import NotAsDeclared
 from primetime.inventory.firewall import ANY
+from primetime.rolespec import project_variables
 from primetime.rolespec.settings import local_host_packages, packages, settings_classes
 from roles.base import cloud_init, guest, loaded_rules, operators, outgoing, sshd, system
 from roles.base.disk import DISK_PACKAGES, mount_data_disk
@@ -133,7 +134,7 @@ def _firewall(settings: Base) -> None:
     urls += outgoing.declared_urls(host.groups, host.data, this_host.secret, aws_endpoints.variables())
     values = dict(
         # a company's network also has time servers, package mirrors and endpoints of AWS's APIs
-        outside="" if host.data.get("is_network_shared") else f"ip daddr != {host.data.network} ",
+        outside="" if host.data.get("is_network_shared") else f"ip daddr != {this_host.network()[0]} ",
         has_time_servers=bool(settings.time_servers),  # they may be in any network
         package_ports=settings.package_ports,
         declared=outgoing.rules(urls, settings.package_ports),
@@ -144,7 +145,7 @@ def _firewall(settings: Base) -> None:
     )
     if host.data.get("is_vagrant_vm"):
         # Vagrant logs in at each start, through the VM's other interface. Only the hypervisor's machine routes there.
-        values["vagrant"] = {"network": host.data.network, "port": settings.ssh_port}
+        values["vagrant"] = {"network": project_variables.own(host.data, "network"), "port": settings.ssh_port}
     source = "templates/base/firewall.nft.j2"
     was_active = is_active(FIREWALL)
     has_drifted = was_active and bool(

@@ -20,6 +20,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh.on_server import HOSTS, STATE, with_block
 from primetime.drivers.ssh.packaged_services import has_java
+from primetime.rolespec import project_variables
 from roles.base.settings import Base
 
 TRIAL = "primetime_trial"  # the name of a table, and of the timer that deletes it
@@ -42,11 +43,16 @@ def own_names(hostname: str) -> list[tuple[str, str]]:
 
     Java takes its address from the host name, which Debian maps to the loopback. `hostname -f` stays the same.
     """
-    if not has_java(host.groups, host.data.release):
+    if not has_java(host.groups, project_variables.own(host.data, "release")):
         return []
     lines = (line.partition("#")[0].split()[1:] for line in with_block(_read_hosts_file(), ()).splitlines())
     names = next((names for names in lines if hostname in names), [hostname])
-    return [(host.data.address, " ".join(name for name in names if not name.startswith(("localhost", "ip6-"))))]
+    return [
+        (
+            project_variables.own(host.data, "address"),
+            " ".join(name for name in names if not name.startswith(("localhost", "ip6-"))),
+        )
+    ]
 
 
 def _read_hosts_file() -> str:
@@ -68,7 +74,7 @@ def firewall_values(settings: Base) -> dict[str, Any]:
     return {
         # sshd forwards connections as the user who has logged in, and these users can become root anyway
         "login_uids": sorted(set(host.get_fact(Command, command=accounts).split()) - {"0"}),
-        "server_address": host.data.address,
+        "server_address": project_variables.own(host.data, "address"),
         "allowed": settings.allowed(),
         "forward_policy": "accept",  # for the owner's containers and virtual machines
     }

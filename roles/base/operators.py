@@ -16,6 +16,7 @@ from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, BEGIN, with_block
 from primetime.drivers.ssh.revoked_keys import REVOKED, keys_in
+from primetime.rolespec import project_variables
 from roles.base import guest
 
 DISABLED_PREFIX = "# off while the topology has operators: "
@@ -37,7 +38,7 @@ def keep_keys() -> None:
     """Give the login's account the declared keys. Accounts of earlier logins lose them."""
     login = str(host.get_fact(Command, command="echo $SUDO_USER") or "root") if guest.is_guest() else "root"
     users = list(dict.fromkeys((login, *(revoked_keys.accounts(_run) if guest.is_guest() else ()))))
-    declared = host.data.get("operators", {})
+    declared = project_variables.own(host.data, "operators")
     revoked = revoked_keys.revoked([*map(_read_keys_file, users)], declared, host.data.get("revoked_keys", {}))
     for user in users:
         operators = declared if user == login else {}

@@ -24,8 +24,11 @@ class Base(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("nftables",)
 
     ssh_port: int = 22  # port of sshd, which the firewall keeps open
-    # True lets root log in with a key, as primetime does, even if your role sets PermitRootLogin no; not on servers
+    # True lets root log in with a key, as primetime does, despite your role's PermitRootLogin, AllowUsers or
+    # AllowGroups; not on servers
     keep_root_login: bool = False
+    # TCP and UDP ports on which your own roles' programs may listen, and which the firewall keeps closed
+    unexposed_ports: tuple[int, ...] = ()
     # ports that are open outwards, besides those that apt's sources, alert receivers and AWS endpoints name
     package_ports: tuple[int, ...] = (80, 443)
     # how long to wait for apt's lock; the apt of a killed converge continues until its current package is installed

@@ -1,5 +1,6 @@
 """Base: sshd on the hosts that primetime creates. A server's sshd belongs to its owner."""
 
+import re
 from collections.abc import Generator
 
 from pyinfra import host
@@ -50,8 +51,8 @@ def _keep_root_login(is_wanted: bool) -> None:
 @operation()
 def _remove_unless_needed() -> Generator[StringCommand]:
     """A role's edit of sshd_config may outlast both the role and the setting."""
-    command = "sshd -T -f /etc/ssh/sshd_config | grep -E '^permitrootlogin (yes|.*-password)' || true"
-    if host.get_fact(Command, command=command):
+    text = str(host.get_fact(Command, command="sshd -T -f /etc/ssh/sshd_config || true") or "")
+    if re.search(r"(?m)^permitrootlogin (yes|.*-password)$", text) and not re.search("(?m)^allow(users|groups) ", text):
         yield StringCommand("rm", "-f", ROOT_LOGIN)
     else:
-        host.noop("sshd_config forbids root's login")
+        host.noop("sshd_config may forbid root's login")

@@ -8,6 +8,7 @@ import pytest
 from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, CHRONY, OUR_FOLDERS
 from primetime.drivers.ssh.packaged_services import has_java
+from primetime.rolespec import role_folders
 from primetime.rolespec.settings import settings_classes
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.collect import Skipped
@@ -131,6 +132,8 @@ def test_nothing_listens_on_undeclared_ports(host: Host, node: LiveNode, network
     declared = {(flow["transport"], flow["port"]) for flow in node.data["flows_in"]} | DHCP_CLIENTS
     roles = [node.settings(cls) for group, cls in settings_classes().items() if group in node.groups]
     declared |= {("tcp", port) for role in roles for port in role.closed_ports()}
+    unexposed = node.settings(Base).unexposed_ports
+    declared |= {(transport, port) for transport in ("tcp", "udp") for port in unexposed}
     sockets = network.listening[node.name]
     if node.data.get("is_guest"):
         sockets = [socket[:3] for socket in listeners(host) if socket[3].startswith("primetime-")]
@@ -138,7 +141,10 @@ def test_nothing_listens_on_undeclared_ports(host: Host, node: LiveNode, network
         (transport, port) for transport, address, port in sockets if not address.startswith("127.") and address != "::1"
     }
     undeclared = ", ".join(f"{port} ({transport})" for transport, port in sorted(listening - declared))
-    assert not undeclared, f"a process listens on {undeclared}"
+    own = next(filter(role_folders.is_own, node.groups), "")
+    ports = sorted({*unexposed, *(port for _, port in listening - declared)})
+    remedy = f": open it with exposes() in settings.py, or add this line to group_data/{own}.py: base_unexposed_ports = {ports}"
+    assert not undeclared, f"a process listens on {undeclared}{remedy if own else ''}"
 
 
 def test_the_active_firewall_rules_match_the_file(host: Host) -> None:

@@ -8,6 +8,7 @@ from pyinfra.operations import apt, files, systemd
 from primetime.converge import server_owner, systemd_unit, this_host
 from primetime.converge.operations import system_group, system_user
 from primetime.converge.restart import load_due
+from primetime.rolespec import project_variables
 from roles.collector import certificate, values
 from roles.collector.settings import Collector
 from roles.collector.volume import SERVICE, mount_spool
@@ -67,7 +68,7 @@ def _configure(settings: Collector) -> list[OperationMeta]:
         src="templates/collector/lua/config.lua.j2",
         dest=f"{CONF}/lua/collector/config.lua",
         mode="644",
-        **values.config_lua(settings, host.data.accepted_shows, host.data.series, RUN, TLS),
+        **values.config_lua(settings, host.data.accepted_shows, project_variables.own(host.data, "series"), RUN, TLS),
     )
     config = files.template(
         name="Write nginx.conf",

@@ -12,6 +12,7 @@ from pyinfra.operations import apt, files
 from primetime.converge import aws_endpoints, aws_keys, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_group, system_user, unpack_tar
+from primetime.rolespec import project_variables
 from primetime.rolespec.settings import from_data
 from primetime.topology.flows import stream_of
 from primetime.topology.secrets.value import Value
@@ -81,7 +82,7 @@ def _configure(settings: Shipper, spool_path: str) -> list[OperationMeta]:
         src="templates/shipper/polls.json.j2",
         dest=POLLS,
         mode="644",
-        declared=host.data.polls,
+        declared=project_variables.own(host.data, "polls"),
     )
     return [config, *keys]
 

@@ -223,7 +223,7 @@ def validate_deploy(folder, text, code):
 @pytest.mark.gate
 def test_a_plain_deploy_passes_with_notes_on_what_to_declare(tmp_path):
     output = validate_deploy(tmp_path, PLAIN_DEPLOY, 0)
-    assert "11211 (tcp)): until exposes() in roles/plain/settings.py" in output
+    assert "11211 (tcp): open it with exposes()" in output and "plain.py: base_unexposed_ports = [11211]" in output
     assert "memcached.service is left: to have it stopped, add its unit to services" in output
     assert "/etc/memcached.conf is left: " in output
     report = (tmp_path / "report.xml").read_text()

@@ -17,6 +17,7 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, project, search_path
 from primetime.core.text_files import read_text
+from primetime.rolespec import project_packages
 from primetime.topology import inheritance
 
 FORMAT = 1
@@ -29,6 +30,7 @@ def source_digest(topology: str) -> str:
     digest = hashlib.sha256(inheritance.text_of(Path(topology)).encode())
     for path in sources():
         digest.update(path.name.encode() + b"\0" + path.read_bytes())
+    digest.update(project_packages.sources_digest())
     return digest.hexdigest()
 
 

@@ -32,7 +32,6 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state  # no
 from pyinfra_cli.exceptions import CliError, UnexpectedExternalError  # noqa: E402
 from pyinfra_cli.util import exec_file, load_func  # noqa: E402
 
-from primetime.artifacts import role_packages  # noqa: E402
 from primetime.converge import pyinfra_patches  # noqa: E402
 from primetime.converge.dry_run import saved_plan  # noqa: E402
 from primetime.converge.dry_run.differences import Masks  # noqa: E402
@@ -63,6 +62,7 @@ from primetime.inventory.host_data import check_host_data, groups_of  # noqa: E4
 from primetime.inventory.live import live  # noqa: E402
 from primetime.inventory.locator import locator_of  # noqa: E402
 from primetime.inventory.model import Inventory  # noqa: E402
+from primetime.rolespec import project_packages  # noqa: E402
 from primetime.rolespec.group_data import group_data, underscored  # noqa: E402
 from primetime.topology import Topology, handover  # noqa: E402
 from primetime.topology.secrets import topology as secrets  # noqa: E402
@@ -138,8 +138,9 @@ def _state(inventory: Inventory, limit: list[str], here: str, *, use_cache: bool
     over_ssh = fast_ssh.FastSSH if use_cache else UncachedSSH
     if locator_of(inventory.topology).needs_openssh(bool(here)):
         over_ssh = ServerSSH if use_cache else UncachedServerSSH
+    nodes = {node.name: node for node in inventory.topology.nodes}
     for host in hosts:
-        check_host_data(pyinfra_patches.merge_data(host), host.name)
+        check_host_data(pyinfra_patches.merge_data(host, inventory.settings(nodes[host.name])), host.name)
         host.connector_cls = fast_ssh.NamedLocalConnector if here else over_ssh
     config = Config()
     ctx_config.set(config)
@@ -262,7 +263,7 @@ def _prepare(state: ProjectState) -> None:
             if ctx_host.get() not in state.failed_hosts:
                 raise
 
-    role_packages.activate()
+    project_packages.activate()
     state.current_deploy_filename = str(REPO / "deploy.py")
     load_func(state, load)
     if loading.has_deploys(state):

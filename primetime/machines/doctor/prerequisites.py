@@ -14,7 +14,7 @@ from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
 from primetime.artifacts import KINDS, jars, programs
-from primetime.artifacts.download_errors import download_error
+from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, page
 from primetime.core.tool_environment import tool_environment

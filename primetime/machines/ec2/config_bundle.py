@@ -28,6 +28,7 @@ from primetime.core.paths import cache as cache_folder
 from primetime.core.progress import Progress
 from primetime.machines.ec2.architectures import of_group
 from primetime.machines.ec2.project_files import ProjectFiles
+from primetime.rolespec import project_packages
 from primetime.topology import Topology, cloud_of, inventory_groups
 from primetime.topology.ec2_cluster import CloudGroup
 
@@ -65,6 +66,7 @@ def version(topology: Topology) -> str:
     digest.update(_digests(_topology_file(topology)))
     if project() != REPO:
         digest.update(ProjectFiles(topology).listing.digest())
+        digest.update(project_packages.sources_digest())
     return digest.hexdigest()[:12]
 
 

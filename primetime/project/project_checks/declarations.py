@@ -13,14 +13,14 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from pathlib import Path
 
-from primetime.artifacts import role_packages
 from primetime.core import project_file, project_modules
 from primetime.core.errors import PrimetimeError, Problem, UsageError
+from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
 from primetime.project.project_checks import role_checks
 from primetime.project.role_matrix import hosts
-from primetime.rolespec import alerts, role_folders
+from primetime.rolespec import alerts, project_packages, project_variables, role_folders
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data, overrides
 from primetime.rolespec.settings import problems, settings_classes
@@ -63,8 +63,8 @@ def read() -> Findings:
         default = project_file.read().get("topology")
         settings_classes()
         group_data()
-    with findings.collecting(project() / role_packages.FILE):
-        role_packages.activate()
+    with findings.collecting(project() / project_packages.FILE):
+        project_packages.activate()
     if findings.problems:
         return findings
     if default and not (path_of(default).is_file() or (project() / default).is_file()):
@@ -75,6 +75,13 @@ def read() -> Findings:
     _topologies(findings)
     _group_data(findings)
     return findings
+
+
+def warnings() -> Iterator[str]:
+    """A sentence for each variable and package that both the project and primetime have."""
+    for file in source_files(project() / "group_data", "*.py"):
+        yield from (f"{file}: {text}" for text in project_variables.collisions(group_data()[file.stem]))
+    yield from project_packages.conflicts()
 
 
 def _roles(findings: Findings) -> None:

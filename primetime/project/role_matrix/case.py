@@ -150,7 +150,7 @@ def _verify(case: Case) -> StepResult:
     """A role without settings.py cannot declare the ports of its service, so they are only noted."""
     verdict, messages = verify(case)
     if verdict == FAILED and all(_is_excused(case, message) for message in messages):
-        hint = f"until exposes() in roles/{case.role}/settings.py lists them, they are closed and verify reports them"
+        hint = "until then, the ports are closed and verify reports them"
         return OK, [f"{message}: {hint}" for message in messages]
     return verdict, messages
 

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from primetime.artifacts import role_packages
 from primetime.core import notices
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO, child_environment, project
 from primetime.machines.ec2.project_files import ProjectFiles
 from primetime.project.role_matrix.steps import THIS, Program
+from primetime.rolespec import project_packages
 from primetime.topology import Topology, inheritance, inventory_groups, load, yaml_source
 
 
@@ -47,8 +47,8 @@ def unpacked(topology: Topology, folder: Path) -> Iterator[Program]:
             with tarfile.open(fileobj=file) as archive:
                 archive.extraction_filter = lambda member, _: member  # keeps modes and links, as on an instance
                 archive.extractall(folder)
-        (copy / role_packages.FILE).unlink(missing_ok=True)  # an instance gets these packages installed
-        packages = os.pathsep.join([environment["PYTHONPATH"], *role_packages.folders()])
+        (copy / project_packages.FILE).unlink(missing_ok=True)  # an instance gets these packages installed
+        packages = os.pathsep.join([environment["PYTHONPATH"], *project_packages.folders()])
         environment |= {PROJECT_VARIABLE: str(copy), "PYTHONPATH": packages}
         yield Program(("env", f"--chdir={copy}", *THIS), environment)
     finally:

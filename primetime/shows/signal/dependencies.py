@@ -12,10 +12,10 @@ import sysconfig
 from collections.abc import Callable
 from pathlib import Path
 
-from primetime.artifacts.pip import run_pip
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
+from primetime.core.pip import run_pip
 from primetime.machines.doctor import prerequisites
 
 LOCK = REPO / "requirements" / "signal.lock"

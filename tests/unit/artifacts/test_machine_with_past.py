@@ -8,9 +8,9 @@ import pytest
 
 import primetime
 from primetime.artifacts import maven, programs
-from primetime.artifacts.download_errors import download_error
 from primetime.certificates import own_authority
 from primetime.core import git_checkout
+from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.machines import doctor
 from primetime.machines.doctor import prerequisites

@@ -17,7 +17,6 @@ import pytest
 import yaml
 
 import roles
-from primetime.artifacts import role_packages
 from primetime.cli import _parser
 from primetime.converge.removal.record import Resources
 from primetime.core import program
@@ -31,7 +30,7 @@ from primetime.project.role_matrix import Case, remains
 from primetime.project.role_matrix.hosts import HOSTS, WHEN_NAMED, host_of, topology, topology_without
 from primetime.project.scaffolds import own_role
 from primetime.project.scaffolds.pipelines import SYSTEMS
-from primetime.rolespec import settings
+from primetime.rolespec import project_packages, settings
 from primetime.topology import parse
 from tests.support.projects import Project
 
@@ -179,12 +178,12 @@ def test_a_role_is_selected_for_each_file_that_it_may_read(project, run, file, c
 
 
 def test_packages_are_installed_again_when_an_included_list_changes(project, monkeypatch):
-    monkeypatch.setattr(role_packages, "build_once", lambda folder, _: folder)
-    project.write(role_packages.FILE, "-r ../common.txt")
+    monkeypatch.setattr(project_packages, "build_once", lambda folder, _: folder)
+    project.write(project_packages.FILE, "-r ../common.txt")
     project.write("common.txt", "a==1")
-    before = role_packages._ensure()
+    before = project_packages.ensure()
     project.write("common.txt", "a==2")
-    assert role_packages._ensure() != before
+    assert project_packages.ensure() != before
 
 
 def test_later_commits_of_main_select_nothing(project: Project, run: Run) -> None:

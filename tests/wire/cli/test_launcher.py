@@ -96,9 +96,9 @@ def first_start(tmp_path: Path):
     """Starts the launcher of a checkout whose lock has small wheels from a folder, and whose program imports them."""
     if subprocess.run([sys._base_executable, "-c", "import ensurepip"], capture_output=True).returncode:
         pytest.skip("this machine lacks ensurepip")
-    for folder in ("bin", "requirements", "primetime", "primetime/artifacts", "wheels"):
+    for folder in ("bin", "requirements", "primetime", "primetime/core", "wheels"):
         (tmp_path / folder).mkdir()
-    for file in ("bin/primetime", "primetime/artifacts/pip_program.py"):
+    for file in ("bin/primetime", "primetime/core/pip_program.py"):
         shutil.copy(REPO / file, tmp_path / file)
     (tmp_path / "primetime/__main__.py").write_text(f"import {', '.join(PACKAGES)}; print('started')")
     with (tmp_path / "requirements/run.lock").open("w") as lock:

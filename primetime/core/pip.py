@@ -10,7 +10,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from primetime.artifacts.download_errors import download_error
+from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
 from primetime.core.subprocesses import dies_with_parent

@@ -1,0 +1,75 @@
+"""Keeps a project's variables apart from primetime's host data and settings, which share pyinfra's `host.data`."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from primetime.core import project_modules
+from primetime.core.paths import REPO, project
+from primetime.rolespec import project_packages
+
+OWN_DATA = "primetime_data"  # has primetime's values of SHARED
+# Host data for which a project's code gets the project's value, if there is one. primetime reads it with `own`.
+SHARED = frozenset(
+    {"address", "app_release", "artifacts", "aws_account", "checks", "cluster", "controllers", "discovery"}
+    | {"disk_gb", "disk_volume", "flows", "heap_mb", "image_root", "memory_mb", "named", "network", "node_name"}
+    | {"operators", "polls", "probes", "release", "scrapes", "series", "shows", "showtimes", "spool_volume"}
+)
+# Host data that the login and the built-in roles depend on, so that it always has primetime's value.
+RESERVED = frozenset(
+    {"ssh_config", "ssh_hostname", "ssh_key", "ssh_known_hosts_file", "ssh_proxy_command", "ssh_user"}
+    | {"ssh_strict_host_key_checking", "accepted_shows", "flows_in", "flows_out", "revoked_keys", "shared_key"}
+    | {"is_guest", "is_hardened", "is_member", "is_network_shared", "is_on_ec2", "is_vagrant_vm"}
+    | {"topology", "topology_name", OWN_DATA}
+)
+_READ = re.compile(r"""data(?:(?:\.get\(|\[|,)\s*["']|\.)(\w+)""")
+
+
+def shared_in(variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Those of the variables whose names are in SHARED."""
+    return {name: value for name, value in variables.items() if name in SHARED}
+
+
+def for_project(data: Mapping[str, Any], variables: Mapping[str, Any]) -> dict[str, Any]:
+    """primetime's `data` of a host, as the code of a project with these `variables` sees it."""
+    return {**data, **shared_in(variables), OWN_DATA: shared_in(data)}
+
+
+def own(data: Any, name: str) -> Any:
+    """primetime's value in `host.data` or `node.data`, whatever the project has under that name."""
+    ours = data.get(OWN_DATA, {})
+    return ours[name] if name in ours else data[name] if isinstance(data, Mapping) else getattr(data, name)
+
+
+def collisions(variables: Mapping[str, Any]) -> Iterator[str]:
+    """A sentence for each variable that has the name of primetime's host data."""
+    for name in sorted(SHARED & variables.keys()):
+        yield f"{name} is also host data of primetime: your code gets your value, and this_host gives primetime's"
+    for name in sorted(RESERVED & variables.keys()):
+        yield f"{name} has no effect, because primetime sets host.data.{name} from the topology: rename or delete it"
+
+
+def is_read(name: str) -> bool:
+    """Whether the project's code reads a name from `host.data`. Then `backup_enabled` is no misspelt setting."""
+    if project() == REPO:
+        return False
+    if project_modules.is_bundled():  # the control machine, which has all files, has accepted the name
+        return True
+    return name in _read_in(project()) or any(name in _read_in(Path(site)) for site in project_packages.folders())
+
+
+@cache
+def _read_in(top: Path) -> set[str]:
+    names = set[str]()
+    for parent, folders, files in os.walk(top):
+        is_foreign = "pyvenv.cfg" in files or Path(parent) == REPO
+        folders[:] = [name for name in folders if not (is_foreign or name.startswith(".") or name == "node_modules")]
+        for file in (Path(parent, name) for name in files):
+            if (file.suffix in (".py", ".j2") or "templates" in file.relative_to(top).parts) and file.is_file():
+                names.update(_READ.findall(file.read_text(errors="replace")))
+    return names

@@ -1,0 +1,96 @@
+"""A project's variables, modules and packages are its own."""
+
+import re
+import sys
+import zipfile
+from pathlib import Path
+
+import pytest
+from pyinfra.api import Inventory
+from pyinfra.context import ctx_host
+
+from primetime.converge import pyinfra_patches, this_host
+from primetime.core.paths import PROJECT_VARIABLE, REPO
+from primetime.rolespec import project_packages, project_variables, settings
+from tests.support.projects import Project
+
+WHEEL = "vendor/house-1-py3-none-any.whl"
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    project = Project(tmp_path / "show [1]", Path(sys.executable).parent)
+    project.write("primetime.toml", "")
+    monkeypatch.setenv(PROJECT_VARIABLE, str(project.folder))
+    monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path / "cache"))
+    return project
+
+
+def test_a_project_s_code_gets_its_values_and_primetime_keeps_its_own():
+    ours = {"release": "bookworm", "address": "10.0.0.2", "network": "10.0.0.0/24", "ssh_user": "root"}
+    variables = {"release": "2.7.1", "ssh_user": "ops"}
+    host = Inventory(([("a", project_variables.for_project(ours, variables))], variables)).get_host("a")
+    pyinfra_patches.merge_data(host, variables)
+    assert {name: host.data.get(name) for name in ours} == ours
+    defaults = {"release": "1.0", "network": "backstage"}
+    with pyinfra_patches.suspended([host]), ctx_host.use(host), host.deploy("Web", None, defaults):
+        assert [host.data.get(name) for name in ours] == ["2.7.1", "10.0.0.2", "backstage", "root"]
+        assert this_host.release() == "bookworm"
+
+
+def test_built_in_code_does_not_read_host_data_that_a_project_can_replace():
+    direct = re.compile(rf"""host\.data\.(get\(")?({"|".join(project_variables.SHARED)})\b""")
+    files = [*REPO.glob("roles/*/*.py"), *REPO.glob("primetime/converge/**/*.py")]
+    assert not [file for file in files if direct.search(file.read_text())], "use project_variables.own"
+
+
+def test_a_variable_with_a_role_s_prefix_is_the_project_s_if_its_code_reads_it(project):
+    project.write("tasks/save.py", "host.data.get('backup_enabled')")
+    project.write("templates/save", "{{ host.data.redis_version }}")
+    [problem] = settings.problems({"backup_enabled": True, "redis_version": 7, "redis_maxmemoy_mb": 1}, "all.py")
+    assert "did you mean redis_maxmemory_mb" in str(problem)
+
+
+def test_both_sides_of_a_collision_are_named(project):
+    project.write(project_packages.FILE, "\ufeffJinja2==2.11 \\\r\n  --hash=sha256:0\r\npyinfra>=3  # fits\r\n")
+    [package] = project_packages.conflicts()
+    assert "Jinja2==2.11, but your code gets primetime's Jinja2 3." in package
+    shared, reserved = project_variables.collisions({"release": 1, "ssh_user": "ops", "colour": "red"})
+    assert shared.startswith("release is also host data of primetime") and reserved.startswith("ssh_user has no effect")
+
+
+@pytest.mark.parametrize(
+    ("line", "source"),
+    [
+        (f"./{WHEEL}  # ours", WHEEL),
+        (f"{WHEEL}[fast]; python_version > '3'", WHEEL),
+        (f"house @ {{uri}}/{WHEEL}", WHEEL),
+        (f"{{folder}}/{WHEEL}", WHEEL),
+        ("--find-links=../vendor\r\nhouse==1", WHEEL),
+        ("-e ./house", "house/src/house.py"),
+    ],
+)
+def test_a_package_that_is_listed_by_its_path_is_built_again_after_a_change(project, line, source):
+    project.write(project_packages.FILE, line.format(uri=project.folder.as_uri(), folder=project.folder))
+    project.write("house/pyproject.toml", "")
+    folders = []
+    for name, text in ((source, "old"), ("house/build/lib/house.py", "by pip"), (source, "new")):
+        project.write(name, text)
+        folders.append(project_packages.installed())
+    assert folders[0] == folders[1] != folders[2]
+
+
+@pytest.mark.parametrize("file", ["group_data/all.py", "roles/trial/settings.py"])
+def test_declarations_import_the_project_s_packages_and_modules(project, file):
+    project.write(WHEEL, "")
+    with zipfile.ZipFile(project.folder / WHEEL, "w") as wheel:
+        wheel.writestr("house.py", "WORD = 'quiet'")
+        wheel.writestr("house-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: house\nVersion: 1\n")
+        wheel.writestr("house-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+        wheel.writestr("house-1.dist-info/RECORD", "")
+    project.write(project_packages.FILE, f"--no-index\n./{WHEEL}")
+    project.write("deploy/words.py", "from house import WORD")  # primetime has a deploy.py
+    project.write(file, "from deploy.words import WORD\nprint(WORD)\nSETTINGS = ()")
+    line = "cd roles; python -Pc 'from primetime.rolespec.group_data import *; group_data()'"
+    variables = {PROJECT_VARIABLE: str(project.folder), "PYTHONPYCACHEPREFIX": sys.pycache_prefix or ""}
+    assert project.shell(line, PYTHONPATH=str(REPO), **variables).stdout == "quiet\n"
