@@ -127,7 +127,7 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
         return _cluster(self.hostname.partition("@")[2])
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
-        """Switch the user with runuser, since local hosts have no sudo."""
+        """Switch the user with runuser, since local hosts may have no sudo."""
         return shlex.join(["runuser", "-u", sudo_user, "--", "sh", "-c", command]) if sudo_user else command
 
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:

@@ -141,11 +141,9 @@ def drift_results(drift: ConvergeReport, groups: Collection[str]) -> list[Result
     for host, operation in differences:
         title, _, name = operation.partition(" | ")
         role = _role(title, groups)
-        why = (
-            ""
-            if role.partition("/")[0] in BUILT_IN
-            else f"if a converge does not end this, {always_runs.remedy([operation])}"
-        )
+        same = [other for _, other in differences if other.partition(" | ")[0] == title]
+        is_advised = role.partition("/")[0] not in BUILT_IN and operation == same[0]
+        why = f"if a converge does not end this, {always_runs.remedy(same)}" if is_advised else ""
         results.append(Result(host, role, f"{IN_SYNC}: {name or operation}", False, why))
     uncompared = sum(bool(planned.repeats) for planned in drift.plan) + len(drift.role_errors)
     return results + [Result("", BASE, IN_SYNC, True)] * (drift.operations - len(differences) - uncompared)

@@ -143,7 +143,8 @@ def test_nothing_listens_on_undeclared_ports(host: Host, node: LiveNode, network
     undeclared = ", ".join(f"{port} ({transport})" for transport, port in sorted(listening - declared))
     own = next(filter(role_folders.is_own, node.groups), "")
     ports = sorted({*unexposed, *(port for _, port in listening - declared)})
-    remedy = f": open it with exposes() in settings.py, or add this line to group_data/{own}.py: base_unexposed_ports = {ports}"
+    line = f"base_unexposed_ports = {ports}"
+    remedy = f": open it with exposes() in settings.py, or add this line to group_data/{own}.py: {line}"
     assert not undeclared, f"a process listens on {undeclared}{remedy if own else ''}"
 
 

@@ -74,7 +74,8 @@ class Bench:
 def bench(tmp_path_factory):
     root = tmp_path_factory.mktemp("beside")
     bench = Bench(Project(root / "show", Path(sys.executable).parent), [])
-    bench.begin("order", "unused.py")
+    bench.begin("order")
+    bench.project.write(ROLE, "print()")  # with a role, the hosts get an ordinary server's packages
     (root / "boxes.yml").write_text(TOPOLOGY % "base")
     try:
         bench.run("primetime up --yes")

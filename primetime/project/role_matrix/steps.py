@@ -116,7 +116,7 @@ def converge_again(cluster: Cluster) -> StepResult:
     changes = [change for change in result["changes"] if change not in result.get("always_runs", ())]
     messages = [f"{change['node']}: changed again: {change['operation']}" for change in changes]
     if own := [each["operation"] for each in changes if each["operation"].partition(" ")[0].lower() not in BUILT_IN]:
-        messages.append(always_runs.remedy(own))
+        messages.insert(0, f"not idempotent: {always_runs.remedy(own)}")  # a long list is cut
     return (FAILED if changes else OK), messages
 
 

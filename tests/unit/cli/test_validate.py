@@ -228,3 +228,11 @@ def test_all_secret_values_of_a_home_folder_are_found(tmp_path: Path) -> None:
     Store(tmp_path / "secrets" / "a.secrets", Key(tmp_path / "keys" / "a.key")).set({"redis_shipper": "canary"})
     assert secret_leaks.values(tmp_path, "a") == {b"canary": "redis_shipper"}
     assert secret_leaks.values(tmp_path, "nobody") == {}
+
+
+@pytest.mark.parametrize(("members", "is_private"), [("", True), ("cache", True), ("ops", False)])
+def test_the_group_of_one_service_may_read_its_secret(tmp_path, members, is_private):
+    (tmp_path / "etc").mkdir()
+    (tmp_path / "etc/passwd").write_text("root:x:0:0:::\ncache:x:101:102:::\n")
+    (tmp_path / "etc/group").write_text(f"root:x:0:\nadm:x:4:\ncache:x:102:{members}\n")
+    assert secret_leaks._private_groups(tmp_path) == ({102} if is_private else set())

@@ -8,7 +8,7 @@ import sys
 import pytest
 from pyinfra.api.arguments import all_global_arguments
 
-from primetime.converge import guest
+from primetime.converge import guest, systemd_unit
 from primetime.converge.facts import unchanged
 from primetime.converge.project_code import loading
 from primetime.converge.removal.declared import declared
@@ -214,3 +214,13 @@ assert state.read("app") == ""
 assert [stamp for path, stamp in reads.files.items() if path.endswith("records/app")] == [None]
 """
     subprocess.run([sys.executable, "-c", program], env=paths.child_environment(), check=True)
+
+
+def test_a_unit_s_values_may_have_the_names_of_options(project):
+    project.write("roles/trial/unit.j2", "{{ user }} {{ name }} {{ new }}\n")
+    unit = 'systemd_unit._arguments(systemd_unit.template("unit.j2", user="a", name="b", new="c"), {})'
+    line = f'files.template(dest="{project.folder}/unit", _run_once=True, **{unit})'
+    assert run(prepared(project, "from primetime.converge import systemd_unit", line)) == ([], [])
+    assert (project.folder / "unit").read_text() == "a b c\n"
+    with pytest.raises(TypeError, match="has no option port"):
+        systemd_unit.keep("a", "a", src=systemd_unit.template("unit.j2"), port=1)

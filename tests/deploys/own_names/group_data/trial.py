@@ -1,0 +1,3 @@
+release = "2.7.1"
+network = "backstage"
+backup_enabled = True
