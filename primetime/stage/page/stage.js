@@ -379,7 +379,7 @@ function seek(ms) {
 
 function roll() {
   if (!recording) return
-  frame()
+  if (recording.playing) frame()
   if (recording.playing && atMs() >= lengthMs()) pause(true)
   requestAnimationFrame(roll)
 }
@@ -401,6 +401,7 @@ function pause(paused) {
   recording.beganMs = performance.now()
   if (!paused && recording.fromMs >= lengthMs()) recording.fromMs = 0
   recording.playing = !paused
+  frame()
   $("play").lastElementChild.textContent = paused ? t("live.play") : t("live.pause")
 }
 
@@ -538,6 +539,7 @@ document.addEventListener("keydown", (event) => {
   if (moment && (!$("code").open || isOnPollScreen(moment.id))) begin(moment.id)
 })
 for (const change of ["fullscreenchange", "webkitfullscreenchange"]) document.addEventListener(change, raiseDialogs)
+addEventListener("resize", () => snapshot && showPolls(snapshot)) // WebKit keeps the old widths of unchanged texts
 $("open-drawer").addEventListener("click", KEYS.d)
 $("scan").addEventListener("click", KEYS.q)
 $("turn").addEventListener("click", KEYS.s)
