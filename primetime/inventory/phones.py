@@ -92,8 +92,8 @@ def headers(topology: Topology, show: str) -> dict[str, str]:
 
 def host_names(topology: Topology) -> list[str]:
     """The names that phones use, without wildcards and IP addresses."""
-    dns = cloud_of(topology).dns if topology.can(Ability.MANAGE_ACCOUNT) else ""
-    return list(dict.fromkeys(name for name in (dns, *settings(topology).names) if name and _is_host_name(name)))
+    names = (topology.dns, *settings(topology).names)
+    return list(dict.fromkeys(name for name in names if name and _is_host_name(name)))
 
 
 def _is_host_name(name: str) -> bool:

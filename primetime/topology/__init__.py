@@ -142,6 +142,11 @@ class Topology:
         return UsageError(f"{what} needs hosts, but {self.name} runs as processes", hint)
 
     @property
+    def dns(self) -> str:
+        """The name whose record `up` keeps; empty without one."""
+        return self.cloud.dns if self.cloud else ""
+
+    @property
     def instance_groups(self) -> tuple[CloudGroup, ...]:
         """The groups that are declared by instance type. Only EC2 has any."""
         return self.cloud.groups if self.cloud else ()

@@ -17,7 +17,6 @@ from primetime.inventory import phones
 from primetime.inventory.revocations import require_none_listed
 from primetime.machines.maintenance import collector_certificates
 from primetime.topology import Topology
-from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.changing import Change, changing, check_show_and_freeze
 from primetime.workflows.policy import Overrides
@@ -39,16 +38,17 @@ def store(topology: Topology, files: Sequence[str]) -> pem.Bundle:
     _require_own_certificate(topology)
     bundle = given_files.read(files)
     bundle.check()
-    with changing(topology, "certificate set"):
+    with changing(topology, "certificate set") as change:
         secrets.store(topology).set({SECRET: bundle.line})
-        _make_ticket_key(topology)
+        _make_ticket_key(change)
     return bundle
 
 
-def _make_ticket_key(topology: Topology) -> None:
+def _make_ticket_key(change: Change) -> None:
     """So a converge suffices to start HTTPS. On EC2 it takes `up` anyway, which has the key in its plan."""
+    topology = change.provider.topology
     declared = secrets.declared(topology)
-    if _TICKETS in declared and not topology.can(Ability.MANAGE_ACCOUNT):
+    if _TICKETS in declared and not change.provider.converges_on_up:
         secrets.store(topology).set({_TICKETS: declared[_TICKETS][1].make()}, replace=False)
 
 
