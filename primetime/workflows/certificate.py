@@ -75,7 +75,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         return str(error)
     topology = change.provider.topology
     require_none_listed(topology, change.record, f"admit it again with {topology.command('converge')} first")
-    _make_ticket_key(topology)
+    _make_ticket_key(change)
     report = converge(topology, limit=[collector], progress=reporter.progress)
     change.record_commit()
     return report.complaint() if report.failures else None
