@@ -44,6 +44,7 @@ class FileHistory:
         self._text, self._file = topology.text, Path(topology.file).resolve()
         self.folder = self._file.parent
         self.head = git_checkout.head(self.folder)  # now, since the checkout may change during a command
+        self._contained = {self.head: True}
         self._versions: dict[str, dict[str, str]] = {}
 
     @cached_property
@@ -70,7 +71,7 @@ class FileHistory:
         """Whether the file has had a value since it was applied: in a commit, or as an edit in this clone."""
         if not self.head:
             return False
-        if git_checkout.contains(self.folder, origin.commit):
+        if self._contains(origin.commit):
             values = self._values_at(origin.commit)
             if (values and values.get(name, "") == origin.value) or self._is_own_edit(origin):
                 return True
@@ -81,6 +82,15 @@ class FileHistory:
             return False
         commits = git_checkout.commits_with_parents(self.folder, later)
         return any(self._sets(name, origin, commit, parents) for commit, *parents in commits)
+
+    def has_replaced(self, origin: Origin) -> bool:
+        """Whether the checkout lacks the origin's commit but is newer, as after a rebase or a squash merge."""
+        return bool(self.head) and not self._contains(origin.commit) and self._committed_s > origin.committed_s
+
+    def _contains(self, commit: str) -> bool:
+        if commit not in self._contained:
+            self._contained[commit] = git_checkout.contains(self.folder, commit)
+        return self._contained[commit]
 
     def _sets(self, name: str, origin: Origin, commit: str, parents: list[str]) -> bool:
         """Whether a commit introduces the value. A time or a number may have been edited again before the commit."""
@@ -93,8 +103,7 @@ class FileHistory:
         """Whether this clone applied the value, and no stash, reset or switch of branches has taken it away."""
         positions = [number for number, move in enumerate(self._moves) if self._clone_id(move) == origin.clone]
         return bool(positions) and all(
-            not move.reason.startswith("reset") and git_checkout.contains(self.folder, move.commit)
-            for move in self._moves[: positions[-1]]
+            not move.reason.startswith("reset") and self._contains(move.commit) for move in self._moves[: positions[-1]]
         )
 
     def _clone_id(self, move: git_checkout.Move) -> str:

@@ -17,10 +17,13 @@ from primetime.topology import Topology
 class Review:
     """`stored` is None before a cluster's first record. If it does not know the keys, the hosts are asked."""
 
-    def __init__(self, topology: Topology, stored: GuardRecord | None, is_demo: bool = False) -> None:
+    def __init__(
+        self, topology: Topology, stored: GuardRecord | None, is_demo: bool = False, allows_behind: bool = False
+    ) -> None:
         if stored and not stored.knows_keys:
             stored = revocations.with_hosts_keys(topology, stored, _find_logins(topology, stored))
         self.topology, self.stored, self.checkout = topology, stored, Checkout(topology)
+        self._allows_behind = allows_behind
         self.declared = GuardRecord.declared_by(topology, stored, is_demo)
         self.tightened = stored.tightened_by(topology) if stored else self.declared
         self.dropped = self.declared.differences(self.tightened)  # the names of the values that the file takes back
@@ -48,9 +51,12 @@ class Review:
         changed = set(record.differences(self.stored) if self.stored else record.values).difference(unapplied)
         names = record.values.keys()
         origins = {name: origin for name, origin in record.origins.items() if name in names - changed}
-        missing = sorted(names - origins.keys() - set(unapplied))
-        if missing and file.is_tracked:  # an unchanged value lacks its origin if 0.5.0 or a file without git set it
-            origins |= {name: file.origin(name) for name in missing if name in changed or not self.checkout.is_behind}
+        # An unchanged value needs a new origin if 0.5.0 or a file without git has set it, or if its commit is gone.
+        missing = [name for name in names if name not in origins or file.has_replaced(origins[name])]
+        if missing and file.is_tracked:
+            is_current = self._allows_behind or not self.checkout.is_behind
+            adopted = set(missing).difference(unapplied) if is_current else changed.intersection(missing)
+            origins |= {name: file.origin(name) for name in sorted(adopted)}
         return replace(record, origins=origins)
 
     def _find_origin(self, name: str) -> Origin | None:

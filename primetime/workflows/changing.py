@@ -112,7 +112,7 @@ class Change:
             record = replace(GuardRecord.blank(topology, is_demo), has_operators=True) if topology.operators else None
         elif not (record or self._read_error) and topology.operators and self._state.exists():
             record = GuardRecord.blank(topology, is_demo)
-        return Review(topology, record, is_demo)
+        return Review(topology, record, is_demo, self._overrides.allow_behind)
 
     def _is_own_file(self) -> bool:
         return not (self._is_foreign_file or ownership.is_generated(self._topology))

@@ -160,6 +160,16 @@ def test_a_squashed_change_counts_as_had(own):
     assert "key of second is admitted" in colleague.apply()
 
 
+def test_a_cluster_that_was_created_from_a_squashed_branch_needs_the_option_only_once(own, tmp_path):
+    shutil.rmtree(tmp_path / "records")
+    commit(own.folder)
+    own.apply()
+    git(own.folder, "commit", "--amend", "--allow-empty", "-m", "Squashed", GIT_COMMITTER_DATE="2090-01-01T00:00:00Z")
+    own.apply(allow_behind=True)
+    own.declare(shows=["final"])
+    assert own.apply() == "" and (own.record.revoked, own.record.shows) == (REVOKED, ("final",))
+
+
 def test_a_change_of_an_extended_file_counts(own):
     own.file.write_text(f"extends: base\nname: {own.topology.name}\n")
     own.file = own.folder / "base.yml"
