@@ -43,7 +43,7 @@ def is_available() -> bool:
 
 
 def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
-    """Return the words that start Maven in the folder `scratch`. Raises PrimetimeError."""
+    """Return Maven's command line for the folder `scratch`. Raises PrimetimeError."""
     (scratch / "optimized.json").write_text(_OPTIMIZED)
     inherited = _PROPERTY.findall(" ".join(os.environ.get(name, "") for name in (*JAVA_OPTIONS, "MAVEN_OPTS")))
     arguments = " ".join(_SETTINGS.findall(os.environ.get("MAVEN_ARGS", ""))).split()

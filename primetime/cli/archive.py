@@ -48,7 +48,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             "archive needs a show and a place", hint="write archive SHOW --to PLACE, or archive read SHOW --from PLACE"
         )
     if arguments.dry and (arguments.what == LOGS or stream_of(arguments.to)):
-        raise UsageError("--dry-run is for the files of a show: logs and streams only grow", hint="remove it")
+        raise UsageError("--dry-run is not supported for logs or streams", hint="remove it")
     if stream := stream_of(arguments.to):
         return _send(arguments, stream, console)
     if arguments.since and arguments.what != LOGS:

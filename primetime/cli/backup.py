@@ -108,5 +108,5 @@ def _print_check(topology: Topology, checked: backup.BackupCheck, console: Conso
         console.print(f"to write again what the store still has, run {topology.command('backup', '--full')}")
     console.print(verdict.sentence(f"all backups can be read: compared {', and '.join(verdict.compared)}"))
     backups = [{"name": name, "damaged": files} for name, files in damaged.items()]
-    console.result({"backups": backups, "verdict": verdict.as_json()})
+    console.result({"backups": backups, "verdict": verdict.to_json()})
     return verdict.exit_code(needs_proof=not damaged)

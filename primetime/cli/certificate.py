@@ -53,7 +53,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 def _show(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     """Print the stored certificate, and what each collector serves if that is another one."""
-    source = phones.certificate(topology)
+    source = phones.certificate_source(topology)
     if phones.has_tls_balancer(topology) and (trust := phones.public_trust(topology)):
         leaf = pem.Bundle((trust.pem,), "")
         console.print(

@@ -34,7 +34,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     verdict = _verdict(findings)
     console.print(_summary(findings, verdict), colour="red" if broken else "green" if verdict.is_proved else "yellow")
     checks = [vars(finding) for finding in findings]
-    console.result({"topology": arguments.topology, "well": not broken, "checks": checks, "verdict": verdict.as_json()})
+    console.result({"topology": arguments.topology, "well": not broken, "checks": checks, "verdict": verdict.to_json()})
     return verdict.exit_code(needs_proof=False)
 
 

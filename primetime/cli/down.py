@@ -62,7 +62,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         topology,
         deleted,
         left=deleted.left,
-        verdict=verdict.as_json(),
+        verdict=verdict.to_json(),
         **({"removed": nodes} if nodes else {}),
     )
     return verdict.exit_code()

@@ -133,4 +133,4 @@ def _list_scenarios(scenarios: Sequence[Scenario], console: Console) -> int:
 def _object(result: Result) -> dict[str, object]:
     scenario, steps = result.scenario, [asdict(step) for step in result.steps]
     named = {"feature": scenario.feature, "name": scenario.name, "where": scenario.where}
-    return {**named, "verdict": result.verdict, "proof": proof(steps_of(result)).as_json(), "steps": steps}
+    return {**named, "verdict": result.verdict, "proof": proof(steps_of(result)).to_json(), "steps": steps}

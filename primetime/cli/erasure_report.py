@@ -25,4 +25,4 @@ def outcome_as_json(outcome: Outcome | None) -> dict[str, object]:
     if outcome is None:
         return {"remains": [], "failures": []}
     verdict = outcome.verdict
-    return {"remains": outcome.remains, "failures": list(verdict.failures), "verdict": verdict.as_json()}
+    return {"remains": outcome.remains, "failures": list(verdict.failures), "verdict": verdict.to_json()}

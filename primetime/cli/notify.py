@@ -22,10 +22,10 @@ def add(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace, console: Console) -> int:
     inventory = live(load(arguments.topology))
     with console.stage("trial"):
-        trials = notifications.trial(probed(inventory, inventory.topology.in_group("monitoring")))
+        trials = notifications.send_trial(probed(inventory, inventory.topology.in_group("monitoring")))
     rows = [(trial.channel, f"failed: {trial.problem}" if trial.problem else "accepted") for trial in trials]
     console.print(table(rows, ("channel", "trial")))
     channels = [{"channel": trial.channel, "accepted": not trial.problem, "problem": trial.problem} for trial in trials]
     verdict = Verdict.combine(trial.verdict for trial in trials)
-    console.result({"topology": inventory.topology.name, "channels": channels, "verdict": verdict.as_json()})
+    console.result({"topology": inventory.topology.name, "channels": channels, "verdict": verdict.to_json()})
     return verdict.exit_code()

@@ -122,7 +122,7 @@ def _result(topology: Topology, control: polls.PollControl, arguments: argparse.
             console.print(f"nothing was written to {arguments.output}")
         for reason in standing.verdict.reasons:
             console.print(f"provisional: {reason} ({occasion(topology, poll)})")
-    console.result({**standing.as_json(), "output": page and str(page)})
+    console.result({**standing.to_json(), "output": page and str(page)})
     return standing.verdict.exit_code()
 
 

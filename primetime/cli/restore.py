@@ -59,5 +59,5 @@ def _print_drill(drilled: restore.DrillResult, console: Console) -> int:
     )
     console.print(f"compared: {'; '.join(drilled.verdict.compared)}")
     console.print(drilled.verdict.sentence(success))
-    console.result({**vars(drilled), "verdict": drilled.verdict.as_json()})
+    console.result({**vars(drilled), "verdict": drilled.verdict.to_json()})
     return drilled.verdict.exit_code(needs_proof=False)

@@ -244,7 +244,7 @@ def _report(arguments: argparse.Namespace, console: Console) -> int:
     console.result(
         {"show": evening.show, "topology": topology.name, **span, "headline": summary.headline, "good": summary.good}
         | {"runs": runs_of, "fired": fired, "unknown": evening.unknown, "page": str(path)}
-        | {"verdict": summary.proof.as_json(), "stored": evening.totals.stored if evening.totals else None}
+        | {"verdict": summary.proof.to_json(), "stored": evening.totals.stored if evening.totals else None}
     )
     return 0
 
@@ -288,5 +288,5 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
     rows = [(name, f"{f.value:,.0f} {f.unit}", f.date, f.machine, f.command) for name, f in FIGURES.items()]
     console.print(table(rows, ("figure", "value", "date", "machine", "command")))
     figures = {name: vars(figure) for name, figure in FIGURES.items()}
-    console.result(sizing.as_json() | {"figures": figures, "real_viewers": vars(viewers), "crowds": asdict(needs)})
+    console.result(sizing.to_json() | {"figures": figures, "real_viewers": vars(viewers), "crowds": asdict(needs)})
     return 0

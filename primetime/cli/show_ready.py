@@ -38,6 +38,6 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     begins = result.broadcast.begins.isoformat() if result.broadcast else None
     console.result(
         {"topology": topology.name, "show": result.show, "begins": begins, "go": not result.exit_code}
-        | {"checks": [asdict(line) for line in result.lines], "page": str(path), "verdict": verdict.as_json()}
+        | {"checks": [asdict(line) for line in result.lines], "page": str(path), "verdict": verdict.to_json()}
     )
     return result.exit_code

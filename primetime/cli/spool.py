@@ -55,7 +55,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(f"deleted {deleted.id} ({deleted.gb} GB)")
         console.result({"topology": topology.name, "volume": deleted.id})
         return 0
-    spools = orphaned_spools.orphans(services, topology.name)
+    spools = orphaned_spools.list_orphans(services, topology.name)
     for sentence in orphaned_spools.text_lines(spools) or ["no spools of terminated instances"]:
         console.print(sentence)
     console.result({"topology": topology.name, "spools": [spool.id for spool in spools]})

@@ -145,7 +145,7 @@ def _object(outcome: Outcome) -> dict[str, object]:
         "role": outcome.case.role,
         "on": outcome.case.release,
         "verdict": outcome.verdict,
-        "proof": proof(outcome.steps).as_json(),
+        "proof": proof(outcome.steps).to_json(),
         "seconds": outcome.seconds,
         "steps": [
             {

@@ -46,7 +46,7 @@ def _run(arguments: argparse.Namespace, console: Console, junit: Path | None, ma
     if report.found.kept:
         status, down = (program.command(verb, topology=str(hosts.file)) for verb in ("status", "down"))
         console.print(f"kept the hosts: PRIMETIME_HOME={hosts.home} {status} (delete them with {down})")
-    console.result({"upgrade": report.as_json(), "stages": console.stages})
+    console.result({"upgrade": report.to_json(), "stages": console.stages})
     return {FAILED: 3, ERROR: 1}.get(report.verdict, 0)
 
 

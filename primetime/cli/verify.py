@@ -58,7 +58,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             "following": [_as_json(finding) for finding in report.following],
             "rendered": [_as_json(finding) for finding in report.skipped],
             **({"notes": list(report.notes)} if report.notes else {}),
-            "verdict": report.verdict.as_json(),
+            "verdict": report.verdict.to_json(),
         }
     )
     return report.verdict.exit_code()

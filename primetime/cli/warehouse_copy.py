@@ -20,7 +20,7 @@ from primetime.core.event import SHOW
 from primetime.core.plurals import plural
 from primetime.core.text_files import decoded
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import job
+from primetime.inventory.warehouse_client import audience_command
 from primetime.machines.doctor import prerequisites
 from primetime.workflows.warehouse_files import EVENTS, copy_show
 
@@ -47,7 +47,7 @@ def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -
     to = databases.address(arguments.to)
     password = password_of(to, arguments.password_file)
     return export(
-        job(inventory, "ask", EVENTS.format(show=arguments.show)),
+        audience_command(inventory, "ask", EVENTS.format(show=arguments.show)),
         arguments.show,
         to,
         arguments.table,

@@ -86,6 +86,6 @@ class Verdict:
         """3 for a failure, and with `needs_proof` also for a claim that is not proved. Otherwise 0."""
         return NotAsDeclared.exit_code if self.is_failed or (needs_proof and not self.is_proved) else 0
 
-    def as_json(self) -> dict[str, object]:
+    def to_json(self) -> dict[str, object]:
         """The value of the key `verdict` in a command's JSON."""
         return {"outcome": self.outcome.value, "compared": list(self.compared), "reasons": list(self.reasons)}

@@ -13,7 +13,7 @@ from primetime.topology import NodeSpec, Topology
 def resized(topology: Topology) -> dict[str, str]:
     """Host → the difference of its size, such as `memory_mb 256 to 512`."""
     differences = {}
-    for node, size in _sizes(topology):
+    for node, size in _read_sizes(topology):
         values = [(key, old, getattr(node, key)) for key, old in size._asdict().items()]
         if changes := [f"{key} {old or 'none'} to {new or 'none'}" for key, old, new in values if old != new]:
             differences[node.name] = ", ".join(changes)
@@ -23,7 +23,7 @@ def resized(topology: Topology) -> dict[str, str]:
 def unchangeable(topology: Topology, names: Collection[str] = ()) -> list[HostRefusal]:
     """The differences that need a new host. Without `names`, of all hosts."""
     refusals = []
-    for node, record in _pairs(topology, names):
+    for node, record in _pair_with_records(topology, names):
         replace = f"declare that again, or replace the host: {topology.command('down', '--node', node.name)}, then up"
         if record.image != topology.image:
             refusals.append(HostRefusal(node.name, f"it runs {record.image}, not {topology.image}: {replace}"))
@@ -40,21 +40,23 @@ def too_small(topology: Topology, names: Collection[str] = ()) -> list[HostRefus
         HostRefusal(
             node.name, f"it has {size.memory_mb} MiB, not {node.memory_mb}: resize it with {topology.command('up')}"
         )
-        for node, size in _sizes(topology, names)
+        for node, size in _read_sizes(topology, names)
         if 0 < size.memory_mb < node.memory_mb
     ]
 
 
-def _sizes(topology: Topology, names: Collection[str] = ()) -> list[tuple[NodeSpec, sizes.Size]]:
+def _read_sizes(topology: Topology, names: Collection[str] = ()) -> list[tuple[NodeSpec, sizes.Size]]:
     if made := project.recorded(topology.name):
         known = sizes.current(made)
         return [
             (node, known[node.name]) for node in topology.nodes if node.name in known and node.name in (names or known)
         ]
-    return [(node, sizes.Size(has.memory_mb, has.cpus, has.cpu_weight)) for node, has in _pairs(topology, names)]
+    return [
+        (node, sizes.Size(has.memory_mb, has.cpus, has.cpu_weight)) for node, has in _pair_with_records(topology, names)
+    ]
 
 
-def _pairs(topology: Topology, names: Collection[str] = ()) -> Iterator[tuple[NodeSpec, NodeRecord]]:
+def _pair_with_records(topology: Topology, names: Collection[str] = ()) -> Iterator[tuple[NodeSpec, NodeRecord]]:
     records = {record.name: record for record in Network(topology.name).records()}
     for node in topology.nodes:
         if node.name in records and (not names or node.name in names):

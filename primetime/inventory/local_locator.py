@@ -34,7 +34,7 @@ class LocalLocator(Locator):
                 if name not in hosts and address not in taken:
                     hosts[name] = HostAccess(address, some.ssh_key, some.known_hosts, some.ssh_config)
         located = {node.name: hosts[node.name] for node in topology.nodes if node.name in hosts}
-        network = (Network(topology.name).cidr() if is_nspawn else None) or _network(topology)
+        network = (Network(topology.name).cidr() if is_nspawn else None) or _ensure_network(topology)
         return Inventory(topology, located, str(network), (str(network[1]),), down=down)
 
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
@@ -72,7 +72,7 @@ def _listed_hosts(topology: Topology) -> dict[str, tuple[HostAccess, bool]]:
     }
 
 
-def _network(topology: Topology) -> IPv4Network:
+def _ensure_network(topology: Topology) -> IPv4Network:
     """The network of any local driver."""
     driver = driver_for(topology)
     return IPv4Network((driver.ex_network() or driver.ex_create_network())["cidr"])

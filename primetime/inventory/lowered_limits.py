@@ -80,7 +80,7 @@ def confirm(topology: Topology, names: Collection[str] = (), *, dry: bool = Fals
         return
     nodes = [node for node in inventory.topology.nodes if not names or node.name in names]
     running = [node for node in nodes if node.name not in inventory.down]
-    for problems in in_parallel(lambda node: list(_problems(inventory, node)), running, AT_ONCE):
+    for problems in in_parallel(lambda node: list(_find_problems(inventory, node)), running, AT_ONCE):
         for problem in problems:
             if dry:
                 notices.send(f"warning: {problem}")
@@ -88,7 +88,7 @@ def confirm(topology: Topology, names: Collection[str] = (), *, dry: bool = Fals
                 confirm_risk(topology, problem.message, problem.hint, yes=yes)
 
 
-def _problems(inventory: Inventory, node: NodeSpec) -> Iterator[Problem]:
+def _find_problems(inventory: Inventory, node: NodeSpec) -> Iterator[Problem]:
     process = inventory.processes(node.name)
 
     def output(*command: str) -> str:

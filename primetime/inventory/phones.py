@@ -33,7 +33,7 @@ def settings(topology: Topology) -> Any:
     return from_data(settings_classes()["collector"], overrides(["collector"], topology.settings))
 
 
-def certificate(topology: Topology) -> str:
+def certificate_source(topology: Topology) -> str:
     """Origin of the collectors' certificate: `own` or `given`; empty without HTTPS."""
     return str(settings(topology).certificate)
 
@@ -45,7 +45,7 @@ def lacks_https(topology: Topology) -> bool:
 
 
 def has_https(topology: Topology) -> bool:
-    return bool(certificate(topology)) or has_tls_balancer(topology)
+    return bool(certificate_source(topology)) or has_tls_balancer(topology)
 
 
 def has_tls_balancer(topology: Topology) -> bool:
@@ -66,7 +66,7 @@ def trust(topology: Topology) -> Trust | None:
     """What clients must trust to connect to the collectors by HTTPS; None without HTTPS."""
     from primetime.certificates import own_authority, pem  # imported late, because it slows every start
 
-    source = certificate(topology)
+    source = certificate_source(topology)
     if source == "own":
         return Trust(own_authority.authority().pem)
     return Trust(pem.read(secrets.value(topology, "collector_certificate").text).leaf, pinned=True) if source else None

@@ -34,7 +34,7 @@ class Selection:
         names = [
             node.name
             for node in topology.nodes
-            if node.name in wanted - excepted and (not self.roles or _roles(node) & set(self.roles))
+            if node.name in wanted - excepted and (not self.roles or _role_names(node) & set(self.roles))
         ]
         if not names:
             raise UsageError(f"no host of {topology.name} is selected", hint="choose other hosts or roles")
@@ -44,7 +44,7 @@ class Selection:
 def require_roles(topology: Topology, roles: Iterable[str]) -> None:
     """UsageError for a role that no host has."""
     for name in roles:
-        if not any(name in _roles(node) for node in topology.nodes):
+        if not any(name in _role_names(node) for node in topology.nodes):
             choices = ", ".join(map(label, topology.all_groups()))
             raise UsageError(f"no role {name} in {topology.name}", hint=f"choose from {choices}")
 
@@ -53,32 +53,32 @@ def hosts_by_group(topology: Topology) -> dict[str, list[str]]:
     """Each group of the topology's file → its hosts."""
     groups: dict[str, list[str]] = {}
     for node in topology.nodes:
-        groups.setdefault(_group(topology, node), []).append(node.name)
+        groups.setdefault(_group_name(topology, node), []).append(node.name)
     return groups
 
 
-def _roles(node: NodeSpec) -> set[str]:
+def _role_names(node: NodeSpec) -> set[str]:
     return {name for group in node.groups for name in (label(group), role(group))}
 
 
 def _matching(topology: Topology, words: Sequence[str]) -> set[str]:
-    return {name for word in words for name in _hosts(topology, word)}
+    return {name for word in words for name in _match_hosts(topology, word)}
 
 
-def _hosts(topology: Topology, word: str) -> list[str]:
+def _match_hosts(topology: Topology, word: str) -> list[str]:
     """The hosts of the first meaning that the word has: a name or pattern, a group of the topology, a role, `all`."""
     nodes = topology.nodes
     names = (
         [node.name for node in nodes if fnmatchcase(node.name, word)]
         or hosts_by_group(topology).get(word)
-        or [node.name for node in nodes if word == ALL or word in _roles(node)]
+        or [node.name for node in nodes if word == ALL or word in _role_names(node)]
     )
     if not names:
         topology.require_nodes([word])
     return names
 
 
-def _group(topology: Topology, node: NodeSpec) -> str:
+def _group_name(topology: Topology, node: NodeSpec) -> str:
     """A host's name is that of its group with a number, or with an instance id in a scaling group."""
     group = node.name.rpartition("-")[0]
     scaling = [each.name for each in topology.scaling_groups]

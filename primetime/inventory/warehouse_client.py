@@ -39,7 +39,7 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
     import psycopg  # imported late: topologies without a warehouse need nothing of it
     from psycopg.types.json import set_json_loads
 
-    host, port = _endpoint(inventory)
+    host, port = _find_endpoint(inventory)
     wait_s = round(stretch(CONNECT_S))
     where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={wait_s}"
     try:
@@ -77,7 +77,7 @@ def _log_in(where: str, topology: Topology, secret: str) -> psycopg.Connection[A
         raise
 
 
-def _endpoint(inventory: Inventory) -> tuple[str, int]:
+def _find_endpoint(inventory: Inventory) -> tuple[str, int]:
     """PostgreSQL's address and port. UsageError if the topology has no warehouse, or it was not started."""
     topology = inventory.topology
     if not topology.in_group("warehouse") and "warehouse" in topology.optional:
@@ -106,16 +106,16 @@ def loads(text: str | bytes) -> Any:
     )
 
 
-def job(inventory: Inventory, *words: str) -> list[str]:
+def audience_command(inventory: Inventory, *words: str) -> list[str]:
     """Command line that runs the warehouse's `audience` program on its host over SSH (primetime/agents/audience)."""
-    _endpoint(inventory)
+    _find_endpoint(inventory)
     node = answering(inventory, "warehouse")[0].name
     return inventory.host(node).command(shlex.join([PROGRAM, *words]))
 
 
 def run_job(inventory: Inventory, words: list[str], progress: Progress) -> dict[str, Any]:
     """Settle shows on the warehouse host, and return the job's result."""
-    command, complaint = dies_with_parent(job(inventory, "settle", "--json", *words)), ""
+    command, complaint = dies_with_parent(audience_command(inventory, "settle", "--json", *words)), ""
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         assert process.stdout and process.stderr
         for complaint in process.stderr:

@@ -104,7 +104,7 @@ class Reconciled:
 
     def to_json(self) -> dict[str, Any]:
         differences = [vars(difference) for difference in self.differences]
-        return {**vars(self), "differences": differences, "verdict": self.verdict.as_json()}
+        return {**vars(self), "differences": differences, "verdict": self.verdict.to_json()}
 
 
 @dataclass(frozen=True)

@@ -74,7 +74,7 @@ class Report:
                 for problem in self.problems
             ],
             "counted_only_by_redis": self.counted_only_by_redis,
-            "verdict": self.verdict.as_json(),
+            "verdict": self.verdict.to_json(),
             "notes": list(self.notes),
         }
 

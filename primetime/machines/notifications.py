@@ -194,14 +194,14 @@ class Alertmanager:
         return problem
 
 
-def settings(topology: Topology) -> Any:
+def monitoring_settings(topology: Topology) -> Any:
     """The settings of a topology's monitoring host."""
     return from_data(settings_classes()["monitoring"], overrides(["monitoring"], topology.settings))
 
 
 def routes_of(topology: Topology) -> Routes:
     """The channels that a topology declares."""
-    declared = settings(topology)
+    declared = monitoring_settings(topology)
     page, ticket, changes = (tuple(declared.channels(kind)) for kind in ("page", "ticket", "changes"))
     return Routes(page, ticket, changes, bool(declared.webhook), declared.has_heartbeat, declared.group_wait_s)
 
@@ -212,7 +212,7 @@ def alertmanager_of(inventory: Inventory) -> Alertmanager:
     return Alertmanager(topology.name, address, routes_of(topology), topology.command, partial(_last_error, inventory))
 
 
-def trial(inventory: Inventory) -> list[Trial]:
+def send_trial(inventory: Inventory) -> list[Trial]:
     """Send a trial to each channel, in the operator's name. UsageError if there is none."""
     topology, routes = inventory.topology, routes_of(inventory.topology)
     if not routes.channels and not routes.has_heartbeat:
@@ -224,7 +224,7 @@ def trial(inventory: Inventory) -> list[Trial]:
 
 def announce(topology: Topology, name: str, says: str) -> None:
     """Send news to the channels for changes, if there are any. A failure is only a notice."""
-    if settings(topology).channels("changes"):
+    if monitoring_settings(topology).channels("changes"):
         try:
             alertmanager = alertmanager_of(live(topology))
             alertmanager.post([alertmanager.alert(name, CHANGE, f"{says} (run by {identity.operator()}).")])

@@ -116,7 +116,7 @@ class Certificate:
         return Verdict((compared,), tuple(self.failures), (self.delay,) if self.delay else ())
 
     def to_json(self) -> dict[str, Any]:
-        return asdict(self) | {"verdict": self.verdict.as_json()}
+        return asdict(self) | {"verdict": self.verdict.to_json()}
 
     def save(self, path: Path) -> None:
         write_bytes(path, (json.dumps(self.to_json(), indent=1) + "\n").encode())

@@ -14,7 +14,7 @@ from primetime.core.event import DIGEST_LENGTH, SALTS, split_row_key
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import job
+from primetime.inventory.warehouse_client import audience_command
 from primetime.ledger.dead_letters import read
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import erased_votes
@@ -123,7 +123,7 @@ def _odd_rows(postgres: psycopg.Connection[Any], viewers: Collection[str]) -> li
 def from_files(inventory: Inventory, *viewers: str) -> int:
     """Erase viewers from the warehouse's files. The names go by standard input: /proc shows arguments."""
     options, names = (["--list"], json.dumps(viewers)) if len(viewers) > 1 else ([], viewers[0])
-    command = dies_with_parent(job(inventory, "forget", *options))
+    command = dies_with_parent(audience_command(inventory, "forget", *options))
     done = subprocess.run(command, input=names, capture_output=True, text=True, check=False)
     if options and done.returncode == 2:  # a host of version 0.3.0 does not know the option
         return sum(from_files(inventory, viewer) for viewer in viewers)

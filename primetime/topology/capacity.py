@@ -60,7 +60,7 @@ class Capacity:
         self.steps.append(sentence)
         return value
 
-    def as_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Any]:
         return {**self.needs, "steps": self.steps}
 
 

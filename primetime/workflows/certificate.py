@@ -113,7 +113,7 @@ def _issue_if_due(topology: Topology, now: bool, overrides: Overrides, reporter:
 
 
 def _require_own_certificate(topology: Topology) -> None:
-    if phones.certificate(topology) != "given":
+    if phones.certificate_source(topology) != "given":
         raise UsageError(
             f"{topology.name} uses no certificate of yours", hint="add collector_certificate: given to its settings"
         )

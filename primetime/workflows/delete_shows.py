@@ -21,7 +21,7 @@ from primetime.inventory.answering import using
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.protection import confirm_risk
-from primetime.inventory.warehouse_client import job
+from primetime.inventory.warehouse_client import audience_command
 from primetime.machines.providers import provider_for
 from primetime.rehearsal import show_names
 from primetime.shows import delete, erasure_records, retention
@@ -137,7 +137,10 @@ def _deletion_verdict(remaining: ShowData) -> Verdict:
 
 def _delete_warehouse_file(inventory: Inventory, show: str) -> None:
     done = subprocess.run(
-        dies_with_parent(job(inventory, "settle", "--remove", show)), capture_output=True, text=True, check=False
+        dies_with_parent(audience_command(inventory, "settle", "--remove", show)),
+        capture_output=True,
+        text=True,
+        check=False,
     )
     if done.returncode not in (0, 3):  # 3: the query of an audience failed, which is unrelated
         raise PrimetimeError(f"cannot delete the file of {show} on the warehouse host: {done.stderr.strip()[-300:]}")

@@ -71,7 +71,7 @@ def start(topology: Topology, region: str | None, options: Ec2Options, reporter:
     with tempfile.TemporaryDirectory(prefix="primetime-demo-") as scratch:
         instance.pack(topology, tar := Path(scratch, "files.tar.gz"))
         reporter.print(_cost(size, services.ec2.region_name, lifetime))
-        vpc, subnets = resources.network(services, options.subnet or "")
+        vpc, subnets = resources.choose_network(services, options.subnet or "")
         image = base_images.newest(services, RELEASE, of_size(size))
         for ended in (demo for demo in resources.find(services) if demo.has_ended):
             _remove(services, ended.name, reporter)

@@ -43,7 +43,7 @@ def summary(inventory: Inventory) -> dict[str, Any]:
         for name, (group, endpoint) in ENDPOINTS.items()
         if topology.in_group(group)
     }
-    if topology.in_group("collector") and phones.certificate(topology):
+    if topology.in_group("collector") and phones.certificate_source(topology):
         endpoints["https"] = "{}:{}".format(*inventory.endpoint("collector", "https"))
     return {
         "topology": topology.name,

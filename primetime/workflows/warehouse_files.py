@@ -26,7 +26,7 @@ from primetime.core.progress import Reporter
 from primetime.core.subprocesses import dies_with_parent
 from primetime.inventory.answering import answering
 from primetime.inventory.model import Inventory
-from primetime.inventory.warehouse_client import job, warehouse_of
+from primetime.inventory.warehouse_client import audience_command, warehouse_of
 from primetime.ledger.warehouse.status import unsettled_shows
 from primetime.storage.warehouse import csv_output
 from primetime.workflows.archive import hadoop_of
@@ -140,7 +140,7 @@ def job_output(inventory: Inventory, *words: str) -> bytes:
 def job_file(inventory: Inventory, *words: str) -> Iterator[BinaryIO]:
     """The same for an output of any size, in a temporary file."""
     with tempfile.TemporaryFile() as file:
-        command = dies_with_parent(job(inventory, *words))
+        command = dies_with_parent(audience_command(inventory, *words))
         done = subprocess.run(command, stdout=file, stderr=subprocess.PIPE, stdin=subprocess.DEVNULL, check=False)
         if done.returncode:
             errors = done.stderr.decode(errors="replace").strip()

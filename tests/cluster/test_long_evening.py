@@ -142,7 +142,7 @@ def test_regions_have_split_and_were_compacted(evening: Evening) -> None:
     inventory, group = evening.inventory, "hbase_regionserver"
     name = "Hadoop:service=HBase,name=RegionServer,sub=Server"
     cells = sum(
-        wait_for(partial(health.bean, inventory, node, group, name), "it has metrics")["compactedCellsCount"]
+        wait_for(partial(health.read_bean, inventory, node, group, name), "it has metrics")["compactedCellsCount"]
         for node in inventory.topology.in_group(group)
     )
     print(f"{evening.first_regions} regions became {count_regions(inventory)}; {cells:,} cells were compacted")

@@ -54,7 +54,7 @@ def test_regions_and_the_primary_move_and_no_acknowledged_event_is_lost(
 
     def regions() -> int:
         name = "Hadoop:service=HBase,name=RegionServer,sub=Server"
-        return int(health.bean(inventory, side, "hbase_regionserver", name).get("regionCount", 0))
+        return int(health.read_bean(inventory, side, "hbase_regionserver", name).get("regionCount", 0))
 
     def primary() -> str:
         client = client_of(inventory)

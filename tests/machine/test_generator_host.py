@@ -69,7 +69,7 @@ def test_a_generator_sends_the_burst_and_powers_off_without_heartbeats(
             monkeypatch.setenv(name, value)
         monkeypatch.setattr(evening, "TEXT", evening.TEXT.replace("[quiz]", f"[{SHOW}]"))
         services, topology = evening.create(tmp_path, monkeypatch)
-        port, booted, describe = server.settings.port, list[str](), generators._machine
+        port, booted, describe = server.settings.port, list[str](), generators._parse_machine
 
         class Booting(Console):
             def progress(self, text: str) -> None:
@@ -83,7 +83,7 @@ def test_a_generator_sends_the_burst_and_powers_off_without_heartbeats(
         def on_the_host(*given: Any) -> Machine:
             return replace(describe(*given), address=address, public=address)
 
-        monkeypatch.setattr(generators, "_machine", on_the_host)
+        monkeypatch.setattr(generators, "_parse_machine", on_the_host)
         monkeypatch.setattr(phones, "way_in", lambda *_, **__: ([("127.0.0.1", port)], None))
         monkeypatch.setattr("primetime.workflows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", hbase.port))
         monkeypatch.setattr(environment, "_installed", lambda *_: "none")  # moto's other instances have no hosts

@@ -38,7 +38,7 @@ def _files(topology: Topology, making: Path, progress: Any) -> list[config_bundl
 def up(declared: Topology) -> int:
     """Run `up` with a bundle of a few bytes; returns the number of steps."""
     services, certificate = up_down.services(declared), f"{ec2_names.parameters(declared.name)}collector_certificate"
-    if phones.certificate(declared) and services.parameters.get_parameter(certificate) is None:
+    if phones.certificate_source(declared) and services.parameters.get_parameter(certificate) is None:
         services.parameters.put_parameter(certificate, "no machine reads it", {})
     with mock.patch.object(config_bundle, "files", _files):
         return up_down.up(services, declared, lambda text: None, wait=False)

@@ -28,18 +28,20 @@ def machines(services: Aws, topology: Topology, with_stopped: bool = False) -> l
     """
     every = [
         each
-        for each in _instances(services, topology, ALIVE)
+        for each in _describe_instances(services, topology, ALIVE)
         if each["instanceState"]["name"] not in STOPPED or (with_stopped and _is_fixed(each))
     ]
-    return sorted(map(_machine, every), key=lambda each: each.name)
+    return sorted(map(_parse_machine, every), key=lambda each: each.name)
 
 
 def stopped_nodes(services: Aws, topology: Topology) -> list[str]:
     """Names of the fixed nodes that are stopped or stopping."""
-    return sorted(_machine(each).name for each in _instances(services, topology, STOPPED) if _is_fixed(each))
+    return sorted(
+        _parse_machine(each).name for each in _describe_instances(services, topology, STOPPED) if _is_fixed(each)
+    )
 
 
-def _instances(services: Aws, topology: Topology, states: list[str]) -> list[Mapping[str, Any]]:
+def _describe_instances(services: Aws, topology: Topology, states: list[str]) -> list[Mapping[str, Any]]:
     filters = ec2_filters({f"tag:{OWNER}": topology.name, "instance-state-name": states})
     answer = services.ec2.connection.invoke("DescribeInstances", Filter=filters)
     return [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
@@ -49,7 +51,7 @@ def _is_fixed(plain: Mapping[str, Any]) -> bool:
     return NODE in untagged(plain["tagSet"], "key", "value")
 
 
-def _machine(plain: Mapping[str, Any]) -> Machine:
+def _parse_machine(plain: Mapping[str, Any]) -> Machine:
     tags = untagged(plain["tagSet"], "key", "value")
     name = tags.get(NODE) or f"{tags[NAME]}-{plain['instanceId']}"
     group = name.rpartition("-")[0] if NODE in tags else tags[NAME]
@@ -113,22 +115,22 @@ def inventory(
         for each in found
     }
     scaling = {group.name: group for group in cloud.groups if group.scales}
-    coming = tuple(_member(group, name) for name, group in scaling.items())
+    coming = tuple(_member_spec(group, name) for name, group in scaling.items())
     members = frozenset(each.name for each in found if each.group in scaling)
-    live = replace(topology, nodes=tuple(_specs(topology, cloud, found)))
+    live = replace(topology, nodes=tuple(_node_specs(topology, cloud, found)))
     return Inventory(live, located, cloud.network, cloud.controllers, coming, members)
 
 
-def _specs(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> Iterator[NodeSpec]:
+def _node_specs(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> Iterator[NodeSpec]:
     """The declared nodes in order, then the existing members of scaling groups."""
     yield from topology.nodes
     for group in cloud.groups:
         for each in found:
             if group.scales and each.group == group.name:
-                yield _member(group, each.name)
+                yield _member_spec(group, each.name)
 
 
-def _member(group: CloudGroup, name: str) -> NodeSpec:
+def _member_spec(group: CloudGroup, name: str) -> NodeSpec:
     return NodeSpec(name, inventory_groups(list(group.roles)), group.memory_mb)
 
 

@@ -73,16 +73,16 @@ def find(services: Aws, topology: str) -> dict[Key, ExistingResource]:
     """
     with ThreadPoolExecutor(7) as pool:
         ec2 = pool.submit(list, _ec2(services.ec2, topology))
-        disks = pool.submit(list, _disks(services.ec2, topology))
-        balancing = pool.submit(list, _balancing(services.balancing, topology))
-        scaling = pool.submit(list, _scaling(services, topology))
-        parameters = pool.submit(list, _parameters(services.parameters, topology))
-        roles = pool.submit(list, _roles(services, topology))
-        objects = pool.submit(list, _objects(services, topology))
+        disks = pool.submit(list, _find_disks(services.ec2, topology))
+        balancing = pool.submit(list, _find_balancing(services.balancing, topology))
+        scaling = pool.submit(list, _find_scaling(services, topology))
+        parameters = pool.submit(list, _find_parameters(services.parameters, topology))
+        roles = pool.submit(list, _find_roles(services, topology))
+        objects = pool.submit(list, _find_objects(services, topology))
     asked = (ec2, disks, balancing, scaling, parameters, roles, objects)
     every = [thing for each in asked for thing in each.result()]
     every += [ExistingResource(*each) for each in ec2_queues.find(services, topology, every)]
-    every += _certificates(services, topology, every)
+    every += _find_certificates(services, topology, every)
     names = {thing.id: thing.name for thing in every if thing.kind in ("subnet", "target-group", "certificate")}
     found: dict[Key, ExistingResource] = {}
     used = Counter(thing.within for thing in every)
@@ -97,7 +97,7 @@ def find(services: Aws, topology: str) -> dict[Key, ExistingResource]:
 
 def find_balancers(services: Aws, topology: str) -> list[ExistingResource]:
     """Only load balancers, with their target groups and listeners."""
-    return list(_balancers(services.balancing, topology))
+    return list(_describe_balancers(services.balancing, topology))
 
 
 def _with_names(thing: ExistingResource, names: Mapping[str, str]) -> ExistingResource:
@@ -113,7 +113,7 @@ def _with_names(thing: ExistingResource, names: Mapping[str, str]) -> ExistingRe
 
 
 def _ec2(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
-    for finder in (_network, _routes, _security, _templates, _machines, _images):
+    for finder in (_find_network, _find_routes, _find_security_groups, _find_templates, _find_machines, _find_images):
         yield from finder(ec2, topology)
 
 
@@ -124,7 +124,7 @@ def _described(ec2: Ec2Driver, action: str, into: str, topology: str, **more: An
         yield each, untagged(each.get("tagSet"), "key", "value").get(NAME, "")
 
 
-def _network(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_network(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     for each, name in _described(ec2, "DescribeVpcs", "vpcSet", topology):
         yield ExistingResource("network", name, each["vpcId"], {"cidr": each["cidrBlock"]})
     for each, name in _described(ec2, "DescribeInternetGateways", "internetGatewaySet", topology):
@@ -139,7 +139,7 @@ def _network(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
             yield ExistingResource("addresses", name, each["subnetId"], {"public": True})
 
 
-def _routes(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_routes(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     for each, name in _described(ec2, "DescribeRouteTables", "routeTableSet", topology):
         default = any(
             route.get("destinationCidrBlock") == "0.0.0.0/0" and route.get("gatewayId") for route in each["routeSet"]
@@ -155,7 +155,7 @@ def _routes(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
         )
 
 
-def _security(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_security_groups(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     every = list(_described(ec2, "DescribeSecurityGroups", "securityGroupInfo", topology))
     names = {each["groupId"]: name for each, name in every}
     for each, name in every:
@@ -166,15 +166,15 @@ def _security(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
             yield ExistingResource("rules", name, each["groupId"], {"rules": tuple(sorted(rules))}, extra=rules)
 
 
-def _templates(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_templates(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     for each in ec2.ex_list_launch_templates({f"tag:{OWNER}": topology}):
         known, _, version = each.tags.get(DIGEST, "").partition("@")
         as_declared = known if version == str(each.latest) else f"version {each.latest} was created by hand"
         yield ExistingResource("template", each.tags[NAME], each.id, {"digest": as_declared}, extra=each)
 
 
-def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:
-    for thing in _balancers(balancing, topology):
+def _find_balancing(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:
+    for thing in _describe_balancers(balancing, topology):
         yield thing
         attributes = balancing.ex_target_group_attributes(thing.id) if thing.kind == "target-group" else {}
         if attributes.get(PRESERVE_CLIENT_IP) == "false":
@@ -183,7 +183,7 @@ def _balancing(balancing: BalancingDriver, topology: str) -> Iterator[ExistingRe
             yield ExistingResource("drain-delay", thing.name, thing.id, {"seconds": CONNECTION_TAIL_S})
 
 
-def _balancers(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:
+def _describe_balancers(balancing: BalancingDriver, topology: str) -> Iterator[ExistingResource]:
     balancers, targets = balancing.list_balancers(), balancing.ex_list_target_groups()
     tags = balancing.ex_tags([*(each.id for each in balancers), *(each.id for each in targets)])
 
@@ -208,7 +208,7 @@ def _balancers(balancing: BalancingDriver, topology: str) -> Iterator[ExistingRe
             yield ExistingResource("listener", called, listener.id, {"port": listener.port, **tls}, extra=behind)
 
 
-def _certificates(services: Aws, topology: str, others: list[ExistingResource]) -> list[ExistingResource]:
+def _find_certificates(services: Aws, topology: str, others: list[ExistingResource]) -> list[ExistingResource]:
     """The requested certificates. ACM gets no call unless a load balancer has the tag."""
     names = [name for thing in others for name in thing.values.get("certified", "").split()]
     tags = {arn: services.certificates.tags(arn) for arn in services.certificates.list_arns(names)} if names else {}
@@ -219,7 +219,7 @@ def _certificates(services: Aws, topology: str, others: list[ExistingResource]) 
     ]
 
 
-def _scaling(services: Aws, topology: str) -> Iterator[ExistingResource]:
+def _find_scaling(services: Aws, topology: str) -> Iterator[ExistingResource]:
     scaling = services.scaling
     for group in scaling.list_auto_scale_groups(ex_tags={OWNER: topology}):
         name = group.tags[NAME]
@@ -254,7 +254,7 @@ def _group_values(group: AutoScaleGroup) -> dict[str, Any]:
     }
 
 
-def _machines(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_machines(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     filters = ec2_filters({f"tag:{OWNER}": topology, "tag-key": [NODE, BAKE], "instance-state-name": ALIVE})
     answer = ec2.connection.invoke("DescribeInstances", Filter=filters)
     for reservation in answer.get("reservationSet") or []:
@@ -270,7 +270,7 @@ def _machines(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
                 yield ExistingResource("protection", name, each["instanceId"], {"from": "termination"})
 
 
-def _disks(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_disks(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     """Volumes that outlive their machines: data disks, and spools that are detached or taken over."""
     for each in Volumes(ec2.connection).list_volumes({OWNER: topology}):
         if name := each.tags.get(NODE):
@@ -286,7 +286,7 @@ def is_orphan(volume: Volume) -> bool:
     return NODE not in volume.tags and (volume.state == "available" or volume.device in ADOPTED_DEVICES)
 
 
-def _images(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
+def _find_images(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
     """Baked images."""
     answer = ec2.connection.invoke("DescribeImages", Owner=["self"], Filter=ec2_filters({f"tag:{OWNER}": topology}))
     for each in answer.get("imagesSet") or []:
@@ -297,20 +297,20 @@ def _images(ec2: Ec2Driver, topology: str) -> Iterator[ExistingResource]:
         yield ExistingResource("image", f"{marks[NAME]}/{marks.get(BAKE, '')}", each["imageId"], values, extra=disks)
 
 
-def _parameters(parameters: ParametersDriver, topology: str) -> Iterator[ExistingResource]:
+def _find_parameters(parameters: ParametersDriver, topology: str) -> Iterator[ExistingResource]:
     path = ec2_names.parameters(topology)
     for each in parameters.list_parameters(path):
         yield ExistingResource("parameter", each.name.removeprefix(path), each.name)
 
 
-def _roles(services: Aws, topology: str) -> Iterator[ExistingResource]:
+def _find_roles(services: Aws, topology: str) -> Iterator[ExistingResource]:
     for each in services.iam.list_machine_roles(ec2_names.roles(services.ec2.region_name, topology)):
         group, digest, bounded = [*each.description.split(" "), "", ""][:3]
         boundary = services.iam.permissions_boundary(each.name) if bounded == BOUNDED else None
         yield ExistingResource("role", group, each.name, {"digest": digest, "boundary": boundary})
 
 
-def _objects(services: Aws, topology: str) -> Iterator[ExistingResource]:
+def _find_objects(services: Aws, topology: str) -> Iterator[ExistingResource]:
     """The bucket and the complete bundles in it."""
     bucket = ec2_names.bucket(topology, services.ec2.region_name, services.account)
     try:

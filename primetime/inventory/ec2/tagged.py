@@ -53,12 +53,12 @@ def find_tagged(services: Aws, topology: str, found: Mapping[Key, ExistingResour
         return every
 
     with ThreadPoolExecutor(8) as pool:
-        ec2 = pool.map(lambda kind: list(_ec2(services, topology, *kind)), _EC2)
+        ec2 = pool.map(lambda kind: list(_read_tags_of_ec2(services, topology, *kind)), _EC2)
         others = pool.map(read, [thing for thing in found.values() if thing.kind in _READERS])
         return [each for part in (*ec2, *others) for each in part]
 
 
-def _ec2(services: Aws, topology: str, action: str, into: str, key: str) -> Iterator[Tagged]:
+def _read_tags_of_ec2(services: Aws, topology: str, action: str, into: str, key: str) -> Iterator[Tagged]:
     def resource(plain: Mapping[str, Any]) -> Tagged:
         which = {"ResourceId": [plain[key]]}
         return Tagged(
@@ -75,7 +75,7 @@ def _ec2(services: Aws, topology: str, action: str, into: str, key: str) -> Iter
         yield from map(resource, each.get("instancesSet") or [each])
 
 
-def _group(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_group(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     which = {"ResourceId": thing.id, "ResourceType": "auto-scaling-group"}
     yield Tagged(
         thing.id,
@@ -85,7 +85,7 @@ def _group(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     )
 
 
-def _balancing(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_balancing(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     for current in services.balancing.ex_tags([thing.id]).values():
         yield Tagged(
             thing.id,
@@ -95,7 +95,7 @@ def _balancing(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
         )
 
 
-def _role(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_role(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     def part(kind: str) -> Tagged:
         which = {f"{kind}Name": thing.id}
         return Tagged(
@@ -108,7 +108,7 @@ def _role(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     yield from map(part, ("Role", "InstanceProfile"))
 
 
-def _parameter(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_parameter(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     which, driver = {"ResourceType": "Parameter", "ResourceId": thing.id}, services.parameters
     yield Tagged(
         thing.id,
@@ -118,7 +118,7 @@ def _parameter(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     )
 
 
-def _bucket(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_bucket(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     yield Tagged(
         thing.id,
         services.storage.ex_container_tags(thing.id),
@@ -127,7 +127,7 @@ def _bucket(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     )
 
 
-def _queue(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_queue(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     def part(url: str) -> Tagged:
         return Tagged(
             url,
@@ -139,7 +139,7 @@ def _queue(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     yield from map(part, (thing.id, ec2_names.dead_letters(thing.id)))
 
 
-def _alarm(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_alarm(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     account, driver = services.account, services.alarms
     arn = f"arn:{account.partition}:cloudwatch:{driver.region_name}:{account.number}:alarm:{thing.id}"
     yield Tagged(
@@ -150,7 +150,7 @@ def _alarm(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     )
 
 
-def _certificate(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
+def _read_tags_of_certificate(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
     invoke = partial(services.certificates.connection.invoke, CertificateArn=thing.id)
     yield Tagged(
         thing.id,
@@ -161,8 +161,14 @@ def _certificate(services: Aws, thing: ExistingResource) -> Iterator[Tagged]:
 
 
 _READERS: dict[str, Callable[[Aws, ExistingResource], Iterator[Tagged]]] = {
-    **dict.fromkeys(("balancer", "target-group", "listener"), _balancing),
-    **dict.fromkeys(("bucket", "app-bucket"), _bucket),
-    **{"group": _group, "role": _role, "parameter": _parameter, "queue": _queue, "alarm": _alarm},
-    "certificate": _certificate,
+    **dict.fromkeys(("balancer", "target-group", "listener"), _read_tags_of_balancing),
+    **dict.fromkeys(("bucket", "app-bucket"), _read_tags_of_bucket),
+    **{
+        "group": _read_tags_of_group,
+        "role": _read_tags_of_role,
+        "parameter": _read_tags_of_parameter,
+        "queue": _read_tags_of_queue,
+        "alarm": _read_tags_of_alarm,
+    },
+    "certificate": _read_tags_of_certificate,
 }

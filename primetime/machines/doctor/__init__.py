@@ -14,7 +14,7 @@ from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn.commands import linux_hint
 from primetime.machines.doctor import fallback, host, mirror, prerequisites, processes
-from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding, all_of, blocking, privileges
+from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding, all_of, blocking, check_privileges
 from primetime.machines.doctor.facts import gather
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
@@ -36,7 +36,7 @@ def findings(topology: Topology, named: str, *, try_mirror: bool = False) -> lis
 def _local_findings(topology: Topology, chosen: Topology, reason: str, named: str) -> Iterator[Finding]:
     """The checks for the topology as `demo` has `chosen` to run it. `reason` says why that is with processes."""
     if topology.can(Ability.LOG_IN):
-        root = privileges(host.why_no_hosts(), os.geteuid() == 0, named)
+        root = check_privileges(host.why_no_hosts(), os.geteuid() == 0, named)
         for_hosts = [root, *_old_release(), *(all_of(gather(topology, named)) if root.verdict == OK else ())]
         if not reason:
             yield from for_hosts

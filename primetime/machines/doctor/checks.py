@@ -30,7 +30,7 @@ class Finding:
         return f"{self.check}: {self.found}" + (f": {self.mend}" if self.mend else "")
 
 
-def privileges(problem: str, is_root: bool, named: str) -> Finding:
+def check_privileges(problem: str, is_root: bool, named: str) -> Finding:
     if not problem:
         return Finding("root", "yes, with the capabilities that hosts need")
     return Finding(
@@ -41,7 +41,7 @@ def privileges(problem: str, is_root: bool, named: str) -> Finding:
     )
 
 
-def architecture(facts: Facts) -> Finding:
+def check_architecture(facts: Facts) -> Finding:
     return judge_architecture(facts.architecture)
 
 
@@ -52,7 +52,7 @@ def judge_architecture(machine: str) -> Finding:
     return Finding("architecture", f"{machine}: the shipper's packages exist only for {known}", BROKEN)
 
 
-def packages(facts: Facts) -> Finding:
+def check_packages(facts: Facts) -> Finding:
     if facts.cut_short:
         return Finding("packages", "an installation was interrupted", BROKEN, "dpkg --configure -a")
     if not facts.missing_packages:
@@ -61,14 +61,14 @@ def packages(facts: Facts) -> Finding:
     return Finding("packages", f"missing: {names}", BROKEN, prerequisites.install_command(facts.missing_packages))
 
 
-def memory(facts: Facts) -> Finding:
+def check_memory(facts: Facts) -> Finding:
     found = f"{facts.memory_available_mb:,} MiB available, hosts to be created or started may use {facts.memory_mb:,}"
     if facts.memory_available_mb >= facts.memory_mb:
         return Finding("memory", found)
     return Finding("memory", found, BROKEN, f"stop other programs, or lower memory_mb in {facts.topology_file}")
 
 
-def disk(facts: Facts) -> Iterator[Finding]:
+def check_disk(facts: Facts) -> Iterator[Finding]:
     return judge_disks(facts.places)
 
 
@@ -91,7 +91,7 @@ def _more_room(place: DiskNeed) -> str:
     return what + (f", or set {place.variable} to a folder elsewhere" if place.variable else "")
 
 
-def subnet(facts: Facts) -> Finding:
+def check_subnet(facts: Facts) -> Finding:
     if "iproute2" in facts.missing_packages:  # reported by the check `packages`
         return Finding("subnet", "not checked: iproute2 is missing", WARNING)
     if facts.subnet_problem:
@@ -99,7 +99,7 @@ def subnet(facts: Facts) -> Finding:
     return Finding("subnet", f"{facts.subnet} is {'in use by this topology' if facts.subnet_is_made else 'free'}")
 
 
-def forwarding(facts: Facts) -> Iterator[Finding]:
+def check_forwarding(facts: Facts) -> Iterator[Finding]:
     if not facts.ip_forward and not facts.sysctls_writable:
         yield Finding(
             "forwarding",
@@ -115,14 +115,14 @@ def forwarding(facts: Facts) -> Iterator[Finding]:
         yield Finding("forwarding", "test packets pass to hosts, between hosts and to the outside")
 
 
-def name_server(facts: Facts) -> Finding:
+def check_name_server(facts: Facts) -> Finding:
     if facts.has_resolver:
         return Finding("name server", "hosts use this machine's")
     found = "none with an IPv4 address outside the loopback, so hosts cannot look up public names"
     return Finding("name server", found, WARNING, "add one to /etc/resolv.conf")
 
 
-def inotify(facts: Facts) -> Iterator[Finding]:
+def check_inotify(facts: Facts) -> Iterator[Finding]:
     for key, has, needed, mended in (
         ("max_user_instances", facts.inotify_instances, facts.needed_instances, SHORT_INSTANCES),
         ("max_user_watches", facts.inotify_watches, facts.needed_watches, SHORT_WATCHES),
@@ -136,7 +136,7 @@ def inotify(facts: Facts) -> Iterator[Finding]:
             yield Finding("inotify", found, BROKEN, f"sysctl -w fs.inotify.{key}={max(mended, needed)}")
 
 
-def clock(facts: Facts) -> Finding:
+def check_clock(facts: Facts) -> Finding:
     return judge_clock(facts.now_s, facts.built_s, facts.synchronised)
 
 
@@ -156,7 +156,7 @@ def judge_clock(now_s: float, built_s: float, synchronised: bool | None) -> Find
     return Finding("clock", f"{now} UTC, {how}")
 
 
-def control_groups(facts: Facts) -> Finding:
+def check_control_groups(facts: Facts) -> Finding:
     lacking = sorted({"cpu", "memory"} - facts.controllers)
     if not lacking:
         return Finding("control groups", "cpu and memory are available")
@@ -164,20 +164,20 @@ def control_groups(facts: Facts) -> Finding:
     return Finding("control groups", f"no controller for {', '.join(lacking)}", BROKEN, mend)
 
 
-def overlayfs(facts: Facts) -> Finding:
+def check_overlayfs(facts: Facts) -> Finding:
     if not facts.overlay_problem:
         return Finding("overlayfs", "can be mounted")
     mend = "modprobe overlay" if not facts.overlay_known else "mount an ext4 or xfs file system at /var/lib/primetime"
     return Finding("overlayfs", facts.overlay_problem, BROKEN, mend)
 
 
-def namespaces(facts: Facts) -> Finding:
+def check_namespaces(facts: Facts) -> Finding:
     if not facts.namespace_problem:
         return Finding("namespaces", "mount, pid, net, ipc and uts can be created")
     return Finding("namespaces", facts.namespace_problem, BROKEN, prerequisites.CONTAINER_HINT)
 
 
-def container(facts: Facts) -> Iterator[Finding]:
+def check_container(facts: Facts) -> Iterator[Finding]:
     for check, problem, fix in facts.container_problems:
         yield Finding(check, problem, BROKEN, fix)
 
@@ -190,44 +190,44 @@ def at_work(facts: Facts) -> Finding:
     return Finding("at work", "no other command")
 
 
-def leftovers(facts: Facts) -> Iterator[Finding]:
+def check_leftovers(facts: Facts) -> Iterator[Finding]:
     for what, mend in facts.leftovers:
         yield Finding("leftovers", what, BROKEN, mend)
     if not facts.leftovers:
         yield Finding("leftovers", "none of an interrupted run")
 
 
-def downloads(facts: Facts) -> Iterator[Finding]:
+def check_downloads(facts: Facts) -> Iterator[Finding]:
     if facts.needs_downloads:
         yield Finding("downloads", "not in the cache: the first start needs the mirrors of apt and Maven", WARNING)
 
 
 CHECKS: tuple[Callable[[Facts], Finding | Iterator[Finding]], ...] = (
-    architecture,
-    packages,
-    downloads,
-    memory,
-    disk,
-    subnet,
-    forwarding,
-    name_server,
-    inotify,
-    clock,
-    control_groups,
-    overlayfs,
-    namespaces,
-    container,
+    check_architecture,
+    check_packages,
+    check_downloads,
+    check_memory,
+    check_disk,
+    check_subnet,
+    check_forwarding,
+    check_name_server,
+    check_inotify,
+    check_clock,
+    check_control_groups,
+    check_overlayfs,
+    check_namespaces,
+    check_container,
     at_work,
-    leftovers,
+    check_leftovers,
 )
 # quick checks of what `demo` and `up` need and cannot fix by themselves
 BLOCKING: tuple[Callable[[Facts], Finding | Iterator[Finding]], ...] = (
-    architecture,
-    memory,
-    disk,
-    subnet,
-    clock,
-    control_groups,
+    check_architecture,
+    check_memory,
+    check_disk,
+    check_subnet,
+    check_clock,
+    check_control_groups,
 )
 
 

@@ -94,7 +94,7 @@ def gather(topology: Topology, named: str, quick: bool = False) -> Facts:
     """The facts for a topology, which needs root. `named` is the topology as the user wrote it (a name or a path)."""
     running = [name for name, state in local.existing_states(topology).items() if state == "running"]
     to_start = [node for node in topology.nodes if node.name not in running]
-    subnet, problem = _subnet(topology)
+    subnet, problem = _find_subnet(topology)
     deep = not quick
     missing = prerequisites.missing_for(provider_of(topology), topology.all_groups())
     is_writable = host.writable(Path("/proc/sys"))
@@ -125,7 +125,7 @@ def gather(topology: Topology, named: str, quick: bool = False) -> Facts:
         now_s=time.time(),
         built_s=host.built_s(REPO),
         synchronised=None if quick else host.synchronised(),
-        controllers=_controllers(),
+        controllers=_find_controllers(),
         overlay_known="\toverlay\n" in Path("/proc/filesystems").read_text(),
         overlay_problem=host.overlay_problem(STATE) if deep else None,
         namespace_problem=namespace_problem,
@@ -183,7 +183,7 @@ def disk_need(path: Path, needed_mb: int, variable: str) -> DiskNeed:
     return DiskNeed(path, existing.stat().st_dev, disk_space.free_mb(path), needed_mb, variable)
 
 
-def _subnet(topology: Topology) -> tuple[str, str]:
+def _find_subnet(topology: Topology) -> tuple[str, str]:
     """(the network that the topology has or would get, a problem with it)."""
     wanted = IPv4Network(topology.network) if topology.network else None
     ours, by_hypervisor = Network(topology.name), provider_of(topology) not in ("nspawn", "vagrant:lxc")
@@ -195,7 +195,7 @@ def _subnet(topology: Topology) -> tuple[str, str]:
         return "", error_text.describe(error)
 
 
-def _controllers() -> frozenset[str]:
+def _find_controllers() -> frozenset[str]:
     found: set[str] = set()
     for hierarchy in cgroup.hierarchies():
         listed = hierarchy.root / "cgroup.controllers"

@@ -29,11 +29,11 @@ def findings(topology: Topology) -> list[Finding]:
     places = [disk_need(cache(), cache_mb, "PRIMETIME_CACHE"), disk_need(home(), DATA_MB, "PRIMETIME_HOME")]
     return [
         checks.judge_architecture(platform.machine()),
-        _programs(missing),
-        _memory(topology),
+        _check_programs(missing),
+        _check_memory(topology),
         *checks.judge_disks(places),
-        _folders(),
-        _loopback(),
+        _check_folders(),
+        _check_loopback(),
         checks.judge_clock(time.time(), host.built_s(REPO), None),
     ]
 
@@ -43,13 +43,13 @@ def missing_programs(topology: Topology) -> list[programs.ProgramSet]:
     return [item for item in needed if not item.folder.exists()]
 
 
-def _programs(missing: list[programs.ProgramSet]) -> Finding:
+def _check_programs(missing: list[programs.ProgramSet]) -> Finding:
     if not missing:
         return Finding("programs", "all in the cache")
     return Finding("programs", "not in the cache: the first start needs the mirrors of apt and Maven", WARNING)
 
 
-def _memory(topology: Topology) -> Finding:
+def _check_memory(topology: Topology) -> Finding:
     stopped = [node for node in topology.nodes if not ProcessDriver(topology.name).node(node.name).is_running]
     needed = sum(STORE_MB if "hbase" in node.groups else NODE_MB for node in stopped)
     available = host.usable_memory_mb()
@@ -61,7 +61,7 @@ def _memory(topology: Topology) -> Finding:
     )
 
 
-def _folders() -> Finding:
+def _check_folders() -> Finding:
     for variable, folder in (("PRIMETIME_CACHE", cache()), ("PRIMETIME_HOME", home())):
         existing = next(path for path in (folder, *folder.parents) if path.exists())
         fix = f"set {variable} to another folder"
@@ -72,7 +72,7 @@ def _folders() -> Finding:
     return Finding("folders", "writable")
 
 
-def _loopback() -> Finding:
+def _check_loopback() -> Finding:
     if can_listen("127.16.0.10", 0):
         return Finding("loopback", "has all of 127.0.0.0/8")
     return Finding("loopback", "has no further addresses", BROKEN, "ip link set lo up")

@@ -19,13 +19,13 @@ def findings(topology: Topology) -> list[Finding]:
     """Every check."""
     groups = topology.all_groups()
     return [
-        _programs(groups),
-        _disk(topology),
+        _check_programs(groups),
+        _check_disk(topology),
         checks.judge_clock(time.time(), host.built_s(REPO), host.synchronised()),
     ]
 
 
-def _programs(groups: list[str]) -> Finding:
+def _check_programs(groups: list[str]) -> Finding:
     needed = {
         "ssh": "openssh-client",
         **({"mvn": "maven"} if prerequisites.needs_jars(groups) and not maven.is_available() else {}),
@@ -39,7 +39,7 @@ def _programs(groups: list[str]) -> Finding:
     return Finding("programs", f"missing: {' '.join(missing)}", BROKEN, fix)
 
 
-def _disk(topology: Topology) -> Finding:
+def _check_disk(topology: Topology) -> Finding:
     free, needed = disk_space.free_mb(cache()), cache_need_mb(topology)
     found = f"{free:,} MB free at {cache()}, {needed:,} needed"
     if free >= needed:

@@ -20,13 +20,13 @@ from primetime.machines.ec2.architectures import of_group
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_cluster import CloudGroup
 
-__all__ = ["DEBIAN", "RELEASES", "architecture", "baked", "bases", "newest", "other_release", "tag_value"]
+__all__ = ["DEBIAN", "RELEASES", "architecture", "baked", "choose_base_images", "newest", "other_release", "tag_value"]
 
 DEBIAN = "136693071363"  # the account of Debian's cloud team
 RELEASES = {"bookworm": "12", "trixie": "13"}  # a bundle's wheels are built for its Python
 
 
-def bases(
+def choose_base_images(
     services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], pinned: Mapping[str, str] | None = None
 ) -> dict[str, str]:
     """Return {group: image id}. `pinned` has the choices of a saved plan; for others, the newest images are used."""

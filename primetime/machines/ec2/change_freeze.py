@@ -15,7 +15,7 @@ def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
 
     The state is a tag of each group, so every operator sees it. Guards, which freeze groups during shows, respect it.
     """
-    groups = _groups(services, topology)
+    groups = _list_groups(services, topology)
     if not groups:
         raise PrimetimeError(f"{topology.name} is not up", hint=f"start it with {topology.command('up', '--yes')}")
     changed = [each.name for each in groups if is_frozen(each) != frozen]
@@ -34,8 +34,8 @@ def is_frozen(group: AutoScaleGroup) -> bool:
 
 def frozen_groups(services: Aws, topology: Topology) -> list[str]:
     """AWS's names of the topology's frozen groups."""
-    return [group.name for group in _groups(services, topology) if is_frozen(group)]
+    return [group.name for group in _list_groups(services, topology) if is_frozen(group)]
 
 
-def _groups(services: Aws, topology: Topology) -> list[AutoScaleGroup]:
+def _list_groups(services: Aws, topology: Topology) -> list[AutoScaleGroup]:
     return services.scaling.list_auto_scale_groups(ex_tags={OWNER: topology.name})

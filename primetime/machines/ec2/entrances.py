@@ -63,7 +63,7 @@ def records(found: Iterable[Entrance]) -> list[str]:
     ]
 
 
-def as_json(found: Sequence[Entrance]) -> dict[str, Any]:
+def to_json(found: Sequence[Entrance]) -> dict[str, Any]:
     """The fields of a command's result."""
     return {
         "balancers": {each.group: each.address for each in found},

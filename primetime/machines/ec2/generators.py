@@ -28,7 +28,7 @@ from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import ALIVE, Aws, find
 from primetime.inventory.ec2.ssh import Machine, write_ssh_files
 from primetime.inventory.model import Inventory
-from primetime.machines.ec2.base_images import bases
+from primetime.machines.ec2.base_images import choose_base_images
 from primetime.machines.ec2.lock import GENERATOR
 from primetime.machines.ec2.resources.desired_state import template
 from primetime.machines.ec2.resources.make_configuration import user_data_for
@@ -79,7 +79,7 @@ def running(services: Aws, inventory: Inventory, count: int, progress: Progress)
         raise PrimetimeError(f"group {group.name} has no launch template for generators", hint=hint)
     try:
         progress(f"launching {plural(count, 'generator')} ({group.sizes[0]})")
-        request, subnets, run = _request(context, group), context.subnets(), secrets.token_hex(8)
+        request, subnets, run = _build_request(context, group), context.subnets(), secrets.token_hex(8)
         for number in range(count):
             words, subnet = ("generator", run, f"number {number}"), subnets[number % len(subnets)]
             launched.append(context.run_instance(GENERATOR, run, words, SubnetId=subnet, **request))
@@ -91,9 +91,9 @@ def running(services: Aws, inventory: Inventory, count: int, progress: Progress)
         terminate(services, topology.name, progress, launched)
 
 
-def _request(context: StepContext, group: CloudGroup) -> dict[str, Any]:
+def _build_request(context: StepContext, group: CloudGroup) -> dict[str, Any]:
     """The parameters of RunInstances, except the subnet. A baked image would start the collector's services."""
-    image = bases(context.aws, context.topology, context.found)[group.name]
+    image = choose_base_images(context.aws, context.topology, context.found)[group.name]
     bootstrap = user_data_for(context, template(context.topology, context.cloud, group, image)["boot"])
     user_data = _USER_DATA.format(
         watchdog=_WATCHDOG.format(file=HEARTBEAT, silent_s=SILENT_S),
@@ -117,7 +117,7 @@ def _wait_until_ready(
     waiting = list(launched)
     for _ in attempts(READY_S, _POLL_S):
         waiting = [name for name in waiting if not services.read(topology.name, ec2_names.host_key(group.name, name))]
-        listed = _instances(services, topology.name)
+        listed = _describe_instances(services, topology.name)
         if ended := [
             name for name in launched if name in listed and listed[name]["instanceState"]["name"] not in ALIVE
         ]:
@@ -125,13 +125,13 @@ def _wait_until_ready(
             raise PrimetimeError(f"generator {ended[0]} was terminated: {reason}", hint="run the command again")
         late = waiting or [name for name in launched if name not in listed]
         if not late:
-            return [_machine(listed[name], group) for name in launched]
+            return [_parse_machine(listed[name], group) for name in launched]
         progress(f"waiting: {len(launched) - len(late)} of {plural(len(launched), 'generator')} started")
     hint = f"see `aws ec2 get-console-output --instance-id {late[0]}`, or leave out --generators"
     raise PrimetimeError(f"generator {late[0]} has not started within {READY_S:.0f} s", hint=hint)
 
 
-def _machine(plain: Mapping[str, Any], group: CloudGroup) -> Machine:
+def _parse_machine(plain: Mapping[str, Any], group: CloudGroup) -> Machine:
     instance = plain["instanceId"]
     return Machine(
         instance, f"generator-{instance}", group.name, plain["privateIpAddress"], plain.get("ipAddress") or ""
@@ -150,14 +150,14 @@ def _write_ssh_config(services: Aws, inventory: Inventory, generators: Sequence[
     return str(config)
 
 
-def _instances(services: Aws, topology: str) -> dict[str, Mapping[str, Any]]:
+def _describe_instances(services: Aws, topology: str) -> dict[str, Mapping[str, Any]]:
     answer = services.ec2.connection.invoke("DescribeInstances", Filter=ec2_filters({f"tag:{GENERATOR}": topology}))
     return {each["instanceId"]: each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]}
 
 
 def existing(services: Aws, topology: str) -> dict[str, str]:
     """Id → instance type of the generators that are not terminated yet."""
-    found = _instances(services, topology).items()
+    found = _describe_instances(services, topology).items()
     return {key: each["instanceType"] for key, each in found if each["instanceState"]["name"] != "terminated"}
 
 

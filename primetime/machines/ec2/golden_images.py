@@ -21,7 +21,7 @@ from primetime.drivers.aws.query_protocol import tags
 from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
 from primetime.inventory.ec2.resources import BAKE, BASE, Aws, ExistingResource, Key, find
 from primetime.machines.ec2 import config_bundle
-from primetime.machines.ec2.base_images import RELEASES, bases
+from primetime.machines.ec2.base_images import RELEASES, choose_base_images
 from primetime.machines.ec2.resources.desired_state import owned
 from primetime.machines.ec2.resources.make_machines import run_baking
 from primetime.machines.ec2.resources.step_context import StepContext, retry_until_visible
@@ -42,7 +42,7 @@ def bake(services: Aws, topology: Topology, progress: Progress, renew: Callable[
     """
     groups = [group for group in cloud_of(topology).groups if group.scales]
     existing = find(services, topology.name) if topology.image in RELEASES else {}
-    begun = bases(services, topology, existing)
+    begun = choose_base_images(services, topology, existing)
     return [_Baker(services, topology, group, begun[group.name], progress, renew).bake() for group in groups]
 
 
@@ -51,14 +51,14 @@ def remove_snapshots(
 ) -> None:
     """Delete the snapshots of removed images: all except those that `images` use."""
     used = {snapshot for each in images for snapshot in each.extra}
-    for each in snapshots(services, topology):
+    for each in list_snapshots(services, topology):
         if each not in used:
             delete = partial(services.ec2.connection.invoke, "DeleteSnapshot", SnapshotId=each)
             what = f"snapshot {each}"  # a removed image blocks it for a moment
             retry_until_visible(delete, progress, what, lambda error: isinstance(error, InUse))
 
 
-def snapshots(services: Aws, topology: str) -> list[str]:
+def list_snapshots(services: Aws, topology: str) -> list[str]:
     """Ids of the snapshots that belong to a topology's images."""
     answer = services.ec2.connection.invoke(
         "DescribeSnapshots", Owner=["self"], Filter=ec2_filters({f"tag:{OWNER}": topology})

@@ -55,7 +55,7 @@ def wait_until_healthy(
     within_s = healthy_s(topology) if within_s is None else within_s
     until, before = deadline(within_s), None
     nodes = None if groups_only else NodeChecks(services, topology, healthy_s(topology))
-    while problems := list(_problems(services, topology, nodes, new_targets)):
+    while problems := list(_find_problems(services, topology, nodes, new_targets)):
         failed = {each for one in problems for each in one.given_up}
         before = failed if before is None else before
         _require_progress(services, topology, [each for one in problems for each in one.given_up if each not in before])
@@ -103,7 +103,7 @@ def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch
             )
 
 
-def _problems(
+def _find_problems(
     services: Aws, topology: Topology, nodes: NodeChecks | None, new_targets: Collection[str]
 ) -> Iterator[Symptom]:
     found = find(services, topology.name)
@@ -161,14 +161,14 @@ def _missing_nodes(services: Aws, topology: Topology, names: Sequence[str]) -> I
 
 
 def _too_few(services: Aws, topology: Topology, thing: ExistingResource, good: int) -> Symptom:
-    recent = launch_failures.activities(services, thing.id)
+    recent = launch_failures.list_activities(services, thing.id)
     failed = tuple(launch_failures.failed_launches(thing.name, recent))
     details = launch_failures.member_problems(services, topology, thing.name, thing.extra, recent)
     few = f"group {thing.name} has {good} of {thing.extra.desired} healthy members"
-    return Symptom("; ".join([few, *details]) if details else few + _last(recent), failed)
+    return Symptom("; ".join([few, *details]) if details else few + _describe_last_activity(recent), failed)
 
 
-def _last(activities: Sequence[Mapping[str, Any]]) -> str:
+def _describe_last_activity(activities: Sequence[Mapping[str, Any]]) -> str:
     """A group's last activity, in brackets; empty if there is none."""
     if not activities:
         return ""

@@ -47,10 +47,10 @@ class Newcomer:
         return f"{self.name} has not passed its checks yet" + (f" ({self.why})" if self.why else "")
 
 
-def coming(services: Aws, topology: str, name: str, group: AutoScaleGroup) -> list[Newcomer]:
+def list_newcomers(services: Aws, topology: str, name: str, group: AutoScaleGroup) -> list[Newcomer]:
     """Some members of the group `name` that do not serve yet."""
     every = [each.id for each in group.members if each.state in COMING][:MAX_EXPLAINED]
-    return [Newcomer(name, each, _why(services, topology, name, each)) for each in every]
+    return [Newcomer(name, each, _read_reason(services, topology, name, each)) for each in every]
 
 
 def failed_launches(name: str, activities: Sequence[Mapping[str, Any]]) -> list[Newcomer]:
@@ -64,14 +64,14 @@ def by_instance(activities: Sequence[Mapping[str, Any]]) -> dict[str, Mapping[st
     return {match[1]: each for each in activities if (match := _LAUNCH.search(each.get("Description") or ""))}
 
 
-def activities(services: Aws, group: str) -> list[dict[str, Any]]:
+def list_activities(services: Aws, group: str) -> list[dict[str, Any]]:
     """A group's recent scaling activities, the latest first."""
     return services.scaling.ex_list_activities(group, _LATEST)
 
 
 def explained(services: Aws, topology: str, newcomer: Newcomer) -> Newcomer:
     """The same member with the reason from its log in the bucket."""
-    why = _why(services, topology, newcomer.group, newcomer.id)
+    why = _read_reason(services, topology, newcomer.group, newcomer.id)
     return Newcomer(newcomer.group, newcomer.id, why, newcomer.given_up)
 
 
@@ -79,11 +79,11 @@ def next_step(topology: Topology, newcomer: Newcomer) -> str:
     return f"{topology.command('status', '--log', newcomer.id)} shows its log"
 
 
-def _why(services: Aws, topology: str, group: str, instance: str) -> str:
-    return reason((services.read(topology, ec2_names.log(group, instance)) or b"").decode(errors="replace"))
+def _read_reason(services: Aws, topology: str, group: str, instance: str) -> str:
+    return find_reason((services.read(topology, ec2_names.log(group, instance)) or b"").decode(errors="replace"))
 
 
-def reason(log: str) -> str:
+def find_reason(log: str) -> str:
     """The last problem in a machine's log: of its last attempt, or what prevented any attempt."""
     tries, lines = _TRY.findall(log), [each for each in _LINE.findall(log) if not each.startswith("launch: ")]
     if tries and (not lines or lines[-1].endswith(_GENERAL) or NOT_YET in log.rsplit(lines[-1], 1)[1]):
@@ -109,7 +109,7 @@ def lacking(services: Aws, topology: Topology) -> list[str]:
         if len(serving) < group.desired:
             name = group.tags[NAME]
             few = f"group {name} has {len(serving)} of {group.desired} members in service"
-            why = member_problems(services, topology, name, group, activities(services, group.name))
+            why = member_problems(services, topology, name, group, list_activities(services, group.name))
             found.append("; ".join([few, *why]))
     return found
 
@@ -118,7 +118,7 @@ def member_problems(
     services: Aws, topology: Topology, name: str, group: AutoScaleGroup, recent: Sequence[Mapping[str, Any]]
 ) -> list[str]:
     """A sentence for each member that does not serve yet, and one for the latest that failed."""
-    found = [str(each) for each in coming(services, topology.name, name, group)]
+    found = [str(each) for each in list_newcomers(services, topology.name, name, group)]
     for latest in failed_launches(name, recent)[:1]:
         found.append(f"{explained(services, topology.name, latest)}: {next_step(topology, latest)}")
     return found

@@ -14,7 +14,7 @@ from typing import Any
 
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory.ec2.resources import Aws
-from primetime.machines.ec2.launch_failures import activities
+from primetime.machines.ec2.launch_failures import list_activities
 from primetime.topology import Topology
 from primetime.topology.shows import PEOPLE_S, Show
 
@@ -50,7 +50,7 @@ def of_collectors(services: Aws, topology: Topology) -> Launches:
     group = topology.scaling_collectors
     marks = {OWNER: topology.name, NAME: group.name} if group else {}
     found = services.scaling.list_auto_scale_groups(ex_tags=marks)[:1] if group else []
-    return launch_times([activity for one in found for activity in activities(services, one.name)])
+    return launch_times([activity for one in found for activity in list_activities(services, one.name)])
 
 
 def launch_times(recent: Iterable[Mapping[str, Any]]) -> Launches:

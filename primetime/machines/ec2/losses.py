@@ -25,7 +25,7 @@ class Losses:
         return [*found, f"removes {', '.join(self.others)}"] if self.others else found
 
 
-def losses(topology: Topology, found: Mapping[Key, ExistingResource]) -> Losses:
+def find_losses(topology: Topology, found: Mapping[Key, ExistingResource]) -> Losses:
     """What removing the existing resources would delete."""
     things = [each for each in found.values() if each.kind not in ("rules", "addresses", "attachment", "protection")]
     kinds = Counter(

@@ -46,7 +46,7 @@ class NodeChecks:
             verify = topology.command("verify")
             self.warnings[node.name] = f"node {node.name} has not reported that it passed its checks: run {verify}"
             return ""
-        reason = f" ({why})" if (why := launch_failures.reason(log)) else ""
+        reason = f" ({why})" if (why := launch_failures.find_reason(log)) else ""
         if FAILED in log:
             show, converge = topology.command("status", "--log", node.id), topology.command("converge")
             hint = f"{show} shows its log; fix the cause, then run {converge}"

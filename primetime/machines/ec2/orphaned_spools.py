@@ -26,21 +26,21 @@ _LIST_RESULTS = "cd /run/primetime-adopt 2>/dev/null && grep -Hs '' vol-*.[0-9]*
 _REQUEST = "install -d -o collector /run/primetime-guard/wanted && touch /run/primetime-guard/wanted/{}"
 
 
-def volumes(services: Aws) -> Volumes:
+def volume_driver(services: Aws) -> Volumes:
     return Volumes(services.ec2.connection)
 
 
-def orphans(services: Aws, topology: str) -> list[Volume]:
+def list_orphans(services: Aws, topology: str) -> list[Volume]:
     """Spools without an instance, and those that another instance has taken over."""
-    return [each for each in volumes(services).list_volumes({OWNER: topology}) if is_orphan(each)]
+    return [each for each in volume_driver(services).list_volumes({OWNER: topology}) if is_orphan(each)]
 
 
 def text_lines(every: Sequence[Volume]) -> list[str]:
     """One line for each spool: its group, and what happens to it."""
-    return [f"spool {each.id} of {each.tags.get(NAME)} in {each.zone}: {_fate(each)}" for each in every]
+    return [f"spool {each.id} of {each.tags.get(NAME)} in {each.zone}: {_describe_orphan(each)}" for each in every]
 
 
-def _fate(volume: Volume) -> str:
+def _describe_orphan(volume: Volume) -> str:
     if SHIPPED in volume.tags:
         return "all events are stored; a guard deletes the volume"
     adopt, delete = (program.command("spool", verb, volume.id) for verb in ("adopt", "delete"))
@@ -56,7 +56,7 @@ def _fate(volume: Volume) -> str:
 
 def find_free(services: Aws, topology: str, name: str) -> Volume:
     """UsageError unless the volume is a spool without an instance."""
-    for volume in orphans(services, topology):
+    for volume in list_orphans(services, topology):
         if volume.id == name and not volume.instance:
             return volume
     hint = f"list them with {program.command('spool', 'list')}"
@@ -66,16 +66,16 @@ def find_free(services: Aws, topology: str, name: str) -> Volume:
 def delete(services: Aws, topology: str, name: str) -> Volume:
     """Delete a free spool with its events."""
     volume = find_free(services, topology, name)
-    volumes(services).destroy_volume(name)
+    volume_driver(services).destroy_volume(name)
     return volume
 
 
 def delete_shipped(services: Aws, topology: str, progress: Callable[[str], None]) -> None:
     """Delete the spools that a guard has marked as shipped, when no guard is left to do it."""
-    for each in orphans(services, topology):
+    for each in list_orphans(services, topology):
         if SHIPPED in each.tags and each.state == "available":
             progress(f"remove spool {each.id}: all its events are stored")
-            volumes(services).destroy_volume(each.id)
+            volume_driver(services).destroy_volume(each.id)
 
 
 @dataclass(frozen=True)
@@ -110,9 +110,9 @@ def adopt(
     A spool that was found to be damaged is tried again. UsageError if there is no such spool. PrimetimeError if no
     member of its group runs in its zone, because a volume cannot leave its zone.
     """
-    volume = _orphan(services, topology, name)
+    volume = _require_orphan(services, topology, name)
     if KEPT in volume.tags:
-        volumes(services).ex_unmark_volume(name, [KEPT])
+        volume_driver(services).ex_unmark_volume(name, [KEPT])
     inventory = live.inventory(topology, services, with_stopped=True)
     machine = next(
         (
@@ -129,7 +129,7 @@ def adopt(
         )
     desk = RemoteAdopter(machine.name, inventory.located[machine.name].ssh_config)
     adoption = Adoption(
-        machine.id, machine.zone, volume.tags, lambda: volumes(services), desk, patience_s=0, look_every_s=0
+        machine.id, machine.zone, volume.tags, lambda: volume_driver(services), desk, patience_s=0, look_every_s=0
     )
     progress(f"{machine.name} takes over {name}")
     return _wait_until_adopted(services, topology, name, adoption, within_s)
@@ -138,7 +138,7 @@ def adopt(
 def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: Adoption, within_s: float) -> str:
     for _ in attempts(within_s, RETRY_S):
         adoption.step(going=False)
-        remaining = [volume for volume in orphans(services, topology.name) if volume.id == name]
+        remaining = [volume for volume in list_orphans(services, topology.name) if volume.id == name]
         if not remaining:
             return f"{name}: all its events are stored, and the volume is deleted"
         if KEPT in remaining[0].tags and not remaining[0].instance:
@@ -150,8 +150,8 @@ def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: 
     )
 
 
-def _orphan(services: Aws, topology: Topology, name: str) -> Volume:
-    every = orphans(services, topology.name)
+def _require_orphan(services: Aws, topology: Topology, name: str) -> Volume:
+    every = list_orphans(services, topology.name)
     found = next((each for each in every if each.id == name), None)
     if found is None:
         known = ", ".join(each.id for each in every) or "none"

@@ -31,26 +31,26 @@ def text_lines(
         yield f"{step.sign} {kind} {step.resource.name}"
         existing = found.get(step.resource.key)
         if kind == "rules":
-            lines = _rules(step, existing)
+            lines = _describe_rules(step, existing)
         elif kind == "template":
             wanted = with_root_of_image(services, topology, step.resource.details)
-            lines = _changes(_template(services, existing), _declared(wanted))
+            lines = _describe_changes(_describe_template(services, existing), _declared(wanted))
         else:
             lines = _added_and_removed(
-                _allowed(services, existing), set(_may(_policy(services, topology, step.resource.name)))
+                _allowed(services, existing), set(_list_permissions(_policy(services, topology, step.resource.name)))
             )
             before, after = existing and existing.values.get("boundary"), step.resource.values["boundary"]
             lines += [f"permissions boundary: {before or 'none'} → {after}"] if after and after != before else []
         yield from (f"    {line}" for line in lines)
 
 
-def _rules(step: Step, existing: ExistingResource | None) -> list[str]:
-    wanted = set() if step.verb == "remove" else {_rule(each) for each in step.resource.values["rules"]}
-    have = {_rule(each) for each in existing.values["rules"]} if existing else set()
+def _describe_rules(step: Step, existing: ExistingResource | None) -> list[str]:
+    wanted = set() if step.verb == "remove" else {_describe_rule(each) for each in step.resource.values["rules"]}
+    have = {_describe_rule(each) for each in existing.values["rules"]} if existing else set()
     return _added_and_removed(have, wanted)
 
 
-def _rule(rule: tuple[str, int, str]) -> str:
+def _describe_rule(rule: tuple[str, int, str]) -> str:
     transport, port, source = rule
     return f"{transport} {port} from {source}"
 
@@ -59,7 +59,7 @@ def _added_and_removed(have: set[str], wanted: set[str]) -> list[str]:
     return [*(f"+ {each}" for each in sorted(wanted - have)), *(f"- {each}" for each in sorted(have - wanted))]
 
 
-def _changes(have: Mapping[str, str], wanted: Mapping[str, str]) -> list[str]:
+def _describe_changes(have: Mapping[str, str], wanted: Mapping[str, str]) -> list[str]:
     if not have:
         return [f"{name}: {value}" for name, value in wanted.items()]
     changed = [name for name in wanted if wanted[name] != have.get(name)]
@@ -71,13 +71,13 @@ def _declared(data: Mapping[str, Any]) -> dict[str, str]:
     return _described(data["ImageId"], data["InstanceType"], disks, data["boot"])
 
 
-def _template(services: Aws, existing: ExistingResource | None) -> dict[str, str]:
+def _describe_template(services: Aws, existing: ExistingResource | None) -> dict[str, str]:
     """The latest version of an existing template."""
     if existing is None:
         return {}
     data = services.ec2.ex_get_launch_template_data(existing.extra)
     disks = [(each["deviceName"], each["ebs"]["volumeSize"]) for each in data.get("blockDeviceMappingSet") or []]
-    return _described(data.get("imageId"), data.get("instanceType"), disks, settings(data.get("userData") or ""))
+    return _described(data.get("imageId"), data.get("instanceType"), disks, parse_settings(data.get("userData") or ""))
 
 
 def _described(image: Any, size: Any, disks: list[tuple[str, Any]], boot: Mapping[str, Any]) -> dict[str, str]:
@@ -89,7 +89,7 @@ def _plain(value: Any) -> str:
     return " ".join(map(str, value)) if isinstance(value, list) else str(value)
 
 
-def settings(user_data: str) -> dict[str, Any]:
+def parse_settings(user_data: str) -> dict[str, Any]:
     """A machine's settings, read from its user-data; empty if that is not from primetime."""
     try:
         program = ast.parse(base64.b64decode(user_data))
@@ -109,12 +109,12 @@ def _policy(services: Aws, topology: Topology, name: str) -> dict[str, Any]:
 
 def _allowed(services: Aws, existing: ExistingResource | None) -> set[str]:
     try:
-        return set(_may(services.iam.machine_role_policy(existing.id))) if existing else set()
+        return set(_list_permissions(services.iam.machine_role_policy(existing.id))) if existing else set()
     except NotFound:  # the role's creation was interrupted
         return set()
 
 
-def _may(policy: Mapping[str, Any]) -> Iterator[str]:
+def _list_permissions(policy: Mapping[str, Any]) -> Iterator[str]:
     """One line for each action and resource, so that the order of statements makes no difference."""
     for each in policy["Statement"]:
         terms = [pair for every in each.get("Condition", {}).values() for pair in every.items()]

@@ -97,7 +97,7 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
     found = find(services, topology.name)
     if ("bucket", topology.name) in found:
         architectures.check_deployed_release(topology)
-    begun = base_images.bases(services, topology, found, pinned)
+    begun = base_images.choose_base_images(services, topology, found, pinned)
     baked = base_images.baked(found, begun)
     zones = {thing.name: thing.extra.zone for thing in found.values() if thing.kind == "disk"}
     zones |= {thing.name: thing.values["zone"] for thing in found.values() if thing.kind == "node"}

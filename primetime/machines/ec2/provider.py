@@ -31,7 +31,7 @@ from primetime.machines.ec2 import (
     preview,
     up_down,
 )
-from primetime.machines.ec2.losses import losses
+from primetime.machines.ec2.losses import find_losses
 from primetime.machines.ec2.preflight import before_show, company_account, launch_proof, refusals
 from primetime.machines.plan_warnings import plan_warnings
 from primetime.machines.provider import (
@@ -140,7 +140,7 @@ class Ec2Provider(Provider):
         if changed and not options.wait:
             lines.append(f"hosts are still converging: {topology.command('status')} shows their progress")
         lines.append(f"{topology.name}: {plural(changed, 'change')}, {len(services.calls)} AWS calls")
-        details = {"images": images, "calls": len(services.calls), "probes": {}, **entrances.as_json(balancers)}
+        details = {"images": images, "calls": len(services.calls), "probes": {}, **entrances.to_json(balancers)}
         return Created(changed=changed, serving=serving, lines=lines, details=details)
 
     def _prepare(self, reporter: Reporter) -> Created:
@@ -168,7 +168,7 @@ class Ec2Provider(Provider):
         if nodes is None:
             doomed, _ = up_down.remaining(services, topology.name, cloud_of(topology).dns, with_spools=False)
         else:
-            leaving = undeclared.resources(topology, find(services, topology.name), nodes)
+            leaving = undeclared.list_resources(topology, find(services, topology.name), nodes)
             doomed = [f"{thing.kind} {thing.name} ({thing.id})" for thing in leaving.values()]
         return DeletionPlan(would_remove=doomed, lines=[f"would delete {thing}" for thing in doomed])
 
@@ -180,7 +180,7 @@ class Ec2Provider(Provider):
                 reporter.print("\n".join(planned.lines))
                 raise UsageError(f"down --node deletes {', '.join(nodes)} for good", hint="add --yes")
             return
-        lost = losses(self.topology, find(self.services, name))
+        lost = find_losses(self.topology, find(self.services, name))
         for sentence in lost.text_lines():
             reporter.print(f"down {sentence}")
         if options.yes:
@@ -222,7 +222,7 @@ class Ec2Provider(Provider):
         services, topology, lines = self.services, self.topology, []
         inventory = live.inventory(topology, services, with_stopped=True)
         on_located(inventory)
-        waiting = orphaned_spools.text_lines(orphaned_spools.orphans(services, topology.name))
+        waiting = orphaned_spools.text_lines(orphaned_spools.list_orphans(services, topology.name))
         lacking = launch_failures.lacking(services, topology)
         start = f"start it with {topology.command('up', '--yes')}"
         lacking += [f"node {name} is stopped: {start}" for name in live.stopped_nodes(services, topology)]
@@ -236,7 +236,7 @@ class Ec2Provider(Provider):
             counts = ", ".join(f"{number} {state.replace('_', ' ')}" for state, number in numbers.items())
             lines.append(f"queue {name}: {counts}")
         lines += [*waiting, *lacking, *entrances.text_lines(balancers)]
-        details = {"spools": waiting, "lacking": lacking, **entrances.as_json(balancers)}
+        details = {"spools": waiting, "lacking": lacking, **entrances.to_json(balancers)}
         details |= {"queues": queues} if topology.app else {}
         return Status(inventory=inventory, is_complete=not lacking, lines=lines, details=details)
 

@@ -34,17 +34,19 @@ def removable(topology: Topology, found: Mapping[Key, ExistingResource]) -> list
     """Names of the undeclared groups, and of the undeclared nodes of the other groups."""
     declared = {group.name for group in cloud_of(topology).groups}
     groups = {_group_of(thing) for thing in found.values() if thing.kind in (*_OF_NODE, *_OF_GROUP)} - declared
-    nodes = {name for name in _nodes(found) - {node.name for node in topology.nodes} if _group(name) in declared}
+    nodes = {
+        name for name in _list_nodes(found) - {node.name for node in topology.nodes} if _group_name(name) in declared
+    }
     return sorted(groups | nodes)
 
 
-def resources(
+def list_resources(
     topology: Topology, found: Mapping[Key, ExistingResource], names: Collection[str]
 ) -> dict[Key, ExistingResource]:
     """The resources of these nodes and groups. UsageError unless all of them exist and are undeclared."""
     choices = removable(topology, found)
     for name in names:
-        if name not in choices and not (name in _nodes(found) and _group(name) in choices):
+        if name not in choices and not (name in _list_nodes(found) and _group_name(name) in choices):
             others = f"choose from {', '.join(choices)}, or " if choices else ""
             hint = f"{others}first lower its group's count, or remove its group, in {topology.given}"
             raise UsageError(f"{name} is not an undeclared node or group of {topology.name}", hint=hint)
@@ -68,14 +70,16 @@ def remove(
     UsageError, before any change, if the cluster needs a node, or if one has a last copy and `purge` is not set.
     """
     existing = find(services, topology.name)
-    leaving = resources(topology, existing, names)
-    nodes = [_spec(services, topology, existing, name) for name in sorted(_nodes(leaving))]
+    leaving = list_resources(topology, existing, names)
+    nodes = [_node_spec(services, topology, existing, name) for name in sorted(_list_nodes(leaving))]
     for node in nodes:
         _require_spare(topology, node, purge)
         if "collector" in node.groups and not _runs(existing, node.name):
             problem = f"{node.name} does not run, so its spool would be deleted without a drain"
             confirm_risk(topology, problem, "declare it again, and start it with up", yes=True)
-    others = [_spec(services, topology, existing, name) for name in sorted(_nodes(existing) - _nodes(leaving))]
+    others = [
+        _node_spec(services, topology, existing, name) for name in sorted(_list_nodes(existing) - _list_nodes(leaving))
+    ]
     running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(existing, node.name)]
     for node in nodes:
         _remove_node(services, topology, running, node, existing, progress)
@@ -83,15 +87,15 @@ def remove(
     _remove_groups(services, topology.name, existing, leaving, progress)
 
 
-def _group(node: str) -> str:
+def _group_name(node: str) -> str:
     return node.rpartition("-")[0]
 
 
 def _group_of(thing: ExistingResource) -> str:
-    return _group(thing.name) if thing.kind in _OF_NODE else thing.name.partition("/")[0].partition(":")[0]
+    return _group_name(thing.name) if thing.kind in _OF_NODE else thing.name.partition("/")[0].partition(":")[0]
 
 
-def _nodes(found: Mapping[Key, ExistingResource]) -> set[str]:
+def _list_nodes(found: Mapping[Key, ExistingResource]) -> set[str]:
     """Also nodes of which only the disk is left."""
     return {name for kind, name in found if kind in _OF_NODE}
 
@@ -100,17 +104,21 @@ def _runs(found: Mapping[Key, ExistingResource], name: str) -> bool:
     return ("node", name) in found and not found["node", name].is_stopped_node
 
 
-def _spec(services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], name: str) -> NodeSpec:
+def _node_spec(services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], name: str) -> NodeSpec:
     """A node with its roles. Those of an undeclared one are in its group's launch template, as of the last `up`."""
     if declared := [node for node in topology.nodes if node.name == name]:
         return declared[0]
-    template = found.get(("template", _group(name)))
+    template = found.get(("template", _group_name(name)))
     data = services.ec2.ex_get_launch_template_data(template.extra) if template else {}
-    groups = [each for each in plan_text.settings(data.get("userData") or "").get("groups", ()) if "@" not in each]
+    groups = [
+        each for each in plan_text.parse_settings(data.get("userData") or "").get("groups", ()) if "@" not in each
+    ]
     if not groups:
         hint = f"declare it again, run {topology.command('up', '--yes')}, and then remove it"
         raise PrimetimeError(f"the roles of {name} are unknown, so nothing was removed", hint=hint)
-    siblings = [group for node in topology.nodes if _group(node.name) == _group(name) for group in node.groups]
+    siblings = [
+        group for node in topology.nodes if _group_name(node.name) == _group_name(name) for group in node.groups
+    ]
     return NodeSpec(name, tuple(dict.fromkeys((*groups, *siblings))), 0)
 
 

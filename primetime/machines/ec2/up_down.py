@@ -163,7 +163,7 @@ def _require_shipped(
     """Raise PrimetimeError if a running member could still store events that members or volumes hold."""
     names = [f"{group} {each}" for group, members in waiting.items() for each in members]
     if any(thing.kind == "group" and thing.extra.members for thing in found.values()):
-        names += [each.id for each in orphaned_spools.orphans(services, topology) if SHIPPED not in each.tags]
+        names += [each.id for each in orphaned_spools.list_orphans(services, topology) if SHIPPED not in each.tags]
     if names:
         raise PrimetimeError(
             f"{topology} has spools with events that are not stored yet ({', '.join(names)})",
@@ -203,7 +203,7 @@ def remaining(services: Aws, topology: str, dns: str = "", *, with_spools: bool 
     found = find(services, topology)
     remaining = [f"{thing.kind} {thing.name} ({thing.id})" for thing in found.values() if thing.kind != "spool"]
     remaining += [f"dns {name}" for name in dns_record.names(services, topology, found, dns)]
-    remaining += [f"snapshot {each}" for each in golden_images.snapshots(services, topology)]
+    remaining += [f"snapshot {each}" for each in golden_images.list_snapshots(services, topology)]
     temporary = generators.existing(services, topology)
     remaining += [f"generator {each}" for each in temporary]
     spools = [thing.extra for thing in found.values() if thing.kind == "spool" and with_spools]

@@ -22,7 +22,7 @@ def path(name: str) -> Path:
     return home() / "stage" / f"{name}-wider.yml"
 
 
-def further(topology: Topology) -> str:
+def extra_host_name(topology: Topology) -> str:
     """Name of the additional collector host. UsageError if the topology has no collectors."""
     hosts = topology.in_group(ROLE)
     if not hosts:
@@ -33,14 +33,14 @@ def further(topology: Topology) -> str:
 
 def write(topology: Topology) -> Path:
     """Write the extended topology file. UsageError if the collector group cannot be extended."""
-    group = further(topology).rpartition("-")[0]
+    group = extra_host_name(topology).rpartition("-")[0]
     text = topology.text
-    declared = _child(_child(yaml.compose(text), "groups"), group)
-    if _child(declared, "addresses") is not None:
+    declared = _find_child(_find_child(yaml.compose(text), "groups"), group)
+    if _find_child(declared, "addresses") is not None:
         raise UsageError(
             f"{topology.given}: group {group} lists its addresses, so no host can be added", hint="remove addresses"
         )
-    count = _child(declared, "count")
+    count = _find_child(declared, "count")
     if count is None:
         raise UsageError(f"{topology.given}: group {group} has no count of its own", hint="write count below the group")
     file = path(topology.name)
@@ -55,6 +55,6 @@ def forget(name: str) -> None:
     path(name).unlink(missing_ok=True)
 
 
-def _child(node: yaml.Node | None, name: str) -> yaml.Node | None:
+def _find_child(node: yaml.Node | None, name: str) -> yaml.Node | None:
     pairs = node.value if isinstance(node, yaml.MappingNode) else []
     return next((value for key, value in pairs if key.value == name), None)

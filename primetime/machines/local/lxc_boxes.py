@@ -47,15 +47,15 @@ def bake(topology: Topology, progress: Progress) -> list[str]:
     """
     plain = boxes.ensure(topology.image, progress)
     with tempfile.TemporaryDirectory(prefix="primetime-bake-") as folder:
-        text = _other(yaml.safe_load(topology.text), _network(topology))
+        text = _scratch_topology(yaml.safe_load(topology.text), _choose_network(topology))
         path = Path(folder) / f"{text['name']}.yml"
         path.write_text(yaml.safe_dump(text, sort_keys=False))
         other = load(str(path))
         with driver_for(other).ex_lock("up --bake"), _plain_machines(other, progress):
-            return [box.name for box in _boxes(other, text["groups"], plain, progress)]
+            return [box.name for box in _build_boxes(other, text["groups"], plain, progress)]
 
 
-def _other(text: dict[str, Any], network: str) -> dict[str, Any]:
+def _scratch_topology(text: dict[str, Any], network: str) -> dict[str, Any]:
     """The topology file's data with another name and network. Without a network, a free one is chosen later."""
     groups, rest = text["groups"], {**text, "network": network}
     if not network:
@@ -64,7 +64,7 @@ def _other(text: dict[str, Any], network: str) -> dict[str, Any]:
     return {**rest, "name": text["name"][: 31 - len(SUFFIX)] + SUFFIX, "provider": PROVIDER, "groups": groups}
 
 
-def _network(topology: Topology) -> str:
+def _choose_network(topology: Topology) -> str:
     """The network that the topology itself would get now, so that its boxes contain the final addresses.
 
     Empty if the topology is up, or if these addresses are in use.
@@ -112,7 +112,9 @@ def _on_each(topology: Topology, do: Callable[[tuple[str, ...], jvm_class_archiv
         do(node.groups, partial(ssh.Host(located[node.name].ssh_config, node.name).run, within_s=ARCHIVED_S))
 
 
-def _boxes(topology: Topology, groups: dict[str, dict[str, Any]], plain: Path, progress: Progress) -> Iterator[Path]:
+def _build_boxes(
+    topology: Topology, groups: dict[str, dict[str, Any]], plain: Path, progress: Progress
+) -> Iterator[Path]:
     """Stop all machines, then build a box from the first machine of each group."""
     driver: Any = driver_for(topology)  # vagrant's driver knows the names of its containers
     nodes = {node.name: node for node in driver.list_nodes()}

@@ -79,6 +79,6 @@ def _live_datanodes(inventory: Inventory) -> int:
     """The number according to the active NameNode; 0 if there is none."""
     for node in inventory.running("hdfs_namenode"):
         if handover.is_active_namenode(inventory, node):
-            state = health.bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=FSNamesystemState")
+            state = health.read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=FSNamesystemState")
             return int(state.get("NumLiveDataNodes", 0))
     return 0

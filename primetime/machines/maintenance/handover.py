@@ -26,7 +26,7 @@ STEP_S = 300.0
 MOVE_S = 1800.0  # for all regions of a host; HBase has its own limit for each
 
 
-def leads(inventory: Inventory, node: NodeSpec) -> list[str]:
+def find_leaders(inventory: Inventory, node: NodeSpec) -> list[str]:
     """Daemons of a host that are the leader of their group now."""
     found = []
     if "hdfs_namenode" in node.groups and is_active_namenode(inventory, node):
@@ -56,10 +56,10 @@ def hand_over(inventory: Inventory, node: NodeSpec) -> None:
 def return_regions(inventory: Inventory, node: NodeSpec) -> None:
     """Move the host's regions back to it: on a single RegionServer, the loss of that host would stop everything."""
     if "hbase_regionserver" in node.groups and len(inventory.topology.in_group("hbase_regionserver")) > 1:
-        _shell(inventory, node, MOVE_S)(loading(node))
+        _shell(inventory, node, MOVE_S)(load_regions_command(node))
 
 
-def loading(node: NodeSpec) -> str:
+def load_regions_command(node: NodeSpec) -> str:
     """The shell command that moves the host's regions back to it."""
     return f"test ! -e {MOVED} || {REGION_MOVER} -r {node.name} -o load -m 8 -f {MOVED}"
 
@@ -99,12 +99,12 @@ def _shell(inventory: Inventory, node: NodeSpec, within_s: float = STEP_S) -> Ca
 
 
 def is_active_namenode(inventory: Inventory, node: NodeSpec) -> bool:
-    status = health.bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=NameNodeStatus")
+    status = health.read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=NameNodeStatus")
     return status.get("State") == "active"
 
 
 def _is_active_master(inventory: Inventory, node: NodeSpec) -> bool:
-    found = health.master(inventory, node)
+    found = health.read_master_state(inventory, node)
     return found is not None and found.is_active
 
 

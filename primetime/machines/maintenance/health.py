@@ -35,23 +35,23 @@ class Master:
 
 def await_health(inventory: Inventory, within_s: float) -> str:
     """Wait until there is no problem. Returns a remaining one after `within_s`, else an empty string."""
-    return wait_while(lambda: next(troubles(inventory), ""), within_s, RETRY_S)
+    return wait_while(lambda: next(find_problems(inventory), ""), within_s, RETRY_S)
 
 
-def troubles(inventory: Inventory) -> Iterator[str]:
+def find_problems(inventory: Inventory) -> Iterator[str]:
     """Every problem found, as a sentence: stopped services first, then what HDFS and HBase report."""
     for node in inventory.topology.nodes:
-        yield from _services(inventory, node)
+        yield from _check_services(inventory, node)
     yield from _file_system(inventory)
-    yield from _regions(inventory)
+    yield from _check_regions(inventory)
 
 
-def bean(inventory: Inventory, node: NodeSpec, group: str, name: str) -> dict[str, Any]:
+def read_bean(inventory: Inventory, node: NodeSpec, group: str, name: str) -> dict[str, Any]:
     """A JMX bean of a Hadoop daemon; empty if the daemon does not answer or has no such bean."""
     return dict((json.loads(_read(inventory, node, group, f"jmx?qry={name}") or '{"beans": []}')["beans"] or [{}])[0])
 
 
-def master(inventory: Inventory, node: NodeSpec) -> Master | None:
+def read_master_state(inventory: Inventory, node: NodeSpec) -> Master | None:
     """The state of the HBase master on a host, or None if it does not answer. In /jmx it may be ten seconds old."""
     names = ("server_num_region_servers", "assignment_manager_rit_count")
     text = _read(inventory, node, "hbase_master", *(f"prometheus?qry={name}" for name in names))
@@ -76,7 +76,7 @@ def _read(inventory: Inventory, node: NodeSpec, group: str, *pages: str) -> str:
         return ""
 
 
-def _services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
+def _check_services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
     services = [
         service
         for group in node.groups
@@ -98,7 +98,7 @@ def _services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
 def _file_system(inventory: Inventory) -> Iterator[str]:
     datanodes = len(inventory.topology.in_group("hdfs_datanode"))
     for node in inventory.topology.in_group("hdfs_namenode"):
-        state = bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=FSNamesystemState")
+        state = read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=FSNamesystemState")
         if state.get("FSState") != "Operational":
             yield (
                 f"{node.name}: {label('hdfs_namenode')} is in safe mode: it does not know the location of all "
@@ -110,9 +110,9 @@ def _file_system(inventory: Inventory) -> Iterator[str]:
             yield (f"{node.name}: {plural(state['UnderReplicatedBlocks'], 'block has', 'blocks have')} too few copies")
 
 
-def _regions(inventory: Inventory) -> Iterator[str]:
+def _check_regions(inventory: Inventory) -> Iterator[str]:
     masters, servers = (inventory.topology.in_group(group) for group in ("hbase_master", "hbase_regionserver"))
-    active = [found for node in masters if (found := master(inventory, node)) and found.is_active]
+    active = [found for node in masters if (found := read_master_state(inventory, node)) and found.is_active]
     if masters and len(active) != 1:
         yield f"{len(active)} of {len(masters)} HBase masters are active"
     for found in active:

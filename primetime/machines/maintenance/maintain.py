@@ -126,7 +126,11 @@ def _hold(inventory: Inventory, node: NodeSpec, seconds: float, like: Window) ->
     maintenance.record(inventory.topology, node.name, window)
     if window.paused:
         has_regions = PAUSED["hbase_regionserver"] in window.paused
-        _run(inventory, node, pause.arm(window.paused, seconds, handover.loading(node) if has_regions else ""))
+        _run(
+            inventory,
+            node,
+            pause.arm(window.paused, seconds, handover.load_regions_command(node) if has_regions else ""),
+        )
     return window, silences.silence(inventory, node, seconds)
 
 

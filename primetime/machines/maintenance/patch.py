@@ -72,7 +72,7 @@ def patch(
     left, stopped = due(topology, work), _stopped_hosts(topology)
     while left:
         may_go_on()
-        node = min(left, key=lambda host: (host.name not in stopped, len(handover.leads(inventory, host))))
+        node = min(left, key=lambda host: (host.name not in stopped, len(handover.find_leaders(inventory, host))))
         try:
             reason = _patch_one(inventory, node, work[node.name], security, progress)
         except PrimetimeError as error:

@@ -62,7 +62,7 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     while left := [
         node for node in inventory.topology.nodes if node.name in record.nodes and node.name not in record.done
     ]:
-        node = min(left, key=lambda host: (host.name != record.stopped, len(handover.leads(inventory, host))))
+        node = min(left, key=lambda host: (host.name != record.stopped, len(handover.find_leaders(inventory, host))))
         _roll_one(inventory, node, record, progress)
     record.stopped = ""
     _write(topology, record)

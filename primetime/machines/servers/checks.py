@@ -80,14 +80,24 @@ def _check_server(
 
 def judge(subject: Subject, is_doctor: bool = False) -> Iterator[Finding]:
     """The findings of a server that answers."""
-    for each in (_release, _login, _address, _memory, _disk, _sync, _clock, _ports, _peers):
+    for each in (
+        _check_release,
+        _check_login,
+        _check_address,
+        _check_memory,
+        _check_disk,
+        _check_sync,
+        _check_clock,
+        _check_ports,
+        _check_peers,
+    ):
         yield each(subject)
     yield from _later_needs(subject, BROKEN if is_doctor else WARNING)  # a claim works without them
     yield from effects.warnings(subject)
     yield from effects.changes(subject)
 
 
-def _release(subject: Subject) -> Finding:
+def _check_release(subject: Subject) -> Finding:
     release, declared, architecture = subject.facts["release"], subject.topology.image, subject.found.architecture
     if release not in DISTRIBUTIONS or architecture not in (AMD64, ARM64):
         return Finding("release", f"{release} on {architecture} is not supported", BROKEN, "use Debian 12 or 13")
@@ -105,7 +115,7 @@ def _release(subject: Subject) -> Finding:
     )
 
 
-def _login(subject: Subject) -> Finding:
+def _check_login(subject: Subject) -> Finding:
     """The firewall must admit the next login."""
     assert subject.topology.servers
     client, _, _, port = subject.found.connection.split()
@@ -119,7 +129,7 @@ def _login(subject: Subject) -> Finding:
     return Finding("login", found)
 
 
-def _address(subject: Subject) -> Finding:
+def _check_address(subject: Subject) -> Finding:
     address, own = str(subject.node.address), [each for each in subject.facts["addresses"] if each != "127.0.0.1"]
     if address in own:
         return Finding("address", address)
@@ -127,21 +137,21 @@ def _address(subject: Subject) -> Finding:
     return Finding("address", f"it has {', '.join(own) or 'none'}, not {address}", BROKEN, fix)
 
 
-def _memory(subject: Subject) -> Finding:
+def _check_memory(subject: Subject) -> Finding:
     has_mb, declared_mb = subject.facts["memory_mb"], subject.node.memory_mb
     if has_mb < declared_mb * MEMORY_SHARE:
         return Finding("memory", f"{has_mb} MiB, not {declared_mb}", BROKEN, "lower memory_mb of its group")
     return Finding("memory", f"{has_mb} MiB")
 
 
-def _disk(subject: Subject) -> Finding:
+def _check_disk(subject: Subject) -> Finding:
     free_mb, needed_mb = subject.facts["free_mb"], subject.setting("free_disk_mb")
     needed_mb += 0 if subject.found.is_converged else NEW_MB
     found = f"{free_mb} MiB free in {facts.DATA}"
     return Finding("disk", found) if free_mb >= needed_mb else Finding("disk", found, BROKEN, f"free {needed_mb} MiB")
 
 
-def _sync(subject: Subject) -> Finding:
+def _check_sync(subject: Subject) -> Finding:
     if (sync_ms := subject.facts["sync_ms"]) is None:
         return Finding("sync", f"{facts.DATA} cannot be written", BROKEN, "repair its disk")
     if sync_ms > SLOW_SYNC_MS:
@@ -149,7 +159,7 @@ def _sync(subject: Subject) -> Finding:
     return Finding("sync", f"{sync_ms:.1f} ms")
 
 
-def _clock(subject: Subject) -> Finding:
+def _check_clock(subject: Subject) -> Finding:
     """The least difference that the times prove, so that a slow connection is no finding."""
     off_s = max(0.0, subject.asked_s - subject.facts["began_s"], subject.facts["ended_s"] - subject.answered_s)
     if off_s > CLOCK_S[0]:
@@ -160,7 +170,7 @@ def _clock(subject: Subject) -> Finding:
     return Finding("clock", "agrees with this machine's")
 
 
-def _ports(subject: Subject) -> Finding:
+def _check_ports(subject: Subject) -> Finding:
     used = {f"{socket[2]} by {socket[3]}": None for socket in subject.blocking if socket in subject.other_listeners}
     if used:
         return Finding(
@@ -169,7 +179,7 @@ def _ports(subject: Subject) -> Finding:
     return Finding("ports", "free")
 
 
-def _peers(subject: Subject) -> Finding:
+def _check_peers(subject: Subject) -> Finding:
     if unreached := subject.facts["unreached"]:
         fix = "let the servers reach each other, unless your network only drops ping and ssh between them"
         return Finding("peers", f"no answer from {', '.join(unreached)}", WARNING, fix)

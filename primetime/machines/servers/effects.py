@@ -21,7 +21,7 @@ _LOOPBACK = ("127.", "::1")
 
 def warnings(subject: Subject) -> Iterator[Finding]:
     """Effects that may do harm."""
-    for list_warnings in (_services, _firewall, _system, _remains):
+    for list_warnings in (_effects_on_services, _effects_on_firewall, _effects_on_system, _remains):
         yield from (Finding(check, text, WARNING, fix) for check, text, fix in list_warnings(subject))
 
 
@@ -58,7 +58,7 @@ def _first_changes(subject: Subject) -> Iterator[str]:
         yield "refreshes apt's lists every day, and alerts on all disks and packages"
 
 
-def _services(subject: Subject) -> Iterator[tuple[str, str, str]]:
+def _effects_on_services(subject: Subject) -> Iterator[tuple[str, str, str]]:
     if stopped := subject.stopped_services:
         fix = "a service stays if no role has its port" if subject.blocking else ""
         yield "services", f"converge stops {', '.join(stopped)} until down", fix
@@ -68,7 +68,7 @@ def _services(subject: Subject) -> Iterator[tuple[str, str, str]]:
         yield "java", f"/usr/bin/java is {java}", "the roles run that link, and their Java may replace it"
 
 
-def _firewall(subject: Subject) -> Iterator[tuple[str, str, str]]:
+def _effects_on_firewall(subject: Subject) -> Iterator[tuple[str, str, str]]:
     base: Any = from_data(settings_classes()["base"], subject.overrides)
     opened = {(endpoint.transport, endpoint.port) for endpoint in subject.endpoints}
     opened |= {("udp", port) for port in DHCP_PORTS}
@@ -102,7 +102,7 @@ def _may_leave(subject: Subject, base: Any, transport: str, address: str, port: 
     return any(ip_address(address) in ip_network(network, strict=False) for network in networks)
 
 
-def _system(subject: Subject) -> Iterator[tuple[str, str, str]]:
+def _effects_on_system(subject: Subject) -> Iterator[tuple[str, str, str]]:
     facts = subject.facts
     for setting in subject.kernel_settings:
         if setting.conflict:

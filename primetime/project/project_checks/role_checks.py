@@ -51,7 +51,7 @@ def warnings() -> Iterator[str]:
 
 
 def _is_plain(role: str) -> bool:
-    """Saves the start of pytest before each commit."""
+    """Whether verify.py can be checked without starting pytest."""
     import pytest
 
     if role in BUILT_IN or any(Path(project(), place, "conftest.py").exists() for place in ("", "roles")):

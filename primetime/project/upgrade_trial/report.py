@@ -76,7 +76,7 @@ class Report:
             [(self._title(""), "upgrade", self.found.steps), *self.found.checks] if self.found.steps else []
         )
 
-    def as_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Any]:
         head = {"topology": self.topology, "from": self.revision, "commit": self.commit, "verdict": self.verdict}
         findings = asdict(self.found)
         del findings["checks"]
@@ -85,7 +85,7 @@ class Report:
             "services": findings.pop("actions"),
             **findings,
             "notes": list(self.notes),
-            "proof": self.proof.as_json(),
+            "proof": self.proof.to_json(),
         }
 
     def _title(self, mark: str) -> str:

@@ -34,7 +34,7 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     digests = {name: sha256(text.encode()).hexdigest() for name, text in texts.items()}
     digests["ballots.csv"] = result.ballots_sha256
     texts["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sorted(digests.items()))
-    present, own = read_json(folder / "result.json"), standing.as_json()
+    present, own = read_json(folder / "result.json"), standing.to_json()
     is_same = isinstance(present, dict) and all(present.get(key) == own[key] for key in _IDENTITY_KEYS)
     if not is_same and (taken := [name for name in ("ballots.csv", *texts) if (folder / name).exists()]):
         raise UsageError(f"{folder / taken[0]} exists, and is not of this result", hint="choose a new folder")
@@ -59,7 +59,7 @@ def _render_files(standing: Standing, brand: Brand, page: str, zone: tzinfo) -> 
     times = f"{poll.show},{csv_field(poll.name)},{poll.window.opened_ms},{poll.closed_ms}"
     values = {"poll": poll, "result": poll.result, "brand": brand, "query": query, "recount": RECOUNT}
     return {
-        "result.json": json.dumps(standing.as_json(), indent=1) + "\n",
+        "result.json": json.dumps(standing.to_json(), indent=1) + "\n",
         "poll.csv": f"show_id,poll_id,opened_ms,closed_ms\n{times}\n",
         "recount.sql": query,
         page: html.render(

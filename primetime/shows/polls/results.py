@@ -41,7 +41,7 @@ class Standing:
     def is_final(self) -> bool:
         return self.poll.result is not None
 
-    def as_json(self) -> dict[str, Any]:
+    def to_json(self) -> dict[str, Any]:
         poll, tally = self.poll, self.tally
         return {
             **times_as_json(poll),
@@ -60,7 +60,7 @@ class Standing:
             "clocks_off_ms": self.clocks,
             "recorded_ms": poll.result.at_ms if poll.result else None,
             "ballots_sha256": poll.result.ballots_sha256 if poll.result else None,
-            "verdict": self.verdict.as_json(),
+            "verdict": self.verdict.to_json(),
         }
 
 

@@ -96,7 +96,7 @@ class _Run:
             "ledger": lambda: services.check_ledger(self._inventory, self.progress),
             "polls": lambda: list_polls(self._inventory, self.show),
             "counts": lambda: services.check_counts(self._inventory, self.wait_s),
-            "alert": partial(trial.check, self.occasion, lambda: notifications.trial(self._inventory)),
+            "alert": partial(trial.check, self.occasion, lambda: notifications.send_trial(self._inventory)),
         }
 
     @cached_property

@@ -150,7 +150,7 @@ class ClusterControl:
 
     def next_collector_name(self) -> str:
         """The name for another collector."""
-        return extra_collector.further(self._declared.topology)
+        return extra_collector.extra_host_name(self._declared.topology)
 
     def add(self, say: Callable[[str], None]) -> dict[str, Any]:
         """Create, converge and verify another collector. Returns {"seconds" of each step, "checked"}.

@@ -10,7 +10,7 @@ import yaml
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 
 from primetime.machines.ec2 import config_bundle
-from primetime.machines.ec2.plan_text import settings
+from primetime.machines.ec2.plan_text import parse_settings
 from tests.support.aws.moto_server import REGION
 
 
@@ -27,7 +27,7 @@ def boot_settings(template, version="$Latest"):
     answer = boto3.client("ec2", REGION).describe_launch_template_versions(
         LaunchTemplateName=template, Versions=[version]
     )
-    return settings(answer["LaunchTemplateVersions"][0]["LaunchTemplateData"]["UserData"])
+    return parse_settings(answer["LaunchTemplateVersions"][0]["LaunchTemplateData"]["UserData"])
 
 
 def bundled_topology(template):

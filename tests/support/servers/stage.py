@@ -149,7 +149,7 @@ class FakeCluster:
 
     def ledger(self, say: ReportProgress) -> dict[str, Any]:
         self.did.append("ledger")
-        verdict = Verdict(("spools",), tuple(map(str, self.problems))).as_json()
+        verdict = Verdict(("spools",), tuple(map(str, self.problems))).to_json()
         return {"runs": [{"run": "01J", "acked": 7, "missing": 0}], "problems": self.problems, "verdict": verdict}
 
     def kill(self, node: str) -> None:

@@ -23,7 +23,7 @@ def test_the_worst_part_decides(parts, outcome, sentence, exit_codes):
 
 def test_json_has_the_comparisons_and_the_reasons():
     expected = {"outcome": "not_proved", "compared": ["2 spools"], "reasons": ["Redis is down"]}
-    assert Verdict.combine([PROVED, UNKNOWN]).as_json() == expected
+    assert Verdict.combine([PROVED, UNKNOWN]).to_json() == expected
 
 
 def test_a_verdict_is_no_boolean():

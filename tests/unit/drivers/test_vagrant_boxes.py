@@ -96,13 +96,13 @@ TEXT: dict[str, Any] = {
 
 
 def test_machines_for_baking_have_the_addresses_of_the_later_machines() -> None:
-    other = lxc_boxes._other(TEXT, "10.1.3.0/24")
+    other = lxc_boxes._scratch_topology(TEXT, "10.1.3.0/24")
     assert (other["network"], other["groups"]) == ("10.1.3.0/24", TEXT["groups"])
 
 
 def test_machines_for_baking_have_a_separate_name_and_addresses() -> None:
     text = TEXT
-    other = lxc_boxes._other(text, "")
+    other = lxc_boxes._scratch_topology(text, "")
     assert other == {
         "name": "a-name-of-thirty-one-chara-bake",
         "provider": "vagrant:lxc",

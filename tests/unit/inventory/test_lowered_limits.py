@@ -28,4 +28,4 @@ def test_a_limit_is_a_problem_only_if_it_falls_below_the_use(limit, declared_mb,
     host = SimpleNamespace(attempt=lambda command: SimpleNamespace(stdout=answers[command].encode()))
     declared = {f"{limit.group}_{limit.setting}": declared_mb}
     inventory = SimpleNamespace(processes=lambda _: None, host=lambda _: host, settings=lambda _: declared)
-    assert len(list(lowered_limits._problems(inventory, NodeSpec("host-1", (limit.group,), 512)))) == problems
+    assert len(list(lowered_limits._find_problems(inventory, NodeSpec("host-1", (limit.group,), 512)))) == problems

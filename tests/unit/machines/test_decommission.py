@@ -72,7 +72,9 @@ class Rack:
             "await_health",
             lambda peers, _: self.trouble * len(peers.topology.in_group("hdfs_namenode")),
         )
-        monkeypatch.setattr(health, "bean", lambda *_: {"State": "active", "NumLiveDataNodes": self.live_datanodes})
+        monkeypatch.setattr(
+            health, "read_bean", lambda *_: {"State": "active", "NumLiveDataNodes": self.live_datanodes}
+        )
         monkeypatch.setattr(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))
         for limit in ("REPORTED_S", "POLL_S"):
             monkeypatch.setattr(block_copies, limit, 0)

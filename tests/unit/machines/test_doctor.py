@@ -16,7 +16,7 @@ from primetime.core import disk_space
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.nspawn import network
 from primetime.machines.doctor import BROKEN, OK, WARNING, all_of, blocking, host, prerequisites
-from primetime.machines.doctor.facts import DiskNeed, Facts, _subnet
+from primetime.machines.doctor.facts import DiskNeed, Facts, _find_subnet
 from primetime.machines.doctor.host import memory_available_mb
 from primetime.topology import parse
 from tests.support.hosts import small_demo
@@ -199,4 +199,4 @@ def test_only_a_hypervisor_s_own_link_is_no_conflict(
 ) -> None:
     monkeypatch.setattr(network, "_in_use", lambda without: [*map(IPv4Network, in_use)])
     text = small_demo.TOPOLOGY.replace("nspawn", provider).replace("name: small", "name: test-subnet")
-    assert ("overlap" in _subnet(parse(text, "small.yml"))[1]) == conflicts
+    assert ("overlap" in _find_subnet(parse(text, "small.yml"))[1]) == conflicts

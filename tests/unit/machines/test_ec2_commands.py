@@ -103,7 +103,7 @@ def test_a_host_that_fails_is_not_taken_for_one_without_requests(monkeypatch: py
 @pytest.mark.parametrize("is_shipped", [True, False])
 def test_an_adoption_is_waited_for_until_its_deadline(is_shipped: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     attached = [Volume("vol-1", "a", "in-use", instance="i-1")]
-    monkeypatch.setattr(orphaned_spools, "orphans", Answers(attached, [] if is_shipped else attached))
+    monkeypatch.setattr(orphaned_spools, "list_orphans", Answers(attached, [] if is_shipped else attached))
     adoption: Any = SimpleNamespace(step=Answers([]))
     try:
         outcome = orphaned_spools._wait_until_adopted(services(), EVENING, "vol-1", adoption, 600)
@@ -138,7 +138,7 @@ def test_a_machine_tries_again_until_its_checks_pass(monkeypatch: pytest.MonkeyP
 
 @pytest.fixture
 def empty_account(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(change_freeze, "_groups", lambda *_: [])
+    monkeypatch.setattr(change_freeze, "_list_groups", lambda *_: [])
     for module in (roll, up_down):
         monkeypatch.setattr(module, "find", lambda *_: {})
 

@@ -14,7 +14,7 @@ from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.tags import KEPT, SHIPPED
 from primetime.inventory.ec2.resources import ExistingResource
 from primetime.machines.ec2 import orphaned_spools
-from primetime.machines.ec2.losses import losses
+from primetime.machines.ec2.losses import find_losses
 from primetime.machines.ec2.plan import Plan, plan
 from primetime.machines.ec2.preflight import company_account, refusals
 from primetime.machines.ec2.preflight.network_acls import blocked
@@ -187,7 +187,7 @@ def test_a_plan_tells_certain_refusals_from_warnings(monkeypatch: pytest.MonkeyP
     sts = SimpleNamespace(connection=SimpleNamespace(), caller=Answers("arn:aws:iam::123456789012:root"))
     aws = services(ask, sts=sts, iam=SimpleNamespace(connection=SimpleNamespace()))
     aws.ec2.region_name = "eu-central-1"
-    monkeypatch.setattr(refusals, "_quota", lambda _, service, code: 5 if service == "vpc" else 1000)
+    monkeypatch.setattr(refusals, "_read_quota", lambda _, service, code: 5 if service == "vpc" else 1000)
     made = [Resource("network", "evening"), Resource("template", "cache")]
     lines = refusals.check_plan(aws, EVENING, made, {"collector": "ami-1", "cache": "ami-1"}).text_lines()
     assert len(lines) == 3
@@ -222,7 +222,7 @@ def test_down_names_each_place_with_data_before_the_other_resources() -> None:
         ExistingResource("spool", "vol-1", "vol-1", extra=FREE),
         ExistingResource("spool", "vol-2", "vol-2", extra=replace(FREE, tags={SHIPPED: "yes"})),
     ]
-    *places, others = losses(EVENING, {thing.key: thing for thing in things}).text_lines()
+    *places, others = find_losses(EVENING, {thing.key: thing for thing in things}).text_lines()
     assert len(places) == 4 and "1 app-bucket" in others and "2 node" in others
     for parts in (("b-1", "pictures"), ("vol-3", "cache-1", "redis"), ("i-2", "redis"), ("vol-1", "--leave-spools")):
         assert has_line(places, "destroys", *parts)

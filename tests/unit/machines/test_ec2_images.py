@@ -32,7 +32,7 @@ class Baking:
         self.patch = monkeypatch
         monkeypatch.setattr(golden_images.config_bundle, "version", lambda *_: "1")
         monkeypatch.setattr(golden_images, "run_baking", lambda *_: "i-1")
-        monkeypatch.setattr(golden_images, "snapshots", lambda *_: [])
+        monkeypatch.setattr(golden_images, "list_snapshots", lambda *_: [])
 
     def run(self, *states: str) -> str:
         aws, group = services(self.ask, read=Answers(self.log)), EVENING.cloud.groups[0]

@@ -157,20 +157,22 @@ def test_down_deletes_nothing_while_a_member_may_have_events(
     group = ExistingResource("group", "collector", "g", extra=SimpleNamespace(members=members, tags={}))
     scaling = SimpleNamespace(update_auto_scale_group=Answers(None), list_auto_scale_group_members=Answers(members))
     monkeypatch.setattr(up_down, "find", lambda *_: {group.key: group})
-    monkeypatch.setattr(orphaned_spools, "orphans", lambda *_: [])
+    monkeypatch.setattr(orphaned_spools, "list_orphans", lambda *_: [])
     with pytest.raises(PrimetimeError, match=problem):
         up_down.down(services(Answers({}), scaling=scaling), "evening", len, guarded=["collector"])
     assert len(scaling.update_auto_scale_group.calls) == (not is_protected)
 
 
 def test_a_spool_that_is_being_shipped_is_not_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orphaned_spools, "orphans", Answers([Volume("vol-1", "a", "in-use", instance="i-1")]))
+    monkeypatch.setattr(orphaned_spools, "list_orphans", Answers([Volume("vol-1", "a", "in-use", instance="i-1")]))
     with pytest.raises(UsageError, match="vol-1 is not a free spool of evening"):
         orphaned_spools.delete(services(), "evening", "vol-1")
 
 
 def test_a_spool_needs_a_member_in_its_zone(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orphaned_spools, "orphans", Answers([Volume("vol-1", "a", "available", {NAME: "collector"})]))
+    monkeypatch.setattr(
+        orphaned_spools, "list_orphans", Answers([Volume("vol-1", "a", "available", {NAME: "collector"})])
+    )
     monkeypatch.setattr(live, "inventory", Answers(None))
     monkeypatch.setattr(live, "machines", Answers([SimpleNamespace(id="i-1", group="collector", zone="b")]))
     with pytest.raises(PrimetimeError, match="vol-1 is in a, where no member of group collector runs"):

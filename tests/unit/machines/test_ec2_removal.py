@@ -59,7 +59,7 @@ class Cluster:
         self.calls, self.patch, self.node = list[str](), monkeypatch, "cache-1"
         self.troubles, self.drained = Answers([]), Answers("")
         monkeypatch.setattr(live, "inventory", self._inventory)
-        monkeypatch.setattr(health, "troubles", self._noted("health", lambda: iter(self.troubles())))
+        monkeypatch.setattr(health, "find_problems", self._noted("health", lambda: iter(self.troubles())))
         monkeypatch.setattr(decommission, "drain", self._noted("drain", lambda: self.drained()))
         monkeypatch.setattr(undeclared, "_remove_groups", lambda *_: None)
         monkeypatch.setattr(Remover, "all", lambda _, found: self.calls.extend(f"delete {kind}" for kind, _ in found))
@@ -88,7 +88,7 @@ class Cluster:
         things.append(ExistingResource("template", name.rpartition("-")[0], "lt-1"))
         things += [ExistingResource(kind, "data-1", "staying", extra="running") for kind in ("node", "disk")]
         self.patch.setattr(undeclared, "find", lambda *_: {thing.key: thing for thing in things})
-        self.patch.setattr(plan_text, "settings", lambda _: {"groups": groups})
+        self.patch.setattr(plan_text, "parse_settings", lambda _: {"groups": groups})
         aws = services()
         aws.ec2.ex_get_launch_template_data = Answers({})
         undeclared.remove(aws, declared, [name], len, purge=purge)
@@ -217,7 +217,7 @@ def test_a_generator_is_used_when_it_has_its_host_key_and_always_terminated(
     state: str, host_key: bytes | None, problem: str, monkeypatch: pytest.MonkeyPatch, pauses: list[float]
 ) -> None:
     monkeypatch.setattr(generators, "find", lambda *_: world())
-    monkeypatch.setattr(generators, "_request", lambda *_: {})
+    monkeypatch.setattr(generators, "_build_request", lambda *_: {})
     monkeypatch.setattr(generators, "_write_ssh_config", lambda *_: "")
     ask = Answers(listed("pending")["reservationSet"][0], {}, listed(state))
     launching = generators.running(services(ask, read=Answers(host_key)), INVENTORY, 1, len)

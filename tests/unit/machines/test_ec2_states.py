@@ -40,7 +40,7 @@ def instance_in(state):
 )
 def test_a_node_exists_until_it_shuts_down_and_down_waits_until_it_is_terminated(state, is_stopped):
     aws, node = instance_in(state), ExistingResource("node", "cache-1", "i-1")
-    assert [thing.is_stopped_node for thing in resources._machines(aws.ec2, "evening")] == is_stopped
+    assert [thing.is_stopped_node for thing in resources._find_machines(aws.ec2, "evening")] == is_stopped
     with nullcontext() if state == "terminated" else pytest.raises(PrimetimeError, match="i-1 still exist"):
         Remover(aws, len, 10).all({node.key: node})
 
@@ -76,7 +76,7 @@ def group_with(state="InService", ec2_health="Healthy", target="healthy"):
 def test_up_status_and_roll_count_only_a_member_that_serves(monkeypatch, pauses, member, move):
     aws, group = group_with(**member)
     monkeypatch.setattr(health, "find", lambda *_: {group.key: group})
-    for explanation in ("activities", "member_problems", "coming"):
+    for explanation in ("list_activities", "member_problems", "list_newcomers"):
         monkeypatch.setattr(launch_failures, explanation, lambda *_: [])
     with pytest.raises(PrimetimeError, match="has 1 of 2") if member else nullcontext():
         health.wait_until_healthy(aws, EVENING, len, 1, groups_only=True)
@@ -112,8 +112,8 @@ def test_only_a_shipped_spool_that_is_free_is_deleted(monkeypatch):
         *(Volume(state, "a", state, {SHIPPED: ""}) for state in ("creating", "deleting")),
     ]
     ebs = SimpleNamespace(list_volumes=Answers(volumes), destroy_volume=(deleted := []).append)
-    monkeypatch.setattr(orphaned_spools, "volumes", lambda _: ebs)
-    assert orphaned_spools.orphans(None, "evening") == volumes[:4]
+    monkeypatch.setattr(orphaned_spools, "volume_driver", lambda _: ebs)
+    assert orphaned_spools.list_orphans(None, "evening") == volumes[:4]
     orphaned_spools.delete_shipped(None, "evening", len)
     orphaned_spools.delete(None, "evening", "damaged")
     assert deleted == ["shipped", "damaged"]

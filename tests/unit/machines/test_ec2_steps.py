@@ -122,7 +122,7 @@ def test_a_spool_that_stays_damaged_is_tried_again_and_reported(monkeypatch: pyt
     volumes = SimpleNamespace(list_volumes=Answers([volume]), ex_unmark_volume=Answers(None))
     members = [SimpleNamespace(id=f"i-{zone}", name=f"collector-{zone}", group="collector", zone=zone) for zone in "ba"]
     located = {"collector-a": SimpleNamespace(ssh_config="")}
-    monkeypatch.setattr(orphaned_spools, "volumes", lambda _: volumes)
+    monkeypatch.setattr(orphaned_spools, "volume_driver", lambda _: volumes)
     monkeypatch.setattr(live, "inventory", Answers(SimpleNamespace(located=located)))
     monkeypatch.setattr(live, "machines", Answers(members))
     monkeypatch.setattr(orphaned_spools.Adoption, "step", step := Answers(None))
@@ -170,7 +170,7 @@ def test_a_group_without_members_is_reported_with_its_last_activity(has_activity
     group = ExistingResource("group", "collector", "g", extra=SimpleNamespace(members=[], desired=2, extra={}))
     activity = {"Description": "Launching", "StatusCode": "Failed", "StatusMessage": "no capacity"}
     monkeypatch.setattr(health, "find", lambda *_: {group.key: group})
-    monkeypatch.setattr(launch_failures, "activities", lambda *_: [activity] * has_activity)
+    monkeypatch.setattr(launch_failures, "list_activities", lambda *_: [activity] * has_activity)
     with pytest.raises(PrimetimeError) as late:
         health.wait_until_healthy(services(), EVENING, len, 10, groups_only=True)
     last = " (last activity: Launching: Failed no capacity)" * has_activity

@@ -78,7 +78,7 @@ def test_a_refused_deletion_that_no_list_can_explain_is_reported_at_once(code: s
 
 
 def test_a_snapshot_is_deleted_when_its_image_has_released_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(golden_images, "snapshots", lambda *_: ["snap-1", "snap-2"])
+    monkeypatch.setattr(golden_images, "list_snapshots", lambda *_: ["snap-1", "snap-2"])
     ask = Answers(IN_USE, {})
     golden_images.remove_snapshots(
         services(ask), "evening", [ExistingResource("image", "collector", "ami-1", extra=["snap-2"])]
@@ -152,7 +152,7 @@ def test_a_region_without_debian_s_image_is_reported() -> None:
     aws = services(Answers({}))
     aws.ec2.region_name = "eu-central-1"
     with pytest.raises(PrimetimeError, match=r"has no image debian-12-amd64-\* in eu-central-1"):
-        base_images.bases(aws, topology("ami-0123456789abcdef0", "bookworm"), {})
+        base_images.choose_base_images(aws, topology("ami-0123456789abcdef0", "bookworm"), {})
 
 
 def test_groups_whose_names_cloudformation_cannot_tell_apart_are_refused() -> None:
@@ -164,4 +164,4 @@ def test_groups_whose_names_cloudformation_cannot_tell_apart_are_refused() -> No
 
 @pytest.mark.parametrize("user_data", ["not base64", "IyEvYmluL3NoCmVjaG8gaGk="])
 def test_user_data_of_another_tool_has_no_settings(user_data: str) -> None:
-    assert plan_text.settings(user_data) == {}
+    assert plan_text.parse_settings(user_data) == {}

@@ -41,7 +41,12 @@ def test_it_differs_by_one_collector_and_by_nothing_else(tmp_path: Path) -> None
     path = extra_collector.write(declared)
     assert path.read_text() == TEXT.replace("count: 2 ", "count: 3 ")
     found = load(str(path))
-    assert [node.name for node in found.nodes] == ["taker-1", "taker-2", extra_collector.further(declared), "redis-1"]
+    assert [node.name for node in found.nodes] == [
+        "taker-1",
+        "taker-2",
+        extra_collector.extra_host_name(declared),
+        "redis-1",
+    ]
     extra_collector.forget("a-test")
     assert not path.exists()
 

@@ -6,7 +6,7 @@ import pytest
 
 from primetime.converge.engine.report import ConvergeReport, Failure
 from primetime.machines.ec2 import self_converge
-from primetime.machines.ec2.launch_failures import reason
+from primetime.machines.ec2.launch_failures import find_reason
 from primetime.machines.ec2.self_converge import attempt, failing_units, in_short
 from primetime.verify.run import Finding, VerifyReport
 
@@ -30,7 +30,7 @@ TRIES = "i-1: a failed\nnot yet (try 1): no mirror\ncheck failed: x\nnot yet (tr
     ],
 )
 def test_the_reason_is_that_of_the_last_attempt_or_of_an_earlier_error(log: str, says: str) -> None:
-    assert reason(log) == says
+    assert find_reason(log) == says
 
 
 FAILED = "Redis | Install Redis failed:\n    Reading\n    no mirror\n"
@@ -44,7 +44,7 @@ FAILED = "Redis | Install Redis failed:\n    Reading\n    no mirror\n"
     ],
 )
 def test_the_reason_is_one_line(complaints: list[str], failing: list[str], says: str) -> None:
-    assert reason(in_short(2, complaints, failing)) == says
+    assert find_reason(in_short(2, complaints, failing)) == says
 
 
 def test_a_unit_that_restarts_repeatedly_counts_as_failing() -> None:

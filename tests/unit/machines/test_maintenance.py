@@ -46,8 +46,10 @@ class Hosts:
         ):
             monkeypatch.setattr(module, name, self._recorder(name, result))
         monkeypatch.setattr(updates, "reboot_reason", lambda _, node: "a kernel" if node.name == "store-1" else "")
-        monkeypatch.setattr(handover, "leads", lambda _, node: ["hdfs_namenode"] if node.name == "store-1" else [])
-        monkeypatch.setattr(health, "troubles", lambda _: iter(()))
+        monkeypatch.setattr(
+            handover, "find_leaders", lambda _, node: ["hdfs_namenode"] if node.name == "store-1" else []
+        )
+        monkeypatch.setattr(health, "find_problems", lambda _: iter(()))
         monkeypatch.setattr(patch, "_failures", self._failures)
         monkeypatch.setattr(patch, "CHECKED_S", 0.0)
 
@@ -95,7 +97,7 @@ def test_an_update_that_breaks_a_check_does_not_spread_by_a_second_attempt(hosts
 
 
 def test_an_unhealthy_cluster_is_not_patched(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(health, "troubles", lambda _: iter(["HBase has 2 of 3 RegionServers"]))
+    monkeypatch.setattr(health, "find_problems", lambda _: iter(["HBase has 2 of 3 RegionServers"]))
     monkeypatch.setattr(patch, "RECOVERY_TIMEOUT_S", 0.0)
     with pytest.raises(PrimetimeError, match="2 of 3 RegionServers"):
         patched({"store-2": WORK})
@@ -207,10 +209,10 @@ def test_a_store_that_lacks_one_of_anything_is_not_healthy(monkeypatch, hdfs, ma
     hosts = len(HA.in_group("hdfs_datanode"))
     state = {"FSState": "Operational", "NumLiveDataNodes": hosts, "UnderReplicatedBlocks": 0} | hdfs
     answers = (health.Master(is_active, hosts - missing, moving) for is_active, missing, moving in masters)
-    monkeypatch.setattr(health, "_services", lambda *_: ())
-    monkeypatch.setattr(health, "bean", lambda *_: state)
-    monkeypatch.setattr(health, "master", lambda *_: next(answers, None))
-    assert {trouble in text for text in health.troubles(CLUSTER)} == ({True} if trouble else set())
+    monkeypatch.setattr(health, "_check_services", lambda *_: ())
+    monkeypatch.setattr(health, "read_bean", lambda *_: state)
+    monkeypatch.setattr(health, "read_master_state", lambda *_: next(answers, None))
+    assert {trouble in text for text in health.find_problems(CLUSTER)} == ({True} if trouble else set())
 
 
 def test_sshd_that_a_socket_starts_is_no_stopped_service(monkeypatch):
@@ -220,7 +222,7 @@ def test_sshd_that_a_socket_starts_is_no_stopped_service(monkeypatch):
         )
 
     monkeypatch.setattr("primetime.core.ssh.Host.run", states)
-    assert list(health._services(CLUSTER, NODES["store-1"])) == ["store-1: primetime-firewall is inactive"]
+    assert list(health._check_services(CLUSTER, NODES["store-1"])) == ["store-1: primetime-firewall is inactive"]
 
 
 def test_a_host_can_be_spared_while_exactly_enough_others_remain():

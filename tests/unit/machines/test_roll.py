@@ -65,7 +65,7 @@ def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Hosts:
     located = {node.name: HostAccess(node.name, "", "", "") for node in HA.nodes}
     monkeypatch.setattr(roll_fixed, "live", lambda topology: Inventory(topology, located, "10.0.0.0/24", ()))
     monkeypatch.setattr(roll_fixed, "handover", found)
-    monkeypatch.setattr(roll_fixed.health, "troubles", found.troubles)
+    monkeypatch.setattr(roll_fixed.health, "find_problems", found.troubles)
     monkeypatch.setattr(roll_fixed, "converge", found.converge)
     monkeypatch.setattr(roll_fixed, "RECOVERY_TIMEOUT_S", 0.0)
     return found

@@ -21,7 +21,7 @@ STORED = Verdict.proved("all ids")
 def trial_with(dropped, verdict=STORED):
     texts = METRICS.format(7, 1, commits=100), METRICS.format(7 + dropped, 1.5, commits=300)
     before, after = ({"results": [{"nodes": ["a", "b"], "stdout": text}]} for text in texts)
-    results = iter([before, {"run": "1", "verdict": verdict.as_json()}, after])
+    results = iter([before, {"run": "1", "verdict": verdict.to_json()}, after])
     return SimpleNamespace(run=lambda *_, **__: next(results), scale=declaration.SMALL, measured={}, rehearsals={})
 
 

@@ -25,9 +25,9 @@ def test_a_released_poll_has_the_same_result_and_recount(tmp_path, state):
     released, votes = json.loads((tmp_path / "notary/result.json").read_text()), recount(tmp_path / "notary")
     operator = Operator(None, restore(MemoryHbase(), Vault(Folder(tmp_path / state), backups.KEY)))
     result = operator.result()
-    differing = {key for key, value in released.items() if result.as_json()[key] != value}
+    differing = {key for key, value in released.items() if result.to_json()[key] != value}
     assert differing <= ({"recorded_ms", "ballots_sha256", "verdict"} if state == "closed" else set())
-    assert result.as_json()["erased"] == (0 if state == "closed" else None)
+    assert result.to_json()["erased"] == (0 if state == "closed" else None)
     pieces = in_hbase.read_ballots(operator.hbase, SHOW, result.poll.result.ballots_sha256)
     page = notary.write(result, pieces, Brand(), tmp_path / ("notary" if state == "final" else "new"))
     assert recount(page.parent) == votes == nonzero(result.tally.votes) == {"a": 2, 'x,"y"': 1}

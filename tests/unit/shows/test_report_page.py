@@ -187,7 +187,7 @@ def test_capacity_is_that_of_the_declared_crowd_or_of_the_largest_rehearsal() ->
     assert evening.crowd == Load(1_000_000, 4.8, batch=10)
     assert evening.has == {"collectors": 1, "stores": 1}
     assert evening.needs is not None
-    assert json.dumps(evening.needs.as_json())
+    assert json.dumps(evening.needs.to_json())
 
 
 def test_a_scaling_group_counts_with_its_maximum() -> None:

@@ -428,7 +428,7 @@ def test_a_timeout_names_the_error_of_a_store(director: Director, monkeypatch: p
 
 @pytest.mark.parametrize("action", ["count", "remove"])
 def test_a_ledger_that_has_proved_nothing_does_not_give_0_missing(director: Director, action: str) -> None:
-    report = {"runs": [], "problems": [], "verdict": Verdict.not_proved("Redis does not answer").as_json()}
+    report = {"runs": [], "problems": [], "verdict": Verdict.not_proved("Redis does not answer").to_json()}
     director.cluster.extra, director.cluster.ledger = "collector-2", lambda _: report
     director.begin(action)
     result = ended(director, action)

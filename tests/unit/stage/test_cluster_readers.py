@@ -149,7 +149,7 @@ def test_a_replaced_table_and_a_failed_ledger_stay_on_the_page(monkeypatch: pyte
     assert books.read().doubts == ()
     hbase.identity = lambda: "second"
     assert "was replaced" in books.read().doubts[0]
-    books.note({"verdict": Verdict.failed("500 events are gone").as_json()})
+    books.note({"verdict": Verdict.failed("500 events are gone").to_json()})
     assert books.read().problems == ("500 events are gone",)
-    books.note({"verdict": Verdict.proved("every event").as_json()})
+    books.note({"verdict": Verdict.proved("every event").to_json()})
     assert (books.read().problems, books.read().doubts) == ((), ())

@@ -36,7 +36,7 @@ def test_without_news_the_count_goes_down_to_nothing() -> None:
     assert filled(20, 40).within(126.0) == 0
 
 
-def test_a_counter_that_was_made_anew_is_counted_from_there() -> None:
+def test_the_rate_survives_a_counter_reset() -> None:
     window = filled(20, 40)
     window.add(120.25, 5)
     window.add(120.50, 25)

@@ -40,7 +40,7 @@ def test_the_example_of_the_manual_needs_the_secrets_of_its_channels(base: str) 
 def test_a_relay_without_a_login_needs_no_secret_and_no_tls() -> None:
     topology = with_notify(f"{{ticket: mail, mail: {{{MAIL}, tls: false}}}}")
     assert secrets_of(topology) == set()
-    text = routing.configuration(notifications.settings(topology), pytest.fail).text
+    text = routing.configuration(notifications.monitoring_settings(topology), pytest.fail).text
     [mail] = yaml.safe_load(text)["receivers"][-1]["email_configs"]
     assert (mail["require_tls"], "auth_username" in mail) == (False, False)
 
@@ -76,7 +76,7 @@ def test_notify_needs_a_monitoring_host() -> None:
 
 @pytest.mark.parametrize("channel", ["slack", "pagerduty"])
 def test_a_secret_with_which_alertmanager_would_not_start_is_refused_and_not_printed(channel: str) -> None:
-    settings = notifications.settings(with_notify(f"{{page: {channel}}}"))
+    settings = notifications.monitoring_settings(with_notify(f"{{page: {channel}}}"))
     with pytest.raises(PrimetimeError, match=f"secret monitoring_{channel}_.* is not a") as refused:
         routing.configuration(settings, lambda name: Value(name, "hooks.example/{{ hidden"))
     assert "hidden" not in str(refused.value)
@@ -97,5 +97,5 @@ def test_a_change_fails_with_its_own_error_when_monitoring_is_down(monkeypatch: 
 @pytest.mark.parametrize(("port", "more", "asks"), [(587, "", True), (465, "", False), (465, ", tls: false", False)])
 def test_port_465_has_tls_from_the_start_so_starttls_is_not_required(port, more, asks):
     topology = with_notify(f"{{ticket: mail, mail: {{{MAIL.replace('25', str(port))}, user: ops{more}}}}}")
-    text = routing.configuration(notifications.settings(topology), lambda name: Value(name, "password")).text
+    text = routing.configuration(notifications.monitoring_settings(topology), lambda name: Value(name, "password")).text
     assert yaml.safe_load(text)["receivers"][-1]["email_configs"][0]["require_tls"] is asks

@@ -34,8 +34,10 @@ def cluster_on(tmp_path, monkeypatch, capsys, no_local_hosts):
             monkeypatch.setattr(provider, "plan_down", lambda *_: DeletionPlan(would_remove=["cache-2"]))
         monkeypatch.setattr(ec2, "find", lambda *_: {})
         monkeypatch.setattr(ec2, "losses", lambda *_: SimpleNamespace(stored=["store-1"], text_lines=list))
-        monkeypatch.setattr(orphaned_spools, "orphans", lambda *_: [SimpleNamespace(id="vol-1", instance="", gb=20)])
-        monkeypatch.setattr(orphaned_spools, "volumes", admit)
+        monkeypatch.setattr(
+            orphaned_spools, "list_orphans", lambda *_: [SimpleNamespace(id="vol-1", instance="", gb=20)]
+        )
+        monkeypatch.setattr(orphaned_spools, "volume_driver", admit)
         snapshot = Snapshot("first", datetime(2026, 11, 22, tzinfo=UTC), datetime(2026, 11, 29, tzinfo=UTC))
         monkeypatch.setattr(
             "primetime.workflows.snapshot.snapshots_of", lambda _: SimpleNamespace(list=lambda: [snapshot])

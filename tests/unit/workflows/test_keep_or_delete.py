@@ -102,7 +102,7 @@ def test_down_on_ec2_passes_a_spool_with_events_only_with_leave_spools(cluster_o
     monkeypatch.setattr(up_down, "services", lambda _: services(Answers({}), scaling=scaling))
     monkeypatch.setattr(up_down.lock, "require_free", lambda *words: cluster.calls.append(words[-1]))
     monkeypatch.setattr(up_down, "find", lambda *_: {group.key: group})
-    monkeypatch.setattr(orphaned_spools, "orphans", lambda *_: [Volume("vol-1", "a", "available", tags)])
+    monkeypatch.setattr(orphaned_spools, "list_orphans", lambda *_: [Volume("vol-1", "a", "available", tags)])
     monkeypatch.setattr(up_down, "Remover", admit)
     outcome = cluster.run(["down", "--yes", *["--leave-spools"] * is_given])
     assert outcome == ADMITTED if is_given or tags else "not stored yet (vol-1)" in outcome

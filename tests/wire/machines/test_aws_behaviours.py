@@ -13,7 +13,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.inventory.ec2.resources import Aws, find
 from primetime.machines.ec2 import golden_images, up_down
-from primetime.machines.ec2.losses import losses
+from primetime.machines.ec2.losses import find_losses
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources.apply import Builder
 from primetime.machines.ec2.resources.desired_state import Resource, owned
@@ -107,18 +107,18 @@ def test_down_waits_for_a_snapshot_that_its_image_still_uses(aws: Proxy) -> None
     ec2.invoke("CreateSnapshot", VolumeId=volume, TagSpecification=marks)
     aws.behaviours = behaving("snapshot-in-use")
     golden_images.remove_snapshots(services(), "evening")
-    assert golden_images.snapshots(services(), "evening") == []
+    assert golden_images.list_snapshots(services(), "evening") == []
 
 
 def test_down_first_names_stored_data(aws: Proxy) -> None:
     up()
     found = find(services(), EVENING.name)
-    told = losses(EVENING, found)
+    told = find_losses(EVENING, found)
     assert [each.rpartition(": ")[2] for each in told.stored] == ["everything that redis stored"] * 2
     assert "2 node" in told.others and "2 members" in told.others
     without = parse(QUIET.replace(", disk_gb: 20", ""), "t.yml")
     bare = {key: thing for key, thing in found.items() if thing.kind not in ("disk", "attachment")}
-    assert "on its root disk" in losses(without, bare).stored[0]
+    assert "on its root disk" in find_losses(without, bare).stored[0]
 
 
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))])

@@ -297,7 +297,7 @@ def test_show_ready_wants_a_launch_from_the_current_bundle_and_secrets(machine: 
 
     activities, untried = [], "Go for quiz: warning: no member of group collector has started from bundle"
     started = f"Go for quiz: collector-{machine.id} has started from bundle {config_bundle.version(EVENING)}"
-    monkeypatch.setattr(launch_failures, "activities", lambda *_: activities)
+    monkeypatch.setattr(launch_failures, "list_activities", lambda *_: activities)
     monkeypatch.setattr(secrets, "readable", lambda *_: ["word"])
     members = len(machine.services.scaling.list_auto_scale_group_members("evening-collector"))
     assert (text := ready()).startswith(untried) and EVENING.command("scale", "collector", str(members + 1)) in text

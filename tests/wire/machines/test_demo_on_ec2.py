@@ -57,7 +57,7 @@ def services(account: StrictAccount, policy: Any, tmp_path: Path) -> Aws:
 
 
 def create(services: Aws, name: str = "demo-1a2b", by: str = "") -> tuple[str, str]:
-    launch = Launch(name, by or identity.operator(), END, "m6i.xlarge", IMAGE, *resources.network(services, ""))
+    launch = Launch(name, by or identity.operator(), END, "m6i.xlarge", IMAGE, *resources.choose_network(services, ""))
     return resources.create(services, launch, Login.new(Path()).user_data(END), quiet)
 
 

@@ -93,10 +93,12 @@ def test_a_network_needs_addresses_for_the_largest_show():
 
 
 def test_many_private_controllers_exceed_the_rules_of_a_security_group(monkeypatch):
-    monkeypatch.setattr(refusals, "_quota", lambda *_: 60)
+    monkeypatch.setattr(refusals, "_read_quota", lambda *_: 60)
     networks = [f"10.{number}.0.0/24" for number in range(6)]
     topology = parse(PRODUCTION.replace("controllers: []", f"controllers: {networks}"), "t.yml")
-    [(is_refused, sentence), *_] = refusals._limits(None, topology, desired_resources(topology, datetime.now(UTC)))
+    [(is_refused, sentence), *_] = refusals._check_limits(
+        None, topology, desired_resources(topology, datetime.now(UTC))
+    )
     assert is_refused and "of 60 rules" in sentence
 
 
@@ -105,13 +107,13 @@ def test_many_private_controllers_exceed_the_rules_of_a_security_group(monkeypat
     [(REGION, 0, ["0 of 8,250 units"]), (REGION, 8250, []), ("eu-west-2", 8250, ["takes no reservation"])],
 )
 def test_a_reservation_needs_a_quota_and_a_region(monkeypatch, region, quota, warnings):
-    monkeypatch.setattr(refusals, "_quota", lambda *_: quota)
+    monkeypatch.setattr(refusals, "_read_quota", lambda *_: quota)
     lines = refusals.reservation_warnings(None, parse(PRODUCTION.replace(REGION, region), "t.yml"))
     assert all(part in line for part, line in zip(warnings, lines, strict=True))
 
 
 def test_the_account_s_own_ebs_key_gets_a_warning():
-    [(_, warning)] = refusals._ebs_key(answering(lambda *_: {"kmsKeyId": KEY}), load("production"))
+    [(_, warning)] = refusals._check_ebs_key(answering(lambda *_: {"kmsKeyId": KEY}), load("production"))
     assert KEY in warning
 
 
@@ -162,5 +164,5 @@ def test_a_root_volume_is_no_smaller_than_its_image():
 def test_an_own_image_of_another_system_is_named(moto, monkeypatch, name, refusals_of_it):
     services = up_down.services(topology := parse(QUIET, "t.yml"))
     monkeypatch.setattr(base_images, "describe", lambda *_: {"name": name, "architecture": "x86_64"})
-    findings = refusals._sizes(services, topology, {group.name: IMAGE for group in topology.cloud.groups})
+    findings = refusals._check_sizes(services, topology, {group.name: IMAGE for group in topology.cloud.groups})
     assert [is_refused for is_refused, text in findings if name in text] == refusals_of_it

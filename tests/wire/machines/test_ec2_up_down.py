@@ -185,7 +185,7 @@ def test_an_unshipped_spool_is_only_deleted_by_name(services: Aws) -> None:
     with pytest.raises(UsageError, match="vol-1 is not a free spool of evening"):
         orphaned_spools.delete(services, EVENING.name, "vol-1")
     assert orphaned_spools.delete(services, EVENING.name, spool).gb == 20
-    assert orphaned_spools.orphans(services, EVENING.name) == []
+    assert orphaned_spools.list_orphans(services, EVENING.name) == []
 
 
 def test_down_deletes_spools_that_are_marked_as_shipped(services: Aws) -> None:

@@ -25,7 +25,7 @@ def test_generators_use_the_company_s_subnets_tags_and_jump_host(account: Strict
             services.keep(topology.name, ec2_names.host_key("collector", instance), key)
 
     with generators.running(services, live.inventory(topology, services), 2, upload_host_keys) as found:
-        instances = generators._instances(services, topology.name).values()
+        instances = generators._describe_instances(services, topology.name).values()
         assert {each["subnetId"] for each in instances} == set(theirs.private)
         for each in instances:
             assert untagged(each["tagSet"], "key", "value")["team"] == "tv"

@@ -144,7 +144,7 @@ def test_old_images_are_removed(world: World, monkeypatch: pytest.MonkeyPatch) -
         up_down.up(world.services, EVENING, quiet, wait=False)
         made += world.bake()
     assert sorted(world.images()) == sorted(made[-golden_images.RETAINED_IMAGES :])
-    assert len(golden_images.snapshots(world.services, "evening")) == golden_images.RETAINED_IMAGES
+    assert len(golden_images.list_snapshots(world.services, "evening")) == golden_images.RETAINED_IMAGES
 
 
 def test_down_removes_images_and_what_is_half_done(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -157,7 +157,7 @@ def test_down_removes_images_and_what_is_half_done(world: World, monkeypatch: py
     assert len(world.baking()) == len(world.images()) == 1
     up_down.down(world.services, "evening", quiet)
     assert up_down.remaining(world.services, "evening")[0] == []
-    assert (world.images(), world.baking(), golden_images.snapshots(world.services, "evening")) == ([], [], [])
+    assert (world.images(), world.baking(), golden_images.list_snapshots(world.services, "evening")) == ([], [], [])
 
 
 def test_no_image_is_baked_during_a_show(world: World) -> None:

@@ -68,7 +68,7 @@ def test_the_policy_has_exactly_the_calls_of_the_commands(
         up_down.scale(services, grown, "collector", 3, quiet, wait=False)
         for frozen in (True, False):
             change_freeze.freeze(services, grown, frozen)
-        orphaned_spools.orphans(services, topology.name)
+        orphaned_spools.list_orphans(services, topology.name)
         services.read(topology.name, "nothing")
         up_down.down(services, topology.name, quiet)
     policy = operator_policy.policy(topology, services.account)

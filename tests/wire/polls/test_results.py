@@ -74,7 +74,7 @@ def export(operator, output):
 
 
 def test_only_the_last_valid_vote_that_came_in_time_counts(closed):
-    result = closed.result().as_json()
+    result = closed.result().to_json()
     assert result["final"] and nonzero(result["votes"]) == closed.live() == {"a": 2, "b": 1}
     assert [result[name] for name in ("early", "late", "replaced", "unverified", "invalid")] == [1] * 5
     assert (result["leaders"], result["ties"]) == (["a"], [["1989", "1.50", 'x,"y"']])
@@ -91,12 +91,12 @@ def test_numbers_count_as_their_text(operator, shipper, spool, neighbour):
 
 
 def test_a_final_result_and_its_ballots_never_change(closed, shipper, spool, server, tmp_path):
-    before, page = closed.result().as_json(), export(closed, tmp_path / "first")
+    before, page = closed.result().to_json(), export(closed, tmp_path / "first")
     spool.write(ballot("zoe", "b"), ballot("yan", "b"), received_ms=CLOSED_MS - 1)  # a clock was set back
     shipper.ship()
     closed.close(CLOSED_MS + 9000)
     server.client().flushall()
-    assert closed.result().as_json() == before
+    assert closed.result().to_json() == before
     closed.hbase.tables["events"].clear()
     assert export(closed, tmp_path / "second").read_text() == page.read_text()
     with pytest.raises(UsageError, match="cannot open again"):

@@ -49,7 +49,7 @@ def _declared_tags(topology: Topology, name: str) -> Json:
     return {"Tags": tag_list(topology, name)} if cloud_of(topology).tags else {}
 
 
-def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_template(topology: Topology, resource: Resource) -> dict[str, Json]:
     """EC2's API names lists in the singular, CloudFormation in the plural."""
     details = resource.details
     volumes = [
@@ -79,7 +79,7 @@ def _template(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "EC2::LaunchTemplate", properties)
 
 
-def _target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     properties = {
         "Name": ec2_names.balancer(topology.name, resource.name.replace("/", "-")),
         "VpcId": network_id(topology),
@@ -102,7 +102,7 @@ def _target_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "ElasticLoadBalancingV2::TargetGroup", properties)
 
 
-def _balancer(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_balancer(topology: Topology, resource: Resource) -> dict[str, Json]:
     properties = {
         "Name": ec2_names.balancer(topology.name, resource.name),
         "Type": "network",
@@ -114,7 +114,7 @@ def _balancer(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "ElasticLoadBalancingV2::LoadBalancer", properties, **when_attached(topology))
 
 
-def _certificate(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_certificate(topology: Topology, resource: Resource) -> dict[str, Json]:
     name = cloud_of(topology).dns
     properties = {
         "DomainName": name,
@@ -125,7 +125,7 @@ def _certificate(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "CertificateManager::Certificate", properties)
 
 
-def _listener(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_listener(topology: Topology, resource: Resource) -> dict[str, Json]:
     target, certificate = resource.details["target"], resource.values.get("certificate")
     if certificate and not certificate.startswith("arn:"):
         certificate = ref("certificate", certificate)
@@ -148,7 +148,7 @@ def dns_alias(topology: Topology) -> dict[str, Json]:
     return entry(Resource("dns", group), "Route53::RecordSet", {"HostedZoneId": {"Ref": "HostedZone"}, **record})
 
 
-def _group(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     values = resource.values
     made = launch_definition("TEMPLATE", values["sizes"], resource.details["spot_share"], values["min"])
     marks = [
@@ -193,7 +193,7 @@ def _with_template(made: Any, name: str) -> Any:
     return {key: _with_template(value, name) for key, value in made.items()}
 
 
-def _action(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_action(topology: Topology, resource: Resource) -> dict[str, Json]:
     values = resource.values
     properties = {
         "AutoScalingGroupName": ref("group", resource.name.partition("/")[0]),
@@ -204,7 +204,7 @@ def _action(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "AutoScaling::ScheduledAction", properties, Condition=SCHEDULED)
 
 
-def _queue(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_queue(topology: Topology, resource: Resource) -> dict[str, Json]:
     """The queue and its dead-letter queue."""
     called, dead = ec2_names.group(topology.name, resource.name), logical_id("dead-letters", resource.name)
     own = {"MessageRetentionPeriod": RETENTION_S, "Tags": tag_list(topology, resource.name)}
@@ -216,7 +216,7 @@ def _queue(topology: Topology, resource: Resource) -> dict[str, Json]:
     }
 
 
-def _app_bucket(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_app_bucket(topology: Topology, resource: Resource) -> dict[str, Json]:
     """An app's bucket. It remains when the stack is deleted."""
     account = Account("${AWS::AccountId}", "${AWS::Partition}")
     name = ec2_names.app_bucket(topology.name, resource.name, cloud_of(topology).region, account)
@@ -226,7 +226,7 @@ def _app_bucket(topology: Topology, resource: Resource) -> dict[str, Json]:
     )
 
 
-def _policy(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_policy(topology: Topology, resource: Resource) -> dict[str, Json]:
     group, _, name = resource.name.partition("/")
     called, values = ec2_names.group(topology.name, group), resource.values
     wanted = (
@@ -237,7 +237,7 @@ def _policy(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "AutoScaling::ScalingPolicy", {"AutoScalingGroupName": ref("group", group), **wanted})
 
 
-def _alarm(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_alarm(topology: Topology, resource: Resource) -> dict[str, Json]:
     group, _, name = resource.name.partition("/")
     called = ec2_names.group(topology.name, group)
     properties = {
@@ -251,7 +251,7 @@ def _alarm(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "CloudWatch::Alarm", properties)
 
 
-def _node(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_node(topology: Topology, resource: Resource) -> dict[str, Json]:
     group = resource.details["group"]
     properties = {
         "InstanceType": resource.values["size"],
@@ -267,7 +267,7 @@ def _node(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "EC2::Instance", properties, **when_attached(topology))
 
 
-def _disk(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_disk(topology: Topology, resource: Resource) -> dict[str, Json]:
     """A data disk. It remains when the stack is deleted."""
     properties = {
         "AvailabilityZone": resource.details["zone"],
@@ -288,7 +288,7 @@ def _disk_of(topology: Topology, resource: Resource) -> dict[str, Json]:
     return {logical_id("disk-of", resource.name): {"Type": "AWS::EC2::VolumeAttachment", "Properties": properties}}
 
 
-def _role(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_role(topology: Topology, resource: Resource) -> dict[str, Json]:
     """The role, with the same policy as `up` gives it, and its instance profile."""
     group, region = _group_of(topology, resource.name), cloud_of(topology).region
     account = Account("${AWS::AccountId}", "${AWS::Partition}")
@@ -314,19 +314,19 @@ def _role(topology: Topology, resource: Resource) -> dict[str, Json]:
 
 MAKERS = {
     **cloudformation_network.MAKERS,
-    "template": _template,
-    "target-group": _target_group,
-    "balancer": _balancer,
-    "certificate": _certificate,
-    "listener": _listener,
-    "group": _group,
-    "action": _action,
-    "queue": _queue,
-    "app-bucket": _app_bucket,
-    "policy": _policy,
-    "alarm": _alarm,
-    "node": _node,
-    "disk": _disk,
+    "template": _export_template,
+    "target-group": _export_target_group,
+    "balancer": _export_balancer,
+    "certificate": _export_certificate,
+    "listener": _export_listener,
+    "group": _export_group,
+    "action": _export_action,
+    "queue": _export_queue,
+    "app-bucket": _export_app_bucket,
+    "policy": _export_policy,
+    "alarm": _export_alarm,
+    "node": _export_node,
+    "disk": _export_disk,
     "attachment": _disk_of,
-    "role": _role,
+    "role": _export_role,
 }

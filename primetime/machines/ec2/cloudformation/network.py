@@ -22,13 +22,13 @@ def subnet_ids(topology: Topology, public: bool = False) -> list[Json | str]:
     return [ref("subnet", zone) for zone in cloud.zones]
 
 
-def _network(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_network(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(
         resource, "EC2::VPC", {"CidrBlock": resource.values["cidr"], "Tags": tag_list(topology, resource.name)}
     )
 
 
-def _gateway(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_gateway(topology: Topology, resource: Resource) -> dict[str, Json]:
     attachment = {
         "InternetGatewayId": ref("gateway", resource.name),
         "VpcId": ref("network", topology.name),
@@ -39,7 +39,7 @@ def _gateway(topology: Topology, resource: Resource) -> dict[str, Json]:
     }
 
 
-def _subnet(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_subnet(topology: Topology, resource: Resource) -> dict[str, Json]:
     properties = {
         "VpcId": ref("network", topology.name),
         "CidrBlock": resource.values["cidr"],
@@ -50,7 +50,7 @@ def _subnet(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "EC2::Subnet", properties)
 
 
-def _routes(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_routes(topology: Topology, resource: Resource) -> dict[str, Json]:
     table = ref("routes", resource.name)
     every = entry(
         resource,
@@ -84,7 +84,7 @@ def _security_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     return entry(resource, "EC2::SecurityGroup", properties)
 
 
-def _rules(topology: Topology, resource: Resource) -> dict[str, Json]:
+def _export_rules(topology: Topology, resource: Resource) -> dict[str, Json]:
     """Rules are separate resources, because groups refer to each other."""
     groups = {group.name for group in cloud_of(topology).groups}
     every: dict[str, Json] = {}
@@ -108,10 +108,10 @@ def _rules(topology: Topology, resource: Resource) -> dict[str, Json]:
 
 
 MAKERS = {
-    "network": _network,
-    "gateway": _gateway,
-    "subnet": _subnet,
-    "routes": _routes,
+    "network": _export_network,
+    "gateway": _export_gateway,
+    "subnet": _export_subnet,
+    "routes": _export_routes,
     "security-group": _security_group,
-    "rules": _rules,
+    "rules": _export_rules,
 }

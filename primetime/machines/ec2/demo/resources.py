@@ -78,7 +78,7 @@ def find(services: Aws) -> list[Demo]:
     return sorted(found, key=lambda demo: demo.name)
 
 
-def network(services: Aws, subnet: str) -> tuple[str, list[str]]:
+def choose_network(services: Aws, subnet: str) -> tuple[str, list[str]]:
     """The network of a subnet with that subnet, or else the default network with its default subnets."""
     wanted = {"subnet-id": subnet} if subnet else {"default-for-az": "true"}
     found = services.ec2.connection.invoke("DescribeSubnets", Filter=ec2_filters(wanted)).get("subnetSet")
@@ -91,15 +91,15 @@ def network(services: Aws, subnet: str) -> tuple[str, list[str]]:
 def create(services: Aws, launch: Launch, user_data: str, progress: Progress) -> tuple[str, str]:
     """Create a demo, open for ssh. Returns its security group, and the public address of its running instance."""
     name = PREFIX + launch.name
-    marks = {DEMO: launch.name, EXPIRES: _instant(launch.expires), BY: launch.by, "Name": name}
+    marks = {DEMO: launch.name, EXPIRES: _format_time(launch.expires), BY: launch.by, "Name": name}
 
     def when_visible(call: Any) -> Any:
         return retry_until_visible(call, progress, name, is_delay)
 
     security_group = _security_group(services, launch, marks)
     with suppress(AlreadyExists):  # after a lost answer
-        when_visible(lambda: _rules(services, "Authorize", security_group, (SSH, *PORTS)))
-    data = _template(launch, security_group, user_data)
+        when_visible(lambda: _change_rules(services, "Authorize", security_group, (SSH, *PORTS)))
+    data = _build_template(launch, security_group, user_data)
     template = when_visible(lambda: services.ec2.ex_create_launch_template(name, data, marks, client_token=name))
     with suppress(AlreadyExists):
         when_visible(
@@ -115,13 +115,13 @@ def create(services: Aws, launch: Launch, user_data: str, progress: Progress) ->
 
 def close_ssh(services: Aws, security_group: str) -> None:
     with suppress(NotFound):  # after a lost answer
-        _rules(services, "Revoke", security_group, (SSH,))
+        _change_rules(services, "Revoke", security_group, (SSH,))
 
 
 def set_end(services: Aws, demo: Demo, expires: datetime) -> None:
     """Move both mechanisms. After an interruption, one of them has the old time, and the earlier one ends the demo."""
     _schedule_end(services, PREFIX + demo.name, expires)
-    marks = {EXPIRES: _instant(expires)}
+    marks = {EXPIRES: _format_time(expires)}
     services.scaling.ex_tag_auto_scale_group(PREFIX + demo.name, marks)
     services.ec2.connection.invoke("CreateTags", ResourceId=[*demo.instances, demo.security_group], Tag=tags(marks))
 
@@ -172,12 +172,12 @@ def _security_group(services: Aws, launch: Launch, marks: Mapping[str, str]) -> 
     return str(made["groupId"])
 
 
-def _rules(services: Aws, verb: str, security_group: str, ports: Sequence[int]) -> None:
+def _change_rules(services: Aws, verb: str, security_group: str, ports: Sequence[int]) -> None:
     rules = [{"IpProtocol": "tcp", "FromPort": port, "ToPort": port, "IpRanges": [{"CidrIp": ANY}]} for port in ports]
     services.ec2.connection.invoke(f"{verb}SecurityGroupIngress", GroupId=security_group, IpPermissions=rules)
 
 
-def _template(launch: Launch, security_group: str, user_data: str) -> dict[str, Any]:
+def _build_template(launch: Launch, security_group: str, user_data: str) -> dict[str, Any]:
     disk = {"VolumeSize": DISK_GB, "VolumeType": "gp3", "Encrypted": True, "DeleteOnTermination": True}
     return {
         "ImageId": launch.image,
@@ -204,5 +204,5 @@ def _launched(services: Aws, group: str) -> str:
     return ""
 
 
-def _instant(time: datetime) -> str:
+def _format_time(time: datetime) -> str:
     return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

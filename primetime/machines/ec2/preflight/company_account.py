@@ -31,7 +31,7 @@ def missing(
     else:
         own = existing.get(("network", topology.name))
         yield from _fixed_addresses(services, new, own.id if own else "", cloud.subnets())
-    yield from _access(topology)
+    yield from _check_access(topology)
     if cloud.permissions_boundary and not services.iam.has_policy(cloud.permissions_boundary):
         yield f"the policy {cloud.permissions_boundary} does not exist in this account: correct permissions_boundary"
 
@@ -49,7 +49,7 @@ def _fixed_addresses(services: Aws, new: Sequence[Resource], vpc: str, cidrs: Ma
                 yield f"address {address} of {node.name} is taken by {user['networkInterfaceId']}: choose a free one"
 
 
-def _access(topology: Topology) -> Iterator[str]:
+def _check_access(topology: Topology) -> Iterator[str]:
     cloud = cloud_of(topology)
     if cloud.access.kind == SSM:
         if topology.image in RELEASES:

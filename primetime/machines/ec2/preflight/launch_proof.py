@@ -63,7 +63,7 @@ def _launches(
     services: Aws, topology: Topology, name: str, group: AutoScaleGroup, version: str, since: datetime
 ) -> Iterator[Newcomer]:
     """The finished launches from this bundle that began at `since` or later, the latest first."""
-    activities = launch_failures.by_instance(launch_failures.activities(services, group.name))
+    activities = launch_failures.by_instance(launch_failures.list_activities(services, group.name))
     for instance in dict.fromkeys([*activities, *(member.id for member in group.members)]):
         activity = activities.get(instance, {})
         if activity and datetime.fromisoformat(activity["StartTime"]) < since:
@@ -74,7 +74,7 @@ def _launches(
             continue
         # A hook that times out is abandoned too. A launch that a scale-in cancels is not.
         if "ABANDON" in results or "abandoned" in (activity.get("StatusMessage") or ""):
-            yield Newcomer(name, instance, launch_failures.reason(log), given_up=True)
+            yield Newcomer(name, instance, launch_failures.find_reason(log), given_up=True)
         elif began and results:
             yield Newcomer(name, instance, "")
 

@@ -60,17 +60,17 @@ def check_plan(services: Aws, topology: Topology, made: Sequence[Resource], imag
     kinds = {resource.kind for resource in made}
     if not kinds:
         return Preflight()
-    checks: list[Callable[[], Findings]] = [partial(_permissions, services, topology)]
+    checks: list[Callable[[], Findings]] = [partial(_check_permissions, services, topology)]
     if kinds & KINDS_WITH_INSTANCES:
-        checks += [partial(_sizes, services, topology, images)]
+        checks += [partial(_check_sizes, services, topology, images)]
         checks += [partial(check_cores, services, topology, market) for market in core_quotas.CODES]
-        checks.append(partial(_ebs_key, services, topology))
-        checks.append(partial(_offers, services, topology, made))
-    checks.append(partial(_limits, services, topology, made))
+        checks.append(partial(_check_ebs_key, services, topology))
+        checks.append(partial(_check_offers, services, topology, made))
+    checks.append(partial(_check_limits, services, topology, made))
     if "listener" in kinds and (arn := cloud_of(topology).acm_certificate).startswith("arn:"):
-        checks.append(partial(_certificate, services, arn))
+        checks.append(partial(_check_certificate, services, arn))
     if "network" in kinds:
-        checks.append(partial(_networks, services))
+        checks.append(partial(_check_networks, services))
     findings = [finding for every in in_parallel(partial(_run, services), checks, len(checks)) for finding in every]
     every = [*dict.fromkeys(findings), *((WARNED, warning) for warning in _warnings(topology))]
     return Preflight(tuple(text for sure, text in every if sure), tuple(text for sure, text in every if not sure))
@@ -85,7 +85,7 @@ def reservation_warnings(services: Aws, topology: Topology) -> Iterator[str]:
         yield f"AWS takes no reservation for a balancer in {cloud.region}: keep the crowd warm, and rehearse its peak"
         return
     try:
-        if (allowed := _quota(services, *RESERVED_UNITS)) < units:
+        if (allowed := _read_quota(services, *RESERVED_UNITS)) < units:
             yield (
                 f"the account may reserve {allowed:,.0f} of {units:,} units at the balancer: request an increase in "
                 f"Service Quotas ({RESERVED_UNITS[1]}) days before the show"
@@ -113,7 +113,7 @@ def _warnings(topology: Topology) -> Iterator[str]:
             yield f"group {group.name} stores data on root disks, which are deleted with their machines: set disk_gb"
 
 
-def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Findings:
+def _check_sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Findings:
     """Whether the images exist and fit the instance types, and these have the declared cores and memory."""
     groups = cloud_of(topology).groups
     known = instance_types.describe(services, topology)
@@ -126,7 +126,7 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
             f"image {missing} does not exist in {services.ec2.region_name}: use image: trixie, or another id",
         )
     if own := descriptions.get(topology.image.rpartition("/")[2]):
-        yield from _system(topology, own.get("name") or "")
+        yield from _check_system(topology, own.get("name") or "")
     for group in groups:
         image = descriptions[images[group.name]]
         for size in group.sizes:
@@ -136,7 +136,7 @@ def _sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -> Find
                 yield from _fits(group, size, known[size], image["architecture"] if image else "")
 
 
-def _system(topology: Topology, name: str) -> Findings:
+def _check_system(topology: Topology, name: str) -> Findings:
     """Whether an own image's name contradicts the declared release of Debian."""
     declared = distributions.release(topology.image)
     if _OTHER_SYSTEMS.search(name) and "debian" not in name.lower():
@@ -156,7 +156,7 @@ def _fits(group: CloudGroup, size: str, known: Mapping[str, Any], architecture: 
         yield WARNED, f"size {size} has {plural(cores, 'core')} and {memory} MB, but {declared}"
 
 
-def _offers(services: Aws, topology: Topology, made: Sequence[Resource]) -> Findings:
+def _check_offers(services: Aws, topology: Topology, made: Sequence[Resource]) -> Findings:
     """Whether each zone offers the required instance types."""
     cloud = cloud_of(topology)
     sizes = sorted({size for group in cloud.groups for size in group.sizes})
@@ -184,7 +184,7 @@ def check_cores(services: Aws, topology: Topology, market: str) -> Iterator[tupl
     if not most:
         return
     code = core_quotas.CODES[market]
-    allowed, used = _quota(services, "ec2", code), core_quotas.used(services.ec2, topology.name, market)
+    allowed, used = _read_quota(services, "ec2", code), core_quotas.used(services.ec2, topology.name, market)
     free = allowed - used.others
     if most > free:
         others = f" and other instances use {used.others}" if used.others else ""
@@ -198,11 +198,13 @@ def check_cores(services: Aws, topology: Topology, market: str) -> Iterator[tupl
         )
 
 
-def _limits(services: Aws, topology: Topology, made: Sequence[Resource]) -> Findings:
+def _check_limits(services: Aws, topology: Topology, made: Sequence[Resource]) -> Findings:
     yield from ((REFUSED, sentence) for sentence in limits.too_large(topology, made))
     yield from ((WARNED, problem) for problem in limits.lacking_addresses(services, topology))
     for rules in (resource for resource in made if resource.kind == "rules"):
-        if (number := len(rules.values["rules"])) > DEFAULT_RULES and number > (allowed := _quota(services, *RULES)):
+        if (number := len(rules.values["rules"])) > DEFAULT_RULES and number > (
+            allowed := _read_quota(services, *RULES)
+        ):
             yield (
                 REFUSED,
                 f"the security group of {rules.name} needs {number} of {allowed:.0f} rules: merge networks in "
@@ -210,7 +212,7 @@ def _limits(services: Aws, topology: Topology, made: Sequence[Resource]) -> Find
             )
 
 
-def _ebs_key(services: Aws, topology: Topology) -> Findings:
+def _check_ebs_key(services: Aws, topology: Topology) -> Findings:
     """Whether volumes get a key of the account's own, whose policy primetime cannot judge."""
     if cloud_of(topology).ebs_key:
         return
@@ -223,7 +225,7 @@ def _ebs_key(services: Aws, topology: Topology) -> Findings:
         )
 
 
-def _certificate(services: Aws, arn: str) -> Findings:
+def _check_certificate(services: Aws, arn: str) -> Findings:
     try:
         certificate = services.certificates.describe(arn)
     except NotFound:
@@ -235,9 +237,9 @@ def _certificate(services: Aws, arn: str) -> Findings:
         yield REFUSED, "a network load balancer takes no RSA key above 3,072 bits: choose another acm_certificate"
 
 
-def _networks(services: Aws) -> Findings:
+def _check_networks(services: Aws) -> Findings:
     existing = len(services.ec2.connection.invoke("DescribeVpcs").get("vpcSet") or [])
-    allowed = _quota(services, *NETWORKS)
+    allowed = _read_quota(services, *NETWORKS)
     if existing >= allowed:
         yield (
             REFUSED,
@@ -246,13 +248,13 @@ def _networks(services: Aws) -> Findings:
         )
 
 
-def _quota(services: Aws, service: str, code: str) -> float:
+def _read_quota(services: Aws, service: str, code: str) -> float:
     driver = QuotasDriver(region=services.ec2.region_name)
     driver.connection.budget_s = SOON_S
     return driver.quota(service, code)
 
 
-def _permissions(services: Aws, topology: Topology) -> Findings:
+def _check_permissions(services: Aws, topology: Topology) -> Findings:
     """Permissions from `export iam-policy` that IAM's simulation denies to these credentials.
 
     Only a warning, because the simulation does not know all conditions of a real call.

@@ -86,18 +86,22 @@ def desired_resources(
     """
     cloud = cloud_of(topology)
     bases = {**{group.name: topology.image.rpartition("/")[2] for group in cloud.groups}, **(bases or {})}
-    every = [*_configuring(topology), *_network(topology, cloud), *_groups(topology, cloud, now, images or {}, bases)]
-    every += [*_nodes(topology, cloud, zones or {}), *_app_resources(topology, cloud)]
-    return sorted(every, key=_position)
+    every = [
+        *_declare_configuration(topology),
+        *_declare_network(topology, cloud),
+        *_declare_groups(topology, cloud, now, images or {}, bases),
+    ]
+    every += [*_declare_nodes(topology, cloud, zones or {}), *_app_resources(topology, cloud)]
+    return sorted(every, key=_creation_order)
 
 
-def _position(resource: Resource) -> int:
+def _creation_order(resource: Resource) -> int:
     """A node with a fixed address comes before the groups, whose members could take that address."""
     is_early = resource.kind == "node" and "address" in resource.values
     return KINDS.index("template" if is_early else resource.kind)
 
 
-def _configuring(topology: Topology) -> Iterator[Resource]:
+def _declare_configuration(topology: Topology) -> Iterator[Resource]:
     """Resources from which machines configure themselves, except those of single groups."""
     yield Resource("bucket", topology.name)
     yield Resource("bundle", config_bundle.version(topology))
@@ -121,7 +125,7 @@ def _app_resources(topology: Topology, cloud: Cloud) -> Iterator[Resource]:
             yield Resource("alarm", f"{group.name}/{BEGIN}", {"queue": queue_name})
 
 
-def _network(topology: Topology, cloud: Cloud) -> Iterator[Resource]:
+def _declare_network(topology: Topology, cloud: Cloud) -> Iterator[Resource]:
     if cloud.vpc:
         return
     yield Resource("network", topology.name, {"cidr": cloud.network})
@@ -132,7 +136,7 @@ def _network(topology: Topology, cloud: Cloud) -> Iterator[Resource]:
         yield Resource("addresses", zone, {"public": True})  # the only way to reach AWS and package mirrors
 
 
-def _groups(
+def _declare_groups(
     topology: Topology, cloud: Cloud, now: datetime, images: Mapping[str, str], bases: Mapping[str, str]
 ) -> Iterator[Resource]:
     open_on = {group.name: exposed(topology, group) for group in cloud.groups}
@@ -146,11 +150,11 @@ def _groups(
         data = template(topology, cloud, group, images.get(group.name, base))
         yield Resource("template", group.name, {"digest": digest(data)}, {**data, "base": base})
         if group.scales:
-            scaling = _scaling(cloud, group, open_on[group.name], now)
+            scaling = _declare_scaling(cloud, group, open_on[group.name], now)
             yield from _with_tls(topology, group, scaling) if _has_tls(topology, group) else scaling
 
 
-def _nodes(topology: Topology, cloud: Cloud, existing: Mapping[str, str]) -> Iterator[Resource]:
+def _declare_nodes(topology: Topology, cloud: Cloud, existing: Mapping[str, str]) -> Iterator[Resource]:
     """Nodes take the zones in turn. An existing one stays, and a new one goes where its group has the fewest."""
     placed = {node.name: existing[node.name] for node in topology.nodes if existing.get(node.name) in cloud.zones}
     for number, node in enumerate(topology.nodes):
@@ -168,7 +172,7 @@ def _nodes(topology: Topology, cloud: Cloud, existing: Mapping[str, str]) -> Ite
         yield Resource("protection", node.name, {"from": "termination"})
 
 
-def _scaling(cloud: Cloud, group: CloudGroup, opened: Opened, now: datetime) -> Iterator[Resource]:
+def _declare_scaling(cloud: Cloud, group: CloudGroup, opened: Opened, now: datetime) -> Iterator[Resource]:
     public = balanced(group, opened)
     health_ports = {role: endpoint.port for role, endpoint in opened if endpoint.name == HEALTHY_AT}
     taken = {endpoint.port for endpoint in public.values()}

@@ -49,7 +49,7 @@ def steps(services: Aws, topology: Topology, found: Mapping[Key, ExistingResourc
     if not existing.ours:
         return [*made, Step("make", resource)]
     if balancer is None or (*existing.ours, *existing.marker) != _desired_record(
-        services, topology, _alias(balancer.extra)
+        services, topology, _build_alias(balancer.extra)
     ):
         return [*made, Step("change", resource, "becomes this topology's alias of its load balancer")]
     if balancer.values["dns"] != cloud.dns:
@@ -72,7 +72,7 @@ def apply_step(context: StepContext, step: Step) -> None:
     existing = _claimable(services, topology, balancer.address)
     services.balancing.ex_add_tags(arn, {ec2_names.DNS_TAG: name})
     replaced = [record for record in existing.ours if record.type != "A"]
-    services.dns.change(existing.zone, _desired_record(services, topology, _alias(balancer)), replaced)
+    services.dns.change(existing.zone, _desired_record(services, topology, _build_alias(balancer)), replaced)
 
 
 def names(services: Aws, topology: str, existing: Mapping[Key, ExistingResource], declared: str = "") -> list[str]:
@@ -117,7 +117,7 @@ def _claimable(services: Aws, topology: Topology, address: str) -> Existing:
         )
     existing = _existing(services, topology.name, zones[0], name, address)
     if existing.foreign:
-        records = ", ".join(f"{record.name} {record.type} {_target(record)}" for record in existing.foreign)
+        records = ", ".join(f"{record.name} {record.type} {_target_name(record)}" for record in existing.foreign)
         raise NotAsDeclared(
             f"dns {name}: zone {zones[0].id} has records that are not of {topology.name} ({records})",
             f"delete them, or choose another name in {topology.given}",
@@ -127,14 +127,16 @@ def _claimable(services: Aws, topology: Topology, address: str) -> Existing:
 
 def _existing(services: Aws, topology: str, zone: Zone, name: str, address: str) -> Existing:
     """`address`: the host name of our load balancer; empty if there is none."""
-    owner = f"{_owner(services, topology)} "
+    owner = f"{_owner_marker(services, topology)} "
     markers = [record for record in services.dns.records(zone, _marker_name(name)) if record.type == "TXT"]
     marker = [record for record in markers if len(record.values) == 1 and record.values[0].startswith(f'"{owner}')]
     targets = {host_name(address), *(record.values[0].strip('"').removeprefix(owner) for record in marker)} - {""}
     leading = (*_ADDRESSES, *(() if name == zone.name else ("NS",)))  # NS: other servers answer for the name
     records = [record for record in services.dns.records(zone, name) if record.type in leading]
     ours = [
-        record for record in records if not record.variant and _target(record).removeprefix("dualstack.") in targets
+        record
+        for record in records
+        if not record.variant and _target_name(record).removeprefix("dualstack.") in targets
     ]
     foreign = [record for record in (*records, *markers) if record not in (*ours, *marker)]
     return Existing(zone, tuple(ours), tuple(marker), tuple(foreign))
@@ -142,19 +144,19 @@ def _existing(services: Aws, topology: str, zone: Zone, name: str, address: str)
 
 def _desired_record(services: Aws, topology: Topology, alias: Alias) -> tuple[Record, Record]:
     name = cloud_of(topology).dns
-    marker = text_record(_marker_name(name), f"{_owner(services, topology.name)} {alias.name}")
+    marker = text_record(_marker_name(name), f"{_owner_marker(services, topology.name)} {alias.name}")
     return Record(name, "A", alias=alias), marker
 
 
-def _alias(balancer: NetworkBalancer) -> Alias:
+def _build_alias(balancer: NetworkBalancer) -> Alias:
     return Alias(host_name(balancer.address), balancer.hosted_zone)
 
 
-def _target(record: Record) -> str:
+def _target_name(record: Record) -> str:
     return record.alias.name if record.alias else host_name(" ".join(record.values))
 
 
-def _owner(services: Aws, topology: str) -> str:
+def _owner_marker(services: Aws, topology: str) -> str:
     return f"primetime {services.account.number}/{services.ec2.region_name}/{topology}"
 
 

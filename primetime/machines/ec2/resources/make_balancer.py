@@ -22,7 +22,7 @@ AHEAD = timedelta(seconds=30)  # AWS refuses a start time in the past
 DETACHED_S, POLL_S = 900.0, 2.0
 
 
-def target_group(context: StepContext, step: Step) -> str | None:
+def apply_target_group(context: StepContext, step: Step) -> str | None:
     name, values = step.resource.name, step.resource.values
     if step.verb == "remove":
         _detach(context, name)
@@ -64,7 +64,7 @@ def drain_delay(context: StepContext, step: Step) -> None:
     context.aws.balancing.ex_set_drain_seconds(target, step.resource.values["seconds"])
 
 
-def balancer(context: StepContext, step: Step) -> str:
+def apply_balancer(context: StepContext, step: Step) -> str:
     name = step.resource.name
     called = ec2_names.balancer(context.topology.name, name)
     subnets = context.cloud.vpc.public if context.cloud.vpc else context.subnets()
@@ -75,7 +75,7 @@ def enable_cross_zone(context: StepContext, step: Step) -> None:
     context.aws.balancing.ex_spread_over_zones(context.id_of("balancer", step.resource.name), True)
 
 
-def listener(context: StepContext, step: Step) -> str:
+def apply_listener(context: StepContext, step: Step) -> str:
     target, values = step.resource.details["target"], step.resource.values
     certificate, policy = values.get("certificate", ""), values.get("policy", "")
     if certificate and not certificate.startswith("arn:"):
@@ -93,7 +93,7 @@ def listener(context: StepContext, step: Step) -> str:
     ).id
 
 
-def group(context: StepContext, step: Step) -> str:
+def apply_group(context: StepContext, step: Step) -> str:
     resource, name = step.resource, context.called(step.resource.name)
     values, share = resource.values, resource.details["spot_share"]
     marks = {**context.tags(resource.name), DECLARED_MIN: str(values["min"])}
@@ -131,7 +131,7 @@ def group(context: StepContext, step: Step) -> str:
     return name
 
 
-def hook(context: StepContext, step: Step) -> None:
+def apply_hook(context: StepContext, step: Step) -> None:
     group_name, _, name = step.resource.name.partition("/")
     [hook] = [hook for hook in _hooks(context, group_name) if hook.name == name]
     context.aws.scaling.ex_put_hook(context.called(group_name), hook)
@@ -142,7 +142,7 @@ def _hooks(context: StepContext, name: str) -> tuple[LifecycleHook, ...]:
     return hooks(group)
 
 
-def action(context: StepContext, step: Step) -> None:
+def apply_action(context: StepContext, step: Step) -> None:
     """Schedule an action. If its time has come while earlier steps ran, apply it now."""
     group_name, _, name = step.resource.name.partition("/")
     called = context.called(group_name)
@@ -167,15 +167,15 @@ def action(context: StepContext, step: Step) -> None:
 
 
 MAKERS: dict[Kind, Make] = {
-    "target-group": target_group,
+    "target-group": apply_target_group,
     "client-ip": client_ip,
     "drain-delay": drain_delay,
-    "balancer": balancer,
+    "balancer": apply_balancer,
     "spread": enable_cross_zone,
-    "certificate": make_certificate.certificate,
-    "listener": listener,
+    "certificate": make_certificate.apply_certificate,
+    "listener": apply_listener,
     dns_record.KIND: dns_record.apply_step,
-    "group": group,
-    "hook": hook,
-    "action": action,
+    "group": apply_group,
+    "hook": apply_hook,
+    "action": apply_action,
 }

@@ -19,7 +19,7 @@ from primetime.machines.ec2.resources.step_context import StepContext
 ISSUED_S, POLL_S = 1200.0, 5.0
 
 
-def certificate(context: StepContext, step: Step) -> str | None:
+def apply_certificate(context: StepContext, step: Step) -> str | None:
     """Return the ARN of the issued certificate. An interrupted request is continued, and a failed one replaced."""
     group, _, name = step.resource.name.partition("/")
     existing, acm = context.found.get(step.resource.key), context.aws.certificates

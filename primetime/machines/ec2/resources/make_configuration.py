@@ -36,7 +36,7 @@ OPERATORS = {
 }
 
 
-def bucket(context: StepContext, step: Step) -> str:
+def apply_bucket(context: StepContext, step: Step) -> str:
     with contextlib.suppress(
         ContainerAlreadyExistsError
     ):  # it belongs to this account: the answer to an earlier call was lost
@@ -47,7 +47,7 @@ def bucket(context: StepContext, step: Step) -> str:
     return context.bucket
 
 
-def bundle(context: StepContext, step: Step) -> None:
+def apply_bundle(context: StepContext, step: Step) -> None:
     """Upload missing files, then the manifest, and the signature last: a bundle without a signature is incomplete."""
     storage, container = context.aws.storage, Container(context.bucket, {}, context.aws.storage)
     uploaded = {stored.name for stored in storage.list_container_objects(container, prefix=f"{ec2_names.FILES}/")}
@@ -65,7 +65,7 @@ def bundle(context: StepContext, step: Step) -> None:
             storage.upload_object(str(new / name), container, f"{at}/{name}")
 
 
-def parameter(context: StepContext, step: Step) -> None:
+def apply_parameter(context: StepContext, step: Step) -> None:
     name = step.resource.name
     declared = {**secrets.declared(context.topology), **OPERATORS}
     secret = declared[name][1]
@@ -78,7 +78,7 @@ def parameter(context: StepContext, step: Step) -> None:
     context.aws.parameters.put_parameter(path + name, secret.make(), context.tags(name))
 
 
-def role(context: StepContext, step: Step) -> None:
+def apply_role(context: StepContext, step: Step) -> None:
     name, boundary = step.resource.name, context.cloud.permissions_boundary
     [group] = [group for group in context.cloud.groups if group.name == name]
     context.aws.iam.make_machine_role(
@@ -113,4 +113,9 @@ def user_data_for(context: StepContext, boot: Mapping[str, Any]) -> str:
     )
 
 
-MAKERS: dict[Kind, Make] = {"bucket": bucket, "bundle": bundle, "parameter": parameter, "role": role}
+MAKERS: dict[Kind, Make] = {
+    "bucket": apply_bucket,
+    "bundle": apply_bundle,
+    "parameter": apply_parameter,
+    "role": apply_role,
+}

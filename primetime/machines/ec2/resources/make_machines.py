@@ -23,7 +23,7 @@ from primetime.topology.ec2_cluster import CloudGroup
 RUNS_S = 300.0  # from the launch until a disk can be attached
 
 
-def template(context: StepContext, step: Step) -> str:
+def apply_template(context: StepContext, step: Step) -> str:
     name, digest = step.resource.name, step.resource.values["digest"]
     details = with_root_of_image(context.aws, context.topology, step.resource.details)
     base = tag_value(context.topology.image, details.pop("base"), details["InstanceType"])
@@ -40,7 +40,7 @@ def template(context: StepContext, step: Step) -> str:
     return str(existing.id)
 
 
-def node(context: StepContext, step: Step) -> str:
+def apply_node(context: StepContext, step: Step) -> str:
     """Launch the node, resize it, or start it if it is stopped."""
     name, group = step.resource.name, step.resource.details["group"]
     if step.verb == "change":
@@ -61,7 +61,7 @@ def node(context: StepContext, step: Step) -> str:
     )
 
 
-def disk(context: StepContext, step: Step) -> str:
+def apply_disk(context: StepContext, step: Step) -> str:
     """Create the data disk as a separate volume, so that it outlives its machine, or grow it in place."""
     name, size = step.resource.name, step.resource.values["gb"]
     existing = context.found.get(step.resource.key)
@@ -85,7 +85,7 @@ def disk(context: StepContext, step: Step) -> str:
     return existing.id
 
 
-def attachment(context: StepContext, step: Step) -> None:
+def apply_attachment(context: StepContext, step: Step) -> None:
     """Attach the disk to the machine that has its name now; wait if that is still launching."""
     name = step.resource.name
     retry_until_visible(
@@ -99,7 +99,7 @@ def attachment(context: StepContext, step: Step) -> None:
     )
 
 
-def protection(context: StepContext, step: Step) -> None:
+def apply_protection(context: StepContext, step: Step) -> None:
     """Protect a node from accidental termination; `down` removes the protection. The tag makes it visible to plans."""
     instance = context.id_of("node", step.resource.name)
     context.invoke("ModifyInstanceAttribute", InstanceId=instance, DisableApiTermination={"Value": True})
@@ -126,9 +126,9 @@ def run_baking(
 
 
 MAKERS: dict[Kind, Make] = {
-    "template": template,
-    "node": node,
-    "disk": disk,
-    "attachment": attachment,
-    "protection": protection,
+    "template": apply_template,
+    "node": apply_node,
+    "disk": apply_disk,
+    "attachment": apply_attachment,
+    "protection": apply_protection,
 }

@@ -12,12 +12,12 @@ from primetime.machines.ec2.resources.desired_state import ANY, security_group_t
 from primetime.machines.ec2.resources.step_context import Make, StepContext
 
 
-def network(context: StepContext, step: Step) -> str:
+def apply_network(context: StepContext, step: Step) -> str:
     marks = tagged("vpc", context.tags(step.resource.name))
     return str(context.invoke("CreateVpc", CidrBlock=step.resource.values["cidr"], **marks)["vpc"]["vpcId"])
 
 
-def gateway(context: StepContext, step: Step) -> str:
+def apply_gateway(context: StepContext, step: Step) -> str:
     if step.resource.key not in context.ids:
         made = context.invoke("CreateInternetGateway", **tagged("internet-gateway", context.tags(step.resource.name)))
         context.ids[step.resource.key] = made["internetGateway"]["internetGatewayId"]
@@ -26,7 +26,7 @@ def gateway(context: StepContext, step: Step) -> str:
     return gateway_id
 
 
-def subnet(context: StepContext, step: Step) -> str:
+def apply_subnet(context: StepContext, step: Step) -> str:
     made = context.invoke(
         "CreateSubnet",
         VpcId=context.id_of("network"),
@@ -37,7 +37,7 @@ def subnet(context: StepContext, step: Step) -> str:
     return str(made["subnet"]["subnetId"])
 
 
-def routes(context: StepContext, step: Step) -> str:
+def apply_routes(context: StepContext, step: Step) -> str:
     existing = context.found.get(step.resource.key)
     if step.resource.key not in context.ids:
         made = context.invoke(
@@ -62,7 +62,7 @@ def enable_public_ips(context: StepContext, step: Step) -> None:
     context.invoke("ModifySubnetAttribute", SubnetId=subnet_id, MapPublicIpOnLaunch={"Value": True})
 
 
-def security_group(context: StepContext, step: Step) -> str:
+def apply_security_group(context: StepContext, step: Step) -> str:
     name = step.resource.name
     made = context.invoke(
         "CreateSecurityGroup",
@@ -74,7 +74,7 @@ def security_group(context: StepContext, step: Step) -> str:
     return str(made["groupId"])
 
 
-def rules(context: StepContext, step: Step) -> None:
+def apply_rules(context: StepContext, step: Step) -> None:
     """Add missing rules first, then remove surplus ones, so that no declared connection is ever blocked."""
     existing = context.found.get(step.resource.key)
     have = set(existing.values["rules"]) if existing else set()
@@ -98,11 +98,11 @@ def _permission(context: StepContext, transport: str, port: int, source: str) ->
 
 
 MAKERS: dict[Kind, Make] = {
-    "network": network,
-    "gateway": gateway,
-    "subnet": subnet,
-    "routes": routes,
+    "network": apply_network,
+    "gateway": apply_gateway,
+    "subnet": apply_subnet,
+    "routes": apply_routes,
     "addresses": enable_public_ips,
-    "security-group": security_group,
-    "rules": rules,
+    "security-group": apply_security_group,
+    "rules": apply_rules,
 }

@@ -16,15 +16,15 @@ from primetime.topology import ec2_names
 DEAD_S = 60  # how long a reader of dead letters has a message to itself
 
 
-def queue(context: StepContext, step: Step) -> str:
+def apply_queue(context: StepContext, step: Step) -> str:
     """Create or change a queue and its dead-letter queue. Their messages are kept."""
     name, values = context.called(step.resource.name), step.resource.values
-    dead = _queue(context, step.resource.name, ec2_names.dead_letters(name), DEAD_S)
+    dead = _create_queue(context, step.resource.name, ec2_names.dead_letters(name), DEAD_S)
     letters = context.aws.queues.attributes(dead)["QueueArn"]
-    return _queue(context, step.resource.name, name, values["visible_after_s"], values["tries"], letters)
+    return _create_queue(context, step.resource.name, name, values["visible_after_s"], values["tries"], letters)
 
 
-def _queue(
+def _create_queue(
     context: StepContext, name: str, called: str, visible_after_s: int, tries: int = 0, letters: str = ""
 ) -> str:
     if url := context.aws.queues.find_queue(called):
@@ -33,7 +33,7 @@ def _queue(
     return context.aws.queues.create_queue(called, visible_after_s, context.tags(name), tries, letters)
 
 
-def app_bucket(context: StepContext, step: Step) -> str:
+def apply_app_bucket(context: StepContext, step: Step) -> str:
     called = ec2_names.app_bucket(context.topology.name, step.resource.name, context.cloud.region, context.aws.account)
     with contextlib.suppress(
         ContainerAlreadyExistsError
@@ -44,11 +44,11 @@ def app_bucket(context: StepContext, step: Step) -> str:
     return called
 
 
-def metrics(context: StepContext, step: Step) -> None:
+def apply_metrics(context: StepContext, step: Step) -> None:
     context.aws.scaling.ex_tell_metrics(context.called(step.resource.name), policies.GROUP_METRICS)
 
 
-def policy(context: StepContext, step: Step) -> None:
+def apply_policy(context: StepContext, step: Step) -> None:
     group, _, name = step.resource.name.partition("/")
     called = context.called(group)
     if step.verb == "remove":
@@ -63,7 +63,7 @@ def policy(context: StepContext, step: Step) -> None:
     context.aws.scaling.ex_put_policy(called, name, wanted)
 
 
-def alarm(context: StepContext, step: Step) -> None:
+def apply_alarm(context: StepContext, step: Step) -> None:
     group, _, name = step.resource.name.partition("/")
     called = context.called(group)
     if step.verb == "remove":
@@ -79,9 +79,9 @@ def alarm(context: StepContext, step: Step) -> None:
 
 
 MAKERS: dict[Kind, Make] = {
-    "queue": queue,
-    "app-bucket": app_bucket,
-    "metrics": metrics,
-    "policy": policy,
-    "alarm": alarm,
+    "queue": apply_queue,
+    "app-bucket": apply_app_bucket,
+    "metrics": apply_metrics,
+    "policy": apply_policy,
+    "alarm": apply_alarm,
 }

@@ -54,7 +54,7 @@ def await_health(services: Aws, topology: Topology, progress: Progress, state: s
     for _ in attempts(HEALTHY_S, health.RETRY_S):
         try:
             inventory = live.inventory(topology, services)  # each time, since a start changes a public address
-            if not (problem := next(health.troubles(inventory), "")):
+            if not (problem := next(health.find_problems(inventory), "")):
                 return inventory
         except UsageError as error:  # a node does not run yet
             problem = str(error)
