@@ -47,7 +47,7 @@ def project(tmp_path):
     ("code", "packed"),
     [
         ('files.put(src="data/a.conf", dest=".env", user="app")', ["data/a.conf"]),
-        ('files.sync("data", "/srv")', ["data/a.conf", "data/b.txt"]),
+        ('files.sync("data", "/srv", exclude="*.env")', ["data/a.conf", "data/b.txt"]),
         ('files.template(src=f"data/{host.name}.conf")', ["data/a.conf"]),
         ('files.put(src="data/{}.txt".format(x))', ["data/b.txt"]),
         ('for name in ("a.conf",): files.put(src="data/" + name)', ["data/a.conf"]),
@@ -76,7 +76,13 @@ def test_includes_and_imports_are_followed(project):
 
 @pytest.mark.parametrize(
     ("code", "name"),
-    [('open(".env")', ".env"), ('chosen = "keys/id"', "keys/id"), ('open(TOP / "app" / "x")', "app/x")],
+    [
+        ('open(".env")', ".env"),
+        ('open("keys/id", mode="w")', "keys/id"),
+        ('Path("keys/id").open("a")', "keys/id"),
+        ('chosen = "keys/id"', "keys/id"),
+        ('open(TOP / "app" / "x")', "app/x"),
+    ],
 )
 def test_a_file_that_may_be_private_is_named_until_the_project_decides(project, code, name):
     project.write("deploy.py", code)
@@ -135,3 +141,21 @@ def test_the_version_follows_content_and_modes_but_no_umask(project):
 def test_validate_takes_the_bundle_for_roles_on_ec2(project):
     cases = validation.choose(["agent", "redis"], "trixie", None, "none", "validate")
     assert {case.role: case.on_ec2 and case.on_ec2.name for case in cases} == {"agent": "evening", "redis": None}
+
+
+@pytest.mark.parametrize("folder", ["site", "files/site"])
+@pytest.mark.parametrize("patterns", ['["*.pem", "*/.env", computed]', "PRIVATE"])
+def test_what_a_sync_excludes_stays_out(project, folder, patterns):
+    for name in ("index.html", "tls.pem", ".env", "dumps/users.sql", "css/dumps/a.css"):
+        project.write(f"{folder}/{name}")
+    call = f'files.sync("{folder}", "/srv", exclude={patterns}, exclude_dir="dumps")'
+    project.write(DEPLOY, f'PRIVATE = ("*.pem", "*/.env")\n{call}')
+    with project.unpacked():
+        packed = {path.name for path in (project.member / "project" / folder).rglob("*") if path.is_file()}
+    assert (packed, config_bundle.warnings(project.topology)) == ({"index.html", "a.css"}, [])
+
+
+def test_a_private_file_that_a_sync_would_copy_is_named(project):
+    project.write(DEPLOY, 'files.sync("data", "/srv")')
+    [warning] = config_bundle.warnings(project.topology)
+    assert "names data/.env, which" in warning and project.packed() == ["data/a.conf", "data/b.txt"]

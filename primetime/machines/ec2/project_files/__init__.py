@@ -14,6 +14,7 @@ import sys
 import warnings
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 
 from primetime.core import distributions, project_file, project_modules
 from primetime.core.errors import UsageError
@@ -109,12 +110,15 @@ class ProjectFiles:
         own = _matches(f"roles/{role}/{pattern}") if role and named.is_read and pattern[0] != "/" else []
         hides = any((project() / name).is_dir() for name in own)  # a file does not: `open` starts at the project
         for name in own + ([] if hides else _matches(pattern)):
-            top = name.partition("/")[0]
+            top, skips = name.partition("/")[0], partial(named.skips, project() / name)
             is_in_role = top == "roles" and named.is_read
             if is_inside(name) and (is_in_role or ("/." not in f"/{name}" and named.is_read)):
-                self._reached.update(self.listing.add(name, with_private=is_in_role))
+                self._reached.update(self.listing.add(name, with_private=is_in_role, skips=skips))
+                for private in self.listing.private:
+                    if private.startswith(f"{name}/") and not skips(project() / private):
+                        self._left_out.setdefault(private, place)
             elif top in _FOR_HOSTS and name != top:
-                self._reached.update(self.listing.add(name, with_private=True))
+                self._reached.update(self.listing.add(name, with_private=True, skips=skips))
             elif named.is_read or is_guess or ("*" not in pattern and ("/" in name or (project() / name).is_file())):
                 self._left_out.setdefault(name if is_inside(name) else pattern, place)
 

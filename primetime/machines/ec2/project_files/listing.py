@@ -6,7 +6,7 @@ import hashlib
 import os
 import stat
 import tarfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from pathlib import Path
 
@@ -15,6 +15,8 @@ from primetime.core.paths import PROJECT_FILE
 
 _GENERATED = {".git", ".mypy_cache", ".pytest_cache", ".ruff_cache", ".venv", "__pycache__"}
 _PRIVATE = (".env", ".env*.local", ".envrc")  # a developer's own secrets, by the conventions of dotenv and direnv
+
+Skips = Callable[[Path], bool]  # whether to leave out an entry of a folder
 
 
 class Listing:
@@ -26,15 +28,16 @@ class Listing:
         self.folders: set[str] = set()
         self.links: dict[str, str] = {}  # → the link's text
         self.without_target: set[str] = set()  # links to folders that are left out
+        self.private: set[str] = set()  # entries of folders that are left out because of their names
 
     def is_excluded(self, name: str) -> bool:
         return any(fnmatchcase(f"{name}/", f"{pattern}/*") for pattern in self._excluded)
 
-    def add(self, name: str, *, with_private: bool = False) -> list[str]:
+    def add(self, name: str, *, with_private: bool = False, skips: Skips = lambda _: False) -> list[str]:
         """Add a file or a folder. Returns the files below it, by the names under which they were reached."""
-        return self._add(name, self._without_links(name), with_private, ())
+        return self._add(name, self._without_links(name), with_private, skips, ())
 
-    def _add(self, name: str, stored: str, with_private: bool, above: tuple[Path, ...]) -> list[str]:
+    def _add(self, name: str, stored: str, with_private: bool, skips: Skips, above: tuple[Path, ...]) -> list[str]:
         path = self.root / stored
         if self.is_excluded(name) or self.is_excluded(stored):
             return []
@@ -51,10 +54,13 @@ class Listing:
         reached = []
         with_private |= path.name in ("files", "templates")  # these are for hosts
         for child in sorted(each.name for each in path.iterdir()):
-            is_private = not with_private and any(fnmatchcase(child, pattern) for pattern in _PRIVATE)
-            if not (is_private or child in _GENERATED or child.endswith(".pyc") or is_litter(child)):
+            if child in _GENERATED or child.endswith(".pyc") or is_litter(child) or skips(self.root / name / child):
+                continue
+            if not with_private and any(fnmatchcase(child, pattern) for pattern in _PRIVATE):
+                self.private.add(f"{name}/{child}")
+            else:
                 inner = self._without_links(f"{stored}/{child}")
-                reached += self._add(f"{name}/{child}", inner, with_private, (*above, path.resolve()))
+                reached += self._add(f"{name}/{child}", inner, with_private, skips, (*above, path.resolve()))
         return reached
 
     def _is_followed(self, link: Path, above: tuple[Path, ...]) -> bool:

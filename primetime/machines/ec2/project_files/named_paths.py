@@ -7,6 +7,8 @@ import glob
 import os
 import re
 from collections.abc import Iterator
+from fnmatch import fnmatch
+from pathlib import Path
 from typing import NamedTuple
 
 _READS_ARGUMENT = {"open", "put", "template", "sync", "rsync", "script", "script_template", "include", "rendered"}
@@ -24,6 +26,13 @@ class Named(NamedTuple):
     pattern: str
     line: int
     is_read: bool
+    exclude: tuple[str, ...] = ()  # this and the next are the arguments of files.sync
+    exclude_dir: tuple[str, ...] = ()
+
+    def skips(self, folder: Path, path: Path) -> bool:
+        """Whether files.sync leaves out a path below its source folder. It matches a file by its absolute path."""
+        text, patterns = (path.relative_to(folder), self.exclude_dir) if path.is_dir() else (path, self.exclude)
+        return any(fnmatch(str(text), pattern) for pattern in patterns)
 
 
 def in_template(text: str) -> Iterator[Named]:
@@ -59,6 +68,20 @@ class PythonFile:
 
     def paths(self, node: ast.AST | None = None) -> Iterator[Named]:
         node = node or self._tree
+        if not (isinstance(node, ast.Call) and _last_name(node.func) == "sync"):
+            return self._paths(node)
+        given = {keyword.arg: self._literals(keyword.value) for keyword in node.keywords}
+        files, folders = given.get("exclude", ()), given.get("exclude_dir", ())
+        return (named._replace(exclude=files, exclude_dir=folders) for named in self._paths(node))
+
+    def _literals(self, node: ast.expr) -> tuple[str, ...]:
+        """The literal texts of a value or a list, also in a variable that is assigned once."""
+        if isinstance(node, ast.Name) and len(values := self._variables.get(node.id, [])) == 1:
+            node = values[0]
+        items = node.elts if isinstance(node, ast.List | ast.Tuple) else [node]
+        return tuple(item.value for item in items if isinstance(item, ast.Constant) and isinstance(item.value, str))
+
+    def _paths(self, node: ast.AST) -> Iterator[Named]:
         match node:
             case ast.Expr(ast.Constant()):  # a docstring
                 return
@@ -78,6 +101,10 @@ class PythonFile:
         owners = self._patterns(call.func.value) if isinstance(call.func, ast.Attribute) else ["*"]
         given = [keyword.value for keyword in call.keywords if keyword.arg in ("src", "filename")]
         first = [pattern for value in (given or call.args)[:1] for pattern in self._patterns(value)]
+        modes = call.args[1:2] if owners == ["*"] else call.args[:1]
+        modes += [keyword.value for keyword in call.keywords if keyword.arg == "mode"]
+        if function == "open" and any(re.match("'[wax]", ast.unparse(mode)) for mode in modes):
+            return []
         if function in _READS_ITSELF or (function == "open" and owners != ["*"]):
             return owners
         if function in ("glob", "iglob", "rglob"):
@@ -87,9 +114,8 @@ class PythonFile:
             return [folder + re.sub(r"\[([*?[])]", r"\1", pattern) for folder in folders for pattern in first]
         if ast.unparse(call.func) == "local.shell":
             return [word for command in first for word in command.split() if re.match(r"(\./)?\w.*[./]\w", word)]
-        is_written = function == "open" and any(re.match("'[wax]", ast.unparse(mode)) for mode in call.args[1:2])
         is_read = function in _READS_ARGUMENT or (given and function not in _HAS_REMOTE_SOURCE)
-        return first if is_read and not is_written else []
+        return first if is_read else []
 
     def _patterns(self, node: ast.expr, within: frozenset[str] = frozenset()) -> list[str]:
         """The possible values of an expression. `within`: the variables that are being resolved."""
