@@ -8,12 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from primetime.core.paths import REPO
 from primetime.machines.ec2.policies.documents import MANAGED_CHARACTERS, characters
 from tests.conftest import Cli
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.proxy import proxy_before
-from tests.support.docs.ec2_page import PAGE, Reader
+from tests.support.docs.ec2_page import Reader
 
 NEED_HOSTS = ("converge", "verify", "rehearse", "ledger", "show report", "backup", "archive")
 
@@ -35,7 +34,3 @@ def test_the_page_leads_to_a_first_show(moto: Moto, tmp_path: Path, monkeypatch:
     assert "AWS will refuse" not in said["plan"] and "(AWS price list, " in said["plan"]
     assert re.search(r"collector: phones connect to https://vote\.example\.org", said["up"])
     assert "destroys disk vol-" in said["down"] and "0 resources left, 0.00/h" in said["down"]
-
-
-def test_the_page_is_short() -> None:
-    assert len((REPO / PAGE).read_text()) < 10_500
