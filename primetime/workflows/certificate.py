@@ -64,6 +64,7 @@ def renew(topology: Topology, now: bool, overrides: Overrides, reporter: Reporte
     with changing(topology, "certificate renew", overrides, checks_commit=False) as change, reporter.stage("install"):
         set_up = partial(_set_up_https, change, reporter)
         failures = collector_certificates.install(outdated, bundle, set_up, reporter.progress)
+        change.exit_code = 3 if failures else 0
     return Renewal(bundle, [host.name for host in outdated if host.name not in failures], failures)
 
 
@@ -75,9 +76,12 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         return str(error)
     topology = change.provider.topology
     require_none_listed(topology, change.record, f"admit it again with {topology.command('converge')} first")
-    _make_ticket_key(change)
-    report = converge(topology, limit=[collector], progress=reporter.progress)
-    change.record_commit()
+    with change.applying():
+        _make_ticket_key(change)
+        report = converge(topology, limit=[collector], progress=reporter.progress)
+        change.exit_code = 1 if report.failures else 0
+        change.record_commit()
+    change.read_record()  # so that the next collector does not note the same revocation again
     return report.complaint() if report.failures else None
 
 

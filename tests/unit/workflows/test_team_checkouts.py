@@ -12,12 +12,13 @@ import yaml
 from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.git_checkout import contains, head
+from primetime.core.progress import SILENT
 from primetime.core.refusals import CheckoutBehind
 from primetime.drivers.ssh import site
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory import cluster_record, guard_record, history, host_data, protection, revocations
 from primetime.topology import load, parse
-from primetime.workflows import restored_keys
+from primetime.workflows import certificate, restored_keys
 from primetime.workflows.changing import changing
 from primetime.workflows.policy import Overrides
 from roles.base.operators import updated_keys_file
@@ -322,3 +323,25 @@ def test_servers_that_do_not_answer_are_no_cluster_without_a_record(monkeypatch)
     states[1] = site.UNREACHABLE
     with pytest.raises(NotAsDeclared, match="cannot be read: no claimed server answers, and cache-2"):
         protection.confirm_risk(topology, "a problem", "a hint", yes=True)
+
+
+def set_up_https(clone, monkeypatch):
+    """The converge of a collector within `certificate renew`."""
+    monkeypatch.setattr(certificate, "converge", lambda *_, **__: SimpleNamespace(failures=()))
+    monkeypatch.setattr(certificate, "_make_ticket_key", lambda _: None)
+    with changing(clone.topology, "certificate renew", checks_commit=False) as change:
+        return certificate._set_up_https(change, SILENT, "edge-1")
+
+
+def test_a_renewal_records_the_revocation_that_it_applies(own, monkeypatch):
+    colleague = own.clone()
+    own.declare()
+    assert set_up_https(own, monkeypatch) is None
+    with pytest.raises(CheckoutBehind, match=READMITS):
+        colleague.apply()
+
+
+def test_a_renewal_writes_no_key_while_the_record_is_unreadable(own, monkeypatch):
+    cluster_record.write(own.topology, "guards", '{"format": 2}')
+    with pytest.raises(PrimetimeError, match="operators needs the guard record"):
+        set_up_https(own, monkeypatch)
