@@ -35,6 +35,7 @@ class Origin:
     at: str
     committed_s: int = 0
     clone: str = ""
+    is_forced: bool = False
 
 
 class FileHistory:
@@ -73,7 +74,8 @@ class FileHistory:
             return False
         if self._contains(origin.commit):
             values = self._values_at(origin.commit)
-            if (values and values.get(name, "") == origin.value) or self._is_own_edit(origin):
+            is_committed = bool(values) and values.get(name, "") == origin.value
+            if not origin.is_forced and (is_committed or self._is_own_edit(origin)):
                 return True
             later = f"^{origin.commit}"
         elif origin.committed_s:  # a rebase or a squash merge repeats the change in a later commit

@@ -29,13 +29,17 @@ class Review:
         self.dropped = self.declared.differences(self.tightened)  # the names of the values that the file takes back
 
     @cached_property
+    def _unknown(self) -> dict[str, Origin]:
+        """The origins of the values that the file takes back, but has never had."""
+        origins = {name: origin for name in self.dropped if (origin := self._find_origin(name))}
+        return {name: origin for name, origin in origins.items() if not self.checkout.file.has_had(name, origin)}
+
+    @cached_property
     def problem(self) -> str:
         """A sentence if the file takes back values that it has never had; otherwise empty."""
-        origins = {name: origin for name in self.dropped if (origin := self._find_origin(name))}
-        unknown = [name for name, origin in origins.items() if not self.checkout.file.has_had(name, origin)]
-        if not unknown:
+        if not (unknown := self._unknown):
             return ""
-        last = max((origins[name] for name in unknown), key=lambda origin: origin.at)
+        last = max(unknown.values(), key=lambda origin: origin.at)
         effects = " and ".join(dict.fromkeys(map(self._describe, unknown)))
         applied = f"{last.by} applied to {self.topology.name} on {last.at}"
         return f"this checkout lacks a change that {applied}, so it would {effects}"
@@ -57,6 +61,9 @@ class Review:
             is_current = self._allows_behind or not self.checkout.is_behind
             adopted = set(missing).difference(unapplied) if is_current else changed.intersection(missing)
             origins |= {name: file.origin(name) for name in sorted(adopted)}
+        for name in changed & origins.keys() & {KEY + key for key in record.revoked}:
+            # A commit from before the key was added lacks it too, but says nothing about this revocation.
+            origins[name] = replace(origins[name], is_forced=name in self._unknown)
         return replace(record, origins=origins)
 
     def _find_origin(self, name: str) -> Origin | None:

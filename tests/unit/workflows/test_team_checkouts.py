@@ -100,6 +100,20 @@ def test_a_colleague_must_pull_before_taking_a_change_back(own, action, is_commi
     assert not (own.record.revoked or own.record.protect_data)
 
 
+@pytest.mark.parametrize("is_committed", [False, True])
+def test_a_key_that_was_revoked_with_allow_behind_stays_revoked(own, is_committed):
+    colleague = own.clone()
+    colleague.declare(BOTH | {"third": KEY[:-1] + "C"})
+    if is_committed:
+        commit(colleague.folder)
+    colleague.apply()
+    own.apply(allow_behind=True)
+    assert own.apply() == ""
+    with pytest.raises(CheckoutBehind, match="admit the revoked key of third"):
+        colleague.apply()
+    assert "key of third is admitted" in colleague.apply(allow_behind=True)
+
+
 def test_allow_behind_admits_the_key_and_prints_that(own):
     colleague = own.clone()
     own.declare()
