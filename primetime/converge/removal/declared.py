@@ -81,6 +81,7 @@ def declared(state: State, host: Host, before: Record, ask: Callable[[str], str]
             found.roles[group] = found.roles.get(group, Resources()) | placed
             found.everything |= placed
     _drop_foreign_files(found, before, ask)
+    _drop_foreign_data(found, before, ask)
     return found
 
 
@@ -101,6 +102,16 @@ def _placed(function: str, arguments: Mapping[str, Any], is_content: bool = Fals
         return Resources(units=(name,) if folder == UNITS and name == unit_name(name) else (), paths=(path,))
     is_data = function in ("directory", "data_folder") and not _SHARED_FOLDER.fullmatch(path)
     return Resources(data=(path,)) if is_data else Resources()
+
+
+def _drop_foreign_data(found: Declared, before: Record, ask: Callable[[str], str]) -> None:
+    """A purge must spare a `data_folder` such as /etc/nginx, which the host had before its role came."""
+    recorded = (*before.roles.values(), *before.left.values())
+    own = {*data_dirs(found.roles), *(path for placed in recorded for path in (*placed.paths, *placed.data))}
+    new = {path for placed in found.roles.values() for path in placed.data if not path.startswith(OWN_PREFIXES)} - own
+    foreign = folders.existing(sorted(filter(SYSTEM_PATH.match, new)), ask)
+    for group, placed in found.roles.items():
+        found.roles[group] = replace(placed, data=tuple(path for path in placed.data if path not in foreign))
 
 
 def _drop_foreign_files(found: Declared, before: Record, ask: Callable[[str], str]) -> None:

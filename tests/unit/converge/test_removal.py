@@ -226,3 +226,14 @@ def test_giving_a_server_back_spares_a_new_folder_with_data_in_it(tmp_path, monk
         (tmp_path / "trial" / name).mkdir(parents=True)
     on_server._restore_paths(originals, [str(tmp_path / "trial/data")])
     assert [path.name for path in tmp_path.glob("trial/*")] == ["data"]
+
+
+@pytest.mark.parametrize("was_there", [False, True])
+def test_a_purge_spares_a_data_folder_of_the_system_that_was_there_before_the_role(project, was_there):
+    state = prepared(project, "from primetime.converge.operations import *", 'data_folder("/etc/trial", "root", "755")')
+    before = Record()
+    for listing in ("/etc/trial" * was_there, "/etc/trial"):
+        wanted = declared(state, state.inventory.get_host("a"), before, lambda _, listing=listing: listing)
+        assert wanted.roles["trial"].data == (() if was_there else ("/etc/trial",))
+        before = change(before, wanted.roles, "base").during
+    assert ("/etc/trial" in deleted(change(before, {}, "base", purge=True))) != was_there
