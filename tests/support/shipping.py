@@ -25,7 +25,8 @@ def event(number: int, type_: str = "answer", pos_ms: int | None = None, show: s
     """The event of that number: its own id, its own second of the show."""
     event_id = ulid(RECEIVED_MS, number)
     pos_ms = number * 500 if pos_ms is None else pos_ms
-    return f'{{"id":"{event_id}","show":"{show}","pos_ms":{pos_ms},"user":"u{number}","type":"{type_}"{more}}}'.encode()
+    user = f"u{number}+tv@example.org"
+    return f'{{"id":"{event_id}","show":"{show}","pos_ms":{pos_ms},"user":"{user}","type":"{type_}"{more}}}'.encode()
 
 
 def vote(number: int, user: str, choice: str, pos_ms: int, poll: str = "final") -> bytes:

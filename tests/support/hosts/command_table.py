@@ -9,7 +9,7 @@ from tests.support.servers.collector_server import SHOW
 
 STORE, COLLECTOR, REDIS, WATCH, WAREHOUSE, WEB = "store-1", "collector-1", "redis-1", "watch-1", "warehouse-1", "web-1"
 EVERY_HOST = (STORE, COLLECTOR, REDIS, WATCH, WAREHOUSE, WEB)
-VIEWER = "u-17"
+VIEWER = "viewer.17@example.org"
 
 
 class Row(NamedTuple):

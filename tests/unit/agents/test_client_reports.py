@@ -120,7 +120,7 @@ def added(lines: list[bytes], forgotten: Forgotten) -> batch.Batch:
 
 
 def test_a_report_does_not_shift_which_event_is_forgotten() -> None:
-    forgotten = Forgotten(b"salt", frozenset({Forgotten(b"salt").hash("u1")}))
+    forgotten = Forgotten(b"salt", frozenset({Forgotten(b"salt").hash("u1+tv@example.org")}))
     made = added([line(), event(1), line(), b"unfit", event(2)], forgotten)
     (progress,) = made.progress.values()
     assert (progress.forgotten, progress.stored, len(made.reports)) == (1, {SHOW: 1}, 2)

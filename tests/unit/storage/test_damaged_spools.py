@@ -141,7 +141,7 @@ def test_a_position_that_cannot_be_saved_is_remembered_and_reported_once(tmp_pat
 
 
 def test_a_viewer_is_recognised_in_an_event_with_half_an_emoji() -> None:
-    assert viewer_of(event(1).replace(b'"u1"', rb'"ann\ud83d"')) == "ann?"
+    assert viewer_of(event(1).replace(b'"u1+tv@example.org"', rb'"ann\ud83d"')) == "ann?"
     assert viewer_of(b"not JSON") is None
 
 

@@ -165,9 +165,11 @@ def check_warehouse(server: PostgresServer, config: Config, hbase: MemoryHbase, 
         assert settled.shows == {SHOW: len(rows), LATER_SHOW: 1}
         assert (settled.failed, settled.wrong, settled.warnings) == ({}, {}, [])
         answers = dict(postgres.execute("SELECT viewer, answer FROM answers").fetchall())
-        assert answers.keys() == {row[2] for row in rows if row[2]} | {"u9"}
+        assert answers.keys() == {row[2] for row in rows if row[2]} | {"u9+tv@example.org"}
         assert all(json.loads(answer)["viewer"] == viewer for viewer, answer in answers.items())
-        assert postgres.execute("SELECT item FROM viewer_items WHERE viewer = 'u3'").fetchall() == [("news",)]
+        assert postgres.execute("SELECT item FROM viewer_items WHERE viewer = 'u3+tv@example.org'").fetchall() == [
+            ("news",)
+        ]
         assert show_audience.print_audience(postgres, SHOW, [], Console(as_json=True)) == 0
         curve = AudienceCurve(lambda: nullcontext(postgres), [SHOW]).read()
         assert curve and curve.viewers[6] == 2

@@ -78,8 +78,8 @@ def test_an_event_that_postgresql_refuses_is_kept_with_its_bytes_and_the_reason(
 
 def test_an_odd_event_of_a_forgotten_viewer_is_not_kept(tmp_path: Path, server: PostgresServer) -> None:
     with server.connect() as connection:
-        connection.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('u1'))")
-    nameless = event(3, more=r',"data":"\u0000"').replace(b'"u3"', rb'"\u0000"')
+        connection.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('u1+tv@example.org'))")
+    nameless = event(3, more=r',"data":"\u0000"').replace(b'"u3+tv@example.org"', rb'"\u0000"')
     Writer(tmp_path).write(event(1, more=r',"data":"\u0000"'), event(2, more=r',"data":"\u0000"'), nameless).seal()
     ship_events(tmp_path, server)
     assert len(ids(server)["odd"]) == 2

@@ -44,8 +44,8 @@ def test_an_event_is_a_row(warehouse: psycopg.Connection[Any]) -> None:
     told = event(1, "vote", 500, more=',"data":{"poll":"final"}'), event(2, more="").replace(b',"type":"answer"', b"")
     assert take(warehouse, *told) == (2, None, None)
     assert rows(warehouse, "events", "show_id, id, pos_ms, viewer, type, data") == [
-        (SHOW, told[0][7:33].decode(), 500, "u1", "vote", {"poll": "final"}),
-        (SHOW, told[1][7:33].decode(), 1000, "u2", "unknown", None),
+        (SHOW, told[0][7:33].decode(), 500, "u1+tv@example.org", "vote", {"poll": "final"}),
+        (SHOW, told[1][7:33].decode(), 1000, "u2+tv@example.org", "unknown", None),
     ]
 
 
@@ -111,9 +111,9 @@ def test_a_number_below_1e_999_is_refused(warehouse: psycopg.Connection[Any]) ->
 
 def test_a_forgotten_viewer_s_events_are_not_stored(warehouse: psycopg.Connection[Any]) -> None:
     warehouse.execute("INSERT INTO forgotten_salt VALUES ('pepper')")
-    warehouse.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('u1'))")
+    warehouse.execute("INSERT INTO forgotten (hash) VALUES (lane.viewer_hash('u1+tv@example.org'))")
     assert take(warehouse, event(1), event(2)) == (1, None, None)
-    assert rows(warehouse, "events", "viewer") == [("u2",)]
+    assert rows(warehouse, "events", "viewer") == [("u2+tv@example.org",)]
 
 
 def test_the_schema_update_can_be_repeated(server: PostgresServer, warehouse: psycopg.Connection[Any]) -> None:
