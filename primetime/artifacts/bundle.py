@@ -110,7 +110,9 @@ WAREHOUSE = Bundle(
 )
 SPARK = Bundle("spark", _LOCKS / "spark.lock", (), builder=_LOCKS / "build.lock")
 # guard.lock has the dependencies of the AWS drivers
-WORKER = Bundle("worker", _LOCKS / "guard.lock", (*_COMMON, *_AWS, *_AGENT, "agents/worker", "agents/guard"))
+WORKER = Bundle(
+    "worker", _LOCKS / "guard.lock", (*_COMMON, *_AWS, *_AGENT, "core/error_text.py", "agents/worker", "agents/guard")
+)
 MOTO = Bundle("moto", _LOCKS / "moto.lock", ())
 GUARD = Bundle("guard", _LOCKS / "guard.lock", (*_COMMON, *_AWS, *_AGENT, "agents/guard", "agents/shipper", "storage"))
 
