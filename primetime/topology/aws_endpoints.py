@@ -20,4 +20,18 @@ def variables(entries: Iterable[str]) -> dict[str, str]:
 
 
 def of_topology(topology: Topology) -> dict[str, str]:
-    return variables(value("base", "aws_endpoints", overrides(["base"], topology.settings)))
+    return variables(_entries(topology))
+
+
+def warnings(topology: Topology) -> list[str]:
+    """A warning if new instances would get endpoints that only this shell has."""
+    if _entries(topology) != [SHELL] or not (found := of_topology(topology)):
+        return []
+    return [
+        f"instances get {', '.join(found)} from your shell, so an `up` from another shell changes that: "
+        "declare the setting base_aws_endpoints (as [] for AWS's own)"
+    ]
+
+
+def _entries(topology: Topology) -> list[str]:
+    return list(value("base", "aws_endpoints", overrides(["base"], topology.settings)))

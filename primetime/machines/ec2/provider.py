@@ -48,7 +48,7 @@ from primetime.machines.provider import (
     Status,
     UpOptions,
 )
-from primetime.topology import cloud_of, crowds, inventory_groups, real_viewers
+from primetime.topology import aws_endpoints, cloud_of, crowds, inventory_groups, real_viewers
 from primetime.topology.schedule import Broadcast
 
 _SEARCHED = "EC2, Auto Scaling, Elastic Load Balancing, S3, SSM and IAM"
@@ -77,7 +77,7 @@ class Ec2Provider(Provider):
             *plan_warnings(topology),
             *(real_viewers.sentence(show, estimate) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),
-            *(f"warning: {text}" for text in (*unreservable, *lacking)),
+            *(f"warning: {text}" for text in (*unreservable, *lacking, *aws_endpoints.warnings(topology))),
             *planned.text_lines(explained, preflight),
         ]
         if options.save:
@@ -116,7 +116,7 @@ class Ec2Provider(Provider):
 
     def up(self, options: UpOptions, change: Guarded, reporter: Reporter) -> Created:
         services, topology, progress = self.services, self.topology, reporter.progress
-        for text in config_bundle.warnings(topology):
+        for text in (*config_bundle.warnings(topology), *aws_endpoints.warnings(topology)):
             reporter.print(f"warning: {text}")
         if options.prepare:
             return self._prepare(reporter)

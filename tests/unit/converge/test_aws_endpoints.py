@@ -11,6 +11,7 @@ from primetime.core.paths import REPO
 from primetime.drivers.aws import regions
 from primetime.machines.ec2.user_data import aws_settings
 from primetime.topology import parse
+from primetime.topology.aws_endpoints import warnings
 
 S3 = "AWS_ENDPOINT_URL_S3"
 INSTALLED, OF_SHELL, DECLARED = (f"https://{name}.example.org" for name in ("installed", "shell", "declared"))
@@ -44,6 +45,8 @@ def test_new_instances_get_the_declared_endpoints(monkeypatch):
     monkeypatch.setenv("AWS_ENDPOINT_URL", OF_SHELL)
     topology = parse((REPO / "inventories/production.yml").read_text(), "t.yml")
     assert set(aws_settings(topology)["endpoints"].values()) == {OF_SHELL}
+    assert "get AWS_ENDPOINT_URL from your shell" in warnings(topology)[0]
     topology.settings["base_aws_endpoints"] = [f"{S3}={DECLARED}"]
     assert aws_settings(topology)["endpoints"]["s3"] == DECLARED
     assert OF_SHELL not in str(aws_settings(topology))
+    assert warnings(topology) == []

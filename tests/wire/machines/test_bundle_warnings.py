@@ -20,3 +20,4 @@ def test_plan_and_up_name_what_the_bundle_lacks(moto, tmp_path, monkeypatch):
     [warning] = plan.details["bundle_warnings"]
     assert warning.startswith("deploy.py:1 names .env") and f"warning: {warning}" in plan.lines
     reporter.print.assert_any_call(f"warning: {warning}")
+    assert "base_aws_endpoints" in str(plan.lines) and "base_aws_endpoints" in str(reporter.print.call_args_list)
