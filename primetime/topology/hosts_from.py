@@ -20,7 +20,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from primetime.core import error_text, files
+from primetime.core import error_text, files, inputs
 from primetime.core.errors import Problem, UsageError
 from primetime.core.paths import child_environment
 from primetime.core.quantities import kind
@@ -111,7 +111,7 @@ def stored(topology: Path, group: str) -> tuple[Any, list[Server]]:
     """The source that a group had when it was last asked, or None, and its answer."""
     path = file_of(topology)
     try:
-        content = json.loads(path.read_text())
+        content = json.loads(inputs.read_bytes(path, "the list of servers that `up` wrote"))
         found = content["groups"].get(group, {"from": None, "hosts": []})
         known = [Server(**each) for each in found["hosts"]]
         lines = [f"{each.name} {IPv4Address(each.address)} {each.reached_at}" for each in known]

@@ -7,7 +7,7 @@ import shutil
 
 from primetime.artifacts import bundle
 from primetime.artifacts.release.runtime import Building, Runtime
-from primetime.core import distributions
+from primetime.core import distributions, inputs
 
 LOCKS = ("requirements.lock", "requirements.txt")
 _SHEBANG = re.compile(rb"#!.*python[0-9.]*.*\n")
@@ -20,7 +20,7 @@ def _bring(building: Building) -> None:
     lock = next((building.source / lock for lock in LOCKS if (building.source / lock).is_file()), None)
     if lock:
         building.progress(f"installing the wheels of {lock.name} for Python {version}")
-        if _NAMES_OTHERS.search(lock.read_text(errors="replace")):
+        if _NAMES_OTHERS.search(inputs.read_bytes(lock, "a list of requirements").decode(errors="replace")):
             bundle.install_wheels(building.vendor, lock, version, hashed=False)
         else:
             shutil.copytree(bundle.wheels(lock, version, hashed=False), building.vendor, dirs_exist_ok=True)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from itertools import takewhile
 from pathlib import Path
 
-from primetime.core import project_file, project_modules
+from primetime.core import inputs, project_file, project_modules
 from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
@@ -58,6 +58,8 @@ class Findings:
 
 def read() -> Findings:
     """Everything depends on the roles' settings and group_data, so an error in them ends the check."""
+    for file in filter(Path.is_file, (project() / "deploy.py", project() / "config.py")):
+        inputs.require_size(file.stat().st_size, str(file), "a Python file")
     findings = Findings()
     with findings.collecting(project() / PROJECT_FILE):
         default = project_file.read().get("topology")

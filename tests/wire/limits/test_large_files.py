@@ -4,10 +4,14 @@ import os
 import subprocess
 import sys
 import zipfile
+from types import SimpleNamespace
 
 import pytest
 
+from primetime.artifacts.release import python
+from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
+from primetime.topology import hosts_from
 from tests.support.backups import SHOWS, STORE_TOPOLOGY
 
 TOPOLOGY = f"{STORE_TOPOLOGY}  sql: {{roles: [warehouse], count: 1, memory_mb: 1024}}\n"
@@ -41,6 +45,7 @@ CASES = {
     "merge keys": ("t.yml", text(MERGES), "secret list", "1,000,000 values"),
     "project file": ("primetime.toml", HUGE, "secret list", "10 MB"),
     "group data": ("group_data/all.py", HUGE, "secret list", "10 MB"),
+    "deploy": ("deploy.py", HUGE, "check", "10 MB"),
     "secret": ("big", HUGE, "secret set warehouse_app <big", "10 MB"),
     "viewers": ("big", HUGE, "forget --file - <big", "10 MB"),
     "drill": ("big", HUGE, "drill --dry-run big", "10 MB"),
@@ -61,7 +66,8 @@ def refusal(folder, name, write, command):
     (folder / "t.yml").write_text(TOPOLOGY)
     write(folder / name)
     environment = {"PATH": os.environ["PATH"], "PYTHONPATH": str(REPO), "PRIMETIME_HOME": str(folder / "home")}
-    script = f'ulimit -v 2000000 && "$0" -m primetime {command} -t ./t.yml'
+    topology = "" if command == "check" else "-t ./t.yml"
+    script = f'ulimit -v 2000000 && "$0" -m primetime {command} {topology}'
     done = subprocess.run(
         ["sh", "-c", script, sys.executable], cwd=folder, env=environment, capture_output=True, text=True
     )
@@ -75,6 +81,15 @@ def test_a_file_beyond_its_limit_is_refused(case, tmp_path):
     *given, limit = CASES[case]
     assert f"more than {limit}" in refusal(tmp_path, *given)
     assert limit in (REPO / "docs/limits.md").read_text()
+
+
+def test_lists_of_servers_and_of_requirements_have_a_limit(tmp_path):
+    for path in (hosts_from.file_of(tmp_path / "t.yml"), tmp_path / "requirements.txt"):
+        zeros(10_000_001)(path)
+    with pytest.raises(UsageError, match="more than 10 MB"):
+        hosts_from.stored(tmp_path / "t.yml", "web")
+    with pytest.raises(UsageError, match="more than 10 MB"):
+        python._bring(SimpleNamespace(source=tmp_path, debian="bookworm", progress=print))
 
 
 def test_a_wrong_file_within_the_limit_is_refused_at_its_start(tmp_path):
