@@ -9,9 +9,13 @@ BRANCH = {"pattern": r"[\w.+/-]+", "like": "a branch name of letters, digits and
 CLOCK = {"pattern": r"([01]\d|2[0-3]):[0-5]\d", "like": "a time of day like 03:30, in quotes"}
 HOST = {"pattern": r"[a-z0-9][a-z0-9.-]*", "like": "a host name like agent-1"}
 WORD = {"pattern": r"[\w.+~-]+", "like": "one word of letters, digits and . _ - + ~"}
-NETWORK = {"pattern": r"\d+\.\d+\.\d+\.\d+(/\d+)?", "like": "a network like 192.0.2.0/24, or an address"}
 _BYTE = r"(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)"
 _PORT = r"([1-9]\d{,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5])"
+NETWORK = {
+    "pattern": rf"(?a)(0*{_BYTE}\.){{3}}0*{_BYTE}(/0*(3[0-2]|[12]?\d))?",
+    "like": "a network like 192.0.2.0/24, or an address",
+}
+TIME_SERVER = {"pattern": r"[^,]+", "like": "one server like ntp.example.org"}  # chrony's options may follow it
 FIREWALL_RULE = {
     "pattern": rf"(?a)(in (tcp|udp) {_PORT} from|out (tcp|udp) {_PORT} to) ({_BYTE}\.){{3}}{_BYTE}(/(3[0-2]|[12]?\d))?",
     "like": "a rule like in tcp 10050 from 10.0.3.0/24, or out udp 514 to 10.0.3.9",
