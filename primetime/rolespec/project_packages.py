@@ -76,22 +76,28 @@ def folders() -> list[str]:
 def is_listed() -> bool:
     """Whether the project lists any package."""
     file = project() / FILE
-    return file.is_file() and bool(re.search(r"(?m)^\s*[^#\s]", file.read_text("utf-8-sig", "replace")))
+    return file.is_file() and bool(re.search(r"(?m)^\s*[^#\s]", _text(file)))
 
 
 def _lists() -> list[Path]:
     """The file of requirements, and those that it includes with -r or -c."""
     files = [(project() / FILE).resolve()]
     for including in files:
-        names = _INCLUDED.findall(including.read_text("utf-8-sig", "replace"))
+        names = _INCLUDED.findall(_text(including))
         files += [
             path for name in names if (path := (including.parent / name).resolve()).is_file() and path not in files
         ]
     return files
 
 
+def _text(file: Path) -> str:
+    """PowerShell's `pip freeze >` writes UTF-16, which pip reads. pip also reports other encodings."""
+    content = file.read_bytes()
+    return content.decode("utf-16" if content.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig", "replace")
+
+
 def _lines(file: Path) -> list[str]:
-    return [_COMMENT.sub("", line).strip() for line in file.read_text("utf-8-sig", "replace").splitlines()]
+    return [_COMMENT.sub("", line).strip() for line in _text(file).splitlines()]
 
 
 def _local_sources() -> Iterator[Path]:

@@ -70,8 +70,11 @@ def test_both_sides_of_a_collision_are_named(project):
         ("-e ./house", "house/src/house.py"),
     ],
 )
-def test_a_package_that_is_listed_by_its_path_is_built_again_after_a_change(project, line, source):
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
+def test_a_package_that_is_listed_by_its_path_is_built_again_after_a_change(project, line, source, encoding):
     project.write(project_packages.FILE, line.format(uri=project.folder.as_uri(), folder=project.folder))
+    file = project.folder / project_packages.FILE
+    file.write_bytes(file.read_bytes().decode().encode(encoding))
     project.write("house/pyproject.toml", "")
     folders = []
     for name, text in ((source, "old"), ("house/build/lib/house.py", "by pip"), (source, "new")):
