@@ -10,6 +10,7 @@ import pytest
 from libcloud.compute.providers import get_driver
 
 import primetime.drivers  # noqa: F401  (registers ours)
+from primetime.core.files import source_files
 from primetime.core.paths import REPO
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import load
@@ -99,7 +100,7 @@ def test_a_port_stands_in_settings_only() -> None:
         *REPO.glob("primetime/**/*.py"),
         *REPO.glob("roles/*/deploy.py"),
         *REPO.glob("roles/*/verify.py"),
-        *(path for path in REPO.glob("templates/**/*") if path.is_file()),
+        *source_files(REPO / "templates"),
         REPO / "deploy.py",
     ]
     found = [f"{path.relative_to(REPO)}:{line}" for path in files for line in literal_ports(path.read_text(), ports)]
