@@ -191,11 +191,14 @@ def _missing_file_problems(account: Account, last: Mapping[str, int]) -> Iterato
         why = (
             f"it was open during backup {account.row.notes[RESTORED]}, with {plural(account.row.read, 'event')} "
             "stored, so later "
-            "ones may be lost: attach its volume again, or give them up with `ledger accept`"
+            "ones may be lost: bring its host or volume back, or give them up with `ledger accept`"
         )
         yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
     elif source not in last:
-        why = f"{account.row.read} of its events are stored, but no collector has its spool: attach its volume again"
+        why = (
+            f"{account.row.read} of its events are stored, but no collector has its spool: "
+            "bring its host or volume back"
+        )
         yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
     elif number <= last[source]:
         yield Discrepancy.of_range(

@@ -56,6 +56,6 @@ def problem(name: str, record: SpoolRecord) -> Discrepancy:
     waiting = f"about {plural(record.waiting, 'event')}" if record.waiting else "no events"
     why = (
         f"the spool of {record.node or 'an unknown host'} disappeared without a drain. At {seen} it had {waiting} "
-        "to store, and it may have accepted more: attach its volume again, or give it up with `ledger accept`"
+        "to store, and it may have accepted more: bring its host or volume back, or give it up with `ledger accept`"
     )
     return Discrepancy(POSSIBLY_LOST, name, why, events=record.waiting)
