@@ -64,6 +64,7 @@ TEST = {
 }
 TEST_RELEASE = {
     **TEST,
+    "sqlite3": "sqlite3",
     "chromium": "chromium",
     "chromedriver": "chromium-driver",
     "firefox-esr": "firefox-esr",

@@ -1,0 +1,254 @@
+"""The topology for own servers of docs/run/first-show.md, from `init` to its removal, as a team would run it.
+
+The tests type the commands of the manual and of primetime's messages, and depend on their order. Instead of waiting,
+they move the show's start and start the timers' jobs.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+import shutil
+from collections import Counter
+from collections.abc import Iterator
+from datetime import timedelta
+
+import pytest
+
+from tests.support.docs.documented import block_with, typed
+from tests.support.docs.first_show_page import APPLY, PAGE
+from tests.support.first_show.data_centre import BALANCER
+from tests.support.first_show.servers_team import (
+    ADDRESSES,
+    NAME,
+    Team,
+    can_log_in,
+    own_commands,
+    servers_team,
+    shrink,
+    workstation,
+)
+from tests.support.first_show.steps import CLOSE, OPEN, POLL, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
+from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.workstation import Workstation
+
+pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)]
+
+SERVERS, REPAIR = "docs/hosts/servers.md", "docs/repair/troubleshooting.md"
+DOCTOR, PLAN, BUCKET_KEYS = own_commands(PAGE, "primetime doctor")
+STOPPED, ABANDONED, REPLACED = "master-1", "collector-3", "store-1"
+REMAINING = [node for node in ADDRESSES if node != ABANDONED]
+KEYS = "~ops/.ssh/authorized_keys"
+
+
+@pytest.fixture(scope="module")
+def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
+    with servers_team(tmp_path_factory.mktemp("t")) as made:
+        yield made
+
+
+def stored_voters(operator: Workstation) -> list[str]:
+    lines = operator.run(f"primetime events {SHOW}", code=None).splitlines()
+    return sorted(json.loads(line)["user"] for line in lines if line.startswith("{"))
+
+
+def wait_until_stored(team: Team) -> None:
+    voters = sorted(vote["user"] for vote in team.votes)
+    wait_for(lambda: stored_voters(team.second) == voters, "every acknowledged vote is stored", 2 * CLUSTER_S)
+
+
+def run_job(team: Team, node: str, job: str) -> str:
+    """Start a job as its timer does, and return its log."""
+    log = f"journalctl --sync; journalctl -q -o cat -u primetime-{job}"
+    return team.console(node, f"systemctl start primetime-{job} || failed=1; {log}; exit ${{failed:-0}}")
+
+
+def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
+    team.first.run(f"primetime init {PROJECT}", f"git init --quiet {PROJECT}")
+    with editing(team.first) as topology:
+        topology |= team.topology()
+    team.first.run("primetime check")
+    assert "still lacks" not in team.first.run(DOCTOR, PLAN)
+
+
+def test_the_commands_of_the_page_create_the_cluster(team: Team) -> None:
+    team.type_with_secrets(team.first, [BUCKET_KEYS, *APPLY])
+    shutil.copy(team.first.home / ".primetime" / "backup-keys" / NAME, team.centre.folder / "backup.key")
+
+
+def test_a_host_takes_the_first_backup_with_the_keys_of_the_topology(team: Team) -> None:
+    run_job(team, "master-2", "backup")
+    assert team.first.json("primetime backup list")["backups"]
+
+
+def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
+    *checks, ready = own_commands(PAGE, "show ready")
+    for line in checks:
+        team.first.run(line)
+    run_job(team, "master-2", "backup")  # from its next run, the hosts know of the restore test
+    result = team.first.json(ready)
+    assert (
+        result["go"]
+        and {line["check"] for line in result["checks"] if line["applies"] and line["state"] != "passed"} == set()
+    )
+    assert team.centre.channels.texts("pagerduty", "This is a trial by first@")
+
+
+def test_it_is_no_go_while_the_public_port_is_closed(team: Team) -> None:
+    team.centre.console(BALANCER, "systemctl stop haproxy")
+    try:
+        result = team.first.json(f"primetime show ready {SHOW} --no-trial", code=3)
+    finally:
+        team.centre.console(BALANCER, "systemctl start haproxy")
+    failed = {line["check"]: line["detail"] for line in result["checks"] if line["state"] == "failed"}
+    assert SITE in failed["burst"] and set(failed) <= {"burst", "certificate", "name", "origins"}
+
+
+def test_a_second_operator_needs_only_a_clone_and_a_listed_key(team: Team) -> None:
+    assert not can_log_in(team.second, STOPPED)
+    with editing(team.first) as topology:
+        topology["operators"]["second"] = team.second.key
+        move_show(topology, timedelta(minutes=29))
+    assert "is on air" in team.first.run("primetime converge", code=1)
+    team.first.run("primetime converge --during-show")
+    team.second.run(f"git clone --quiet {team.first.project}")
+    assert team.second.json("primetime converge --during-show")["changes"] == []
+    team.second.run("primetime backup check")
+
+
+def test_the_timer_sends_a_go_through_the_public_address(team: Team) -> None:
+    log = run_job(team, "watch-1", "ready")
+    assert re.search(f"passed: burst: .*{SITE}", log) and "failed: " not in log, log
+    wait_for(lambda: team.centre.channels.texts("slack", f"Go for {SHOW}"), "the go at Slack", CLUSTER_S)
+    assert team.centre.channels.got["heartbeat"] and team.centre.channels.refused == []
+
+
+def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
+    team.second.run(OPEN)
+    team.vote(60)
+    team.centre.cut_power(ADDRESSES[STOPPED])
+    team.vote(60)
+    wait_until_stored(team)
+    team.second.run("primetime backup")
+
+
+def test_the_runbook_of_the_alert_brings_the_host_back(team: Team) -> None:
+    def is_paged() -> bool:
+        return any(STOPPED in text for text in team.centre.channels.texts("pagerduty", "runbooks/TargetDown.md"))
+
+    wait_for(is_paged, "the alert", CLUSTER_S)
+    status, verify = block_with("docs/runbooks/TargetDown.md", "primetime verify")
+    for line in (status, "primetime plan"):
+        advice = team.second.run(line, code=3)
+        assert (
+            f"switch on or restart {STOPPED}" in advice
+            and "primetime up" not in advice
+            and "ssh needs a key" not in advice
+        )
+    team.centre.switch_on(ADDRESSES[STOPPED])
+    team.vote(60)
+
+    def is_repaired() -> bool:
+        return not team.second.json(f"{verify} --node {STOPPED}", code=None).get("failed", True)
+
+    wait_for(is_repaired, "its services are back", 2 * CLUSTER_S)
+    team.second.run(status)
+
+
+def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up(team: Team) -> None:
+    wait_until_stored(team)
+    team.centre.cut_power(ADDRESSES[ABANDONED])
+    team.vote(60)
+    team.second.run(CLOSE)
+    wait_until_stored(team)
+    provisional = team.second.json(f"primetime poll result {SHOW} {POLL}", code=None)
+    assert not provisional["final"] and ABANDONED in str(provisional["verdict"])
+
+    with editing(team.second) as topology:
+        topology["groups"]["collector"]["hosts"].pop()
+    assert ABANDONED in team.second.run("primetime ledger accept --yes")
+    result = team.second.json(RESULT)
+    counted = Counter(vote["choice"] for vote in team.votes if vote["has_token"])
+    assert (result["final"], result["votes"], result["unverified"]) == (True, counted, len(team.votes) // 10)
+    team.result = result
+    recount = team.second.run("cd notary", *block_with(POLLS, "recount.sql"))
+    assert recount.splitlines()[-2:] == [f"{choice}|{votes}" for choice, votes in counted.most_common()]
+
+
+def test_the_advised_command_abandons_the_collector_with_the_protection_on(team: Team) -> None:
+    refusal = team.second.run("primetime converge --during-show", code=3)
+    [advised] = re.findall(r"primetime down .*--purge[ a-z-]*$", refusal, re.MULTILINE)
+    assert "has protect_data" in team.second.run(advised.replace(ABANDONED, "collector-2") + " --yes", code=1)
+    team.second.run(f"{advised} --yes")
+    with editing(team.second) as topology:
+        move_show(topology, timedelta(hours=-3))
+    team.second.run("primetime up --during-show")
+
+
+def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
+    assert can_log_in(team.first, REPLACED)
+    with editing(team.second) as topology:
+        del topology["operators"]["first"]
+    assert "first can still log in" in team.second.run(f"primetime converge --node {REPLACED} --role base", code=1)
+    for node in REMAINING:
+        team.console(node, f"sed -i '\\|^{team.first.key}$|d' {KEYS}")
+    rotate, converge = block_with(REPAIR, "secret rotate --all")
+    team.second.run(rotate, "primetime secret rotate --key")
+    assert team.second.json("primetime ledger reconcile")["different"] == 0
+    team.second.run(converge)
+    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+
+
+def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Team) -> None:
+    team.centre.replace(ADDRESSES[REPLACED])
+    team.bare[REPLACED] = team.centre.state(ADDRESSES[REPLACED])
+    team.console(REPLACED, f"echo '{team.second.key}' >>{KEYS}")
+    for operator in (team.first, team.second):
+        team.trust(operator, REPLACED)
+    assert can_log_in(team.first, REPLACED)
+    up, *others = block_with(SERVERS, "primetime ledger")
+    assert "revoked" in team.second.run(up, code=3)
+    team.console(REPLACED, "test ! -e /var/lib/primetime-server/secrets")
+
+    team.console(REPLACED, f"sed -i '\\|^{team.first.key}$|d' {KEYS}")
+    for line in (up, *others):
+        team.second.run(line)
+    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+    wait_until_stored(team)
+
+
+def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
+    team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
+    [purge] = own_commands(SERVERS, "racks --purge")
+    assert "has protect_data" in team.second.run(purge, code=1)
+    with editing(team.second) as topology:
+        del topology["protect_data"]
+    team.second.run("primetime up --yes")
+    team.second.run(purge)
+    left = {node: sorted(team.centre.state(ADDRESSES[node]) ^ team.bare[node]) for node in REMAINING}
+    assert not any(left.values()), left
+    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+
+
+def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:
+    """The new cluster has three of the purged servers."""
+    laptop, safe = workstation(team.centre.folder / "third"), team.centre.folder
+    laptop.run(f"git clone --quiet {team.second.project}")
+    for node in (nodes := ("collector-1", "store-1", "watch-1")):
+        team.console(node, f"echo '{laptop.key}' >>{KEYS}")
+    team.trust(laptop, *nodes)
+    with editing(laptop) as topology:
+        topology |= {"operators": {"third": laptop.key}, "protect_data": True}
+        shrink(topology["groups"])
+    (safe / "aws.keys").write_text(team.secrets["backup_aws_keys"] + "\n")
+    keys, *steps = (block.commands for block in typed("docs/repair/total-loss.md"))
+    laptop.run(*(line.replace("/media/safe", str(safe)) for line in keys))
+    laptop.exported["PRIMETIME_BACKUP_KEY"] = (safe / "backup.key").read_text().strip()
+    team.type_with_secrets(laptop, [line for line in APPLY if " set " in line])
+    for line in (line for step in steps if "warehouse" not in step[0] for line in step):
+        laptop.run(line)
+
+    assert stored_voters(laptop) == sorted(vote["user"] for vote in team.votes)
+    result = laptop.json(f"primetime poll result {SHOW} {POLL}")
+    assert all(result[key] == team.result[key] for key in ("final", "votes", "ballots_sha256"))

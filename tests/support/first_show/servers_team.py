@@ -1,0 +1,112 @@
+"""The team that runs the topology for own servers of docs/run/first-show.md, and the viewers of its show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+from tests.support.docs import first_show_page as page
+from tests.support.docs.documented import block_with
+from tests.support.first_show import steps
+from tests.support.first_show.data_centre import HERE, NAMES, PREFIX, DataCentre, data_centre
+from tests.support.servers import seaweedfs
+from tests.support.workstation import Workstation
+
+NAME = "test-first-show"
+MEMORY_MB = {"collector": 512, "master": 1792, "store": 2304, "watch": 640}
+_OWN = {page.NAME: NAME, "10.0.1.10/": f"{HERE}/", "10.0.1.": f"{PREFIX}.", "example.org": "show.test"}
+_OWN |= {"4e4": "2e3", "17000": "500"}
+ADDRESSES = {
+    f"{name}-{number}": host["address"]
+    for name, group in page.filled_in(page.SERVERS, _OWN)["groups"].items()
+    for number, host in enumerate(group["hosts"], 1)
+}
+
+
+@dataclass
+class Team:
+    """The company's image admits `first`. `votes` are all that were acknowledged. `bare`: each server's first state."""
+
+    centre: DataCentre
+    first: Workstation
+    second: Workstation
+    bare: dict[str, set[str]]
+    votes: list[dict[str, Any]] = field(default_factory=list)
+    result: dict[str, Any] = field(default_factory=dict)  # of the poll, once it is final
+
+    @property
+    def secrets(self) -> dict[str, str]:
+        return steps.given_secrets(self.centre.alerts_url) | {
+            "backup_aws_keys": f"{seaweedfs.KEY_ID}:{seaweedfs.SECRET}"
+        }
+
+    def topology(self) -> dict[str, Any]:
+        """The page's topology with this company's addresses, names, time and sizes, and the polls of their page."""
+        data = page.filled_in(page.SERVERS, {**_OWN, page.KEY: self.first.key})
+        for name, group in data["groups"].items():
+            group["memory_mb"] = MEMORY_MB[name]
+        data["notify"]["pagerduty"] = {"url": f"{self.centre.alerts_url}/v2/enqueue"}
+        data["backup"]["endpoint"] = self.centre.s3_url
+        steps.move_show(data, timedelta(days=3))
+        return data | steps.DECLARED_POLLS
+
+    def type_with_secrets(self, operator: Workstation, lines: Sequence[str]) -> None:
+        steps.type_with_secrets(operator, lines, self.secrets, self.centre.folder)
+
+    def console(self, node: str, script: str) -> str:
+        return self.centre.console(ADDRESSES[node], script)
+
+    def trust(self, operator: Workstation, *nodes: str) -> None:
+        """Add the present keys of these servers to an operator's known_hosts."""
+        with (operator.home / ".ssh" / "known_hosts").open("a") as file:
+            file.writelines(self.centre.known_host(ADDRESSES[node]) for node in nodes)
+
+    def vote(self, count: int) -> None:
+        steps.vote(self.first, self.centre.folder, self.votes, count)
+
+
+def own_commands(path: str, part: str) -> list[str]:
+    """The lines of the page's block with `part`, with this team's names and sizes, and without comments."""
+    text = "\n".join(line.partition("#")[0].strip() for line in block_with(path, part))
+    for written, own in (_OWN | {"-t racks": f"-t {NAME}"}).items():
+        text = text.replace(written, own)
+    return text.splitlines()
+
+
+def shrink(groups: dict[str, Any]) -> None:
+    """Keep one collector, one host of the store and the monitoring host, which takes Redis."""
+    del groups["master"]
+    for group in groups.values():
+        del group["hosts"][1:]
+    groups["store"]["roles"].remove("hdfs/journalnode")
+    groups["store"]["roles"] += ["hdfs/namenode", "hbase/master"]
+    groups["watch"]["roles"] = ["monitoring", "redis"]
+
+
+def workstation(home: Path) -> Workstation:
+    made = Workstation(home, steps.PROJECT, {"PRIMETIME_TOPOLOGY": NAME})
+    made.resolve(NAMES)
+    return made
+
+
+def can_log_in(operator: Workstation, node: str) -> bool:
+    """Whether sshd accepts the operator's key for a new connection. Any other failure fails the test."""
+    output = operator.run(f"ssh -o BatchMode=yes ops@{ADDRESSES[node]} echo welcome", code=None)
+    assert "welcome" in output or "Permission denied (publickey" in output, output
+    return "welcome" in output
+
+
+@contextmanager
+def servers_team(folder: Path) -> Iterator[Team]:
+    first, second = workstation(folder / "first"), workstation(folder / "second")
+    memory_mb = {address: MEMORY_MB[node.partition("-")[0]] for node, address in ADDRESSES.items()}
+    with data_centre(folder, memory_mb, first.key) as centre:
+        centre.s3.client().create_bucket(Bucket="company-backups")
+        team = Team(centre, first, second, {node: centre.state(address) for node, address in ADDRESSES.items()})
+        for operator in (first, second):
+            team.trust(operator, *ADDRESSES)
+        yield team
