@@ -76,14 +76,14 @@ def folders() -> list[str]:
 def is_listed() -> bool:
     """Whether the project lists any package."""
     file = project() / FILE
-    return file.is_file() and bool(re.search(r"(?m)^\s*[^#\s]", _text(file)))
+    return file.is_file() and any(_lines(file))
 
 
 def _lists() -> list[Path]:
     """The file of requirements, and those that it includes with -r or -c."""
     files = [(project() / FILE).resolve()]
     for including in files:
-        names = _INCLUDED.findall(_text(including))
+        names = _INCLUDED.findall("\n".join(_lines(including)))
         files += [
             path for name in names if (path := (including.parent / name).resolve()).is_file() and path not in files
         ]

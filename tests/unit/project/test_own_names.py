@@ -62,7 +62,7 @@ def test_both_sides_of_a_collision_are_named(project):
 @pytest.mark.parametrize(
     ("line", "source"),
     [
-        (f"./{WHEEL}  # ours", WHEEL),
+        (f"# in-house\r./{WHEEL}  # ours", WHEEL),
         (f"{WHEEL}[fast]; python_version > '3'", WHEEL),
         (f"house @ {{uri}}/{WHEEL}", WHEEL),
         (f"{{folder}}/{WHEEL}", WHEEL),
