@@ -95,7 +95,8 @@ def _show(topology: Topology, arguments: argparse.Namespace, console: Console) -
 
 def _set(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     bundle = store(topology, arguments.files)
-    console.print(f"saved; to install it on the collectors, run {topology.command('converge')}")
+    first = f"{topology.command('up', '--yes')} and then " if "collector_tickets" in secrets.missing(topology) else ""
+    console.print(f"saved; to install it on the collectors, run {first}{topology.command('converge')}")
     if not bundle.is_ecdsa:
         console.print("warning: its key is not ECDSA, so each new connection takes twice the CPU time on collectors")
     return _print_certificate(topology, bundle, console)

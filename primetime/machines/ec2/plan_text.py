@@ -44,6 +44,13 @@ def text_lines(
         yield from (f"    {line}" for line in lines)
 
 
+def progress_line(step: Step, found: Mapping[Key, ExistingResource]) -> str:
+    """A step on one line. Of a security group's rules, it has only those that change."""
+    if (step.verb, step.resource.kind) != ("change", "rules"):
+        return str(step)
+    return f"{step.sign} rules {step.resource.name}: {', '.join(_describe_rules(step, found[step.resource.key]))}"
+
+
 def _describe_rules(step: Step, existing: ExistingResource | None) -> list[str]:
     wanted = set() if step.verb == "remove" else {_describe_rule(each) for each in step.resource.values["rules"]}
     have = {_describe_rule(each) for each in existing.values["rules"]} if existing else set()

@@ -12,7 +12,7 @@ from primetime.drivers.aws.errors import NotInService, Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find, find_balancers
-from primetime.machines.ec2 import generators, golden_images, lock, orphaned_spools
+from primetime.machines.ec2 import generators, golden_images, lock, orphaned_spools, plan_text
 from primetime.machines.ec2.health import wait_until_healthy
 from primetime.machines.ec2.preview import (
     Planned,
@@ -76,7 +76,7 @@ def up(
         builder = Builder(services, topology, planned.found, progress)
         try:
             for step in planned.plan.steps:
-                progress(str(step))
+                progress(plan_text.progress_line(step, planned.found))
                 builder.take(step)
                 taken += 1
             break

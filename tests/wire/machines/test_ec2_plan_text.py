@@ -13,6 +13,7 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.machines.ec2 import preview, prices, up_down
+from primetime.machines.ec2.plan_text import progress_line
 from primetime.machines.ec2.prices import ADDRESS, BALANCER, DISK, Bill
 from primetime.topology import Topology, parse
 from tests.support.aws.moto_server import ARM, IMAGE, NEWER, Moto
@@ -149,6 +150,7 @@ def test_changes_are_described_in_words(aws: Proxy) -> None:
     services.ec2.connection.invoke("AuthorizeSecurityGroupIngress", GroupId=cache, IpPermissions=[by_hand])
     planned = preview.make_plan(services, first)
     assert preview.explained(services, first, planned) == ["~ rules cache", "    - tcp 22 from ::/0"]
+    assert progress_line(planned.plan.steps[0], planned.found) == "~ rules cache: - tcp 22 from ::/0"
     assert up_down.up(services, first, quiet, wait=False) == 1
     assert preview.make_plan(services, first).clear
 
