@@ -223,8 +223,11 @@ class Inventory:
         ]
 
     def _is_looked_for(self, node: NodeSpec) -> bool:
-        """Whether daemons of this cluster connect to the node. Monitoring uses addresses, so it does not count."""
-        others = self.cluster.keys() - {"monitoring"}
+        """Whether daemons of this cluster connect to the node.
+
+        Monitoring uses addresses, and `base` has no such daemon. Otherwise each new member would be drift on all hosts.
+        """
+        others = self.cluster.keys() - {"monitoring", "base"}
         return any(others & set(endpoint.open_to) for _, endpoint in self.endpoints(node, self.settings(node)))
 
     def settings(self, node: NodeSpec) -> dict[str, Any]:
