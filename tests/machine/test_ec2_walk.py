@@ -23,9 +23,8 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.sizes import VPC, with_less_memory, with_two_hosts
 from tests.support.simulated_ec2.walk import Walk, walking
 
-pytestmark = pytest.mark.independent
+pytestmark = [pytest.mark.independent, pytest.mark.long]
 
-REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
 OPEN = """primetime open {} --port 9999 >&2 & trap 'kill $!' EXIT
 curl -fsS --retry 100 --retry-delay 1 --retry-connrefused http://127.0.0.1:9999{}"""
 PAGES = {"prometheus": ("/-/ready", "Ready"), "alertmanager": ("/api/v2/status", "uptime"), "hbase": ("/jmx", "HBase")}
@@ -42,18 +41,6 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walk]:
         yield made
 
 
-def test_the_page_with_two_hosts(walk: Walk) -> None:
-    walk.create(with_two_hosts)
-    store = walk.node("store-1")
-    ways = [(store.public_ip, 22), (store.public_ip, 9090), (store.private_ip, 22)]
-    assert walk.page.run("\n".join(REACHES.format(*way) for way in ways)).split() == ["open", "closed", "closed"]
-    events = walk.rehearse(walk.page.take("rehearse"))
-    walk.page.type("show calendar")
-    walk.page.take("scale"), walk.page.take("scale")  # which would start a third host
-    walk.finish(events)
-
-
-@pytest.mark.long
 def test_the_trial_passes_with_a_new_address_a_member_lost_on_air_and_a_restarted_store(
     walk: Walk, tmp_path: Path
 ) -> None:
@@ -84,7 +71,6 @@ def test_the_trial_passes_with_a_new_address_a_member_lost_on_air_and_a_restarte
     Cluster.wait_until(lambda: not aws.hosts, "hosts still run")
 
 
-@pytest.mark.long
 def test_the_page_with_all_groups_of_production(walk: Walk) -> None:
     aws, page = walk.aws, walk.page
     walk.create(with_less_memory)
@@ -97,7 +83,7 @@ def test_the_page_with_all_groups_of_production(walk: Walk) -> None:
         page.type("scale collector 2")
         Cluster.wait_until(lambda: len(aws.hosts) == 10, "no collector has left")
 
-    stopped = walk.node("store-2")
+    stopped = walk.aws.node("store-2")
     old_address = stopped.public_ip
     aws.client("ec2").stop_instances(InstanceIds=[stopped.id])
     Cluster.wait_until(lambda: stopped.id in aws.stopped, "store-2 does not stop")
@@ -135,7 +121,6 @@ def start_jump_host(walk: Walk, theirs: Company, folder: Path) -> Path:
     return folder / "config"
 
 
-@pytest.mark.long
 def test_the_page_in_an_existing_vpc_behind_a_jump_host(
     walk: Walk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +138,6 @@ def test_the_page_in_an_existing_vpc_behind_a_jump_host(
     walk.create(in_their_network)
     assert [each.private_ip for each in walk.aws.ec2.all_instances() if each.public_ip] == [JUMP]
     assert walk.rehearse("primetime rehearse --updates 1e4 --generators 2 --wait 10m") == 10_000
-    walk.wait_for_guards()
+    walk.aws.wait_for_guards()
     assert "0 resources left" in walk.page.run("primetime down --yes")
     assert (theirs.described(), walk.aws.authority.refused) == (before, [])

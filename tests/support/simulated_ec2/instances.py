@@ -46,7 +46,7 @@ from moto.ec2.models.subnets import Subnet
 import primetime.drivers  # noqa: F401  (registers the driver)
 from primetime.drivers.aws.tags import NAME
 from primetime.drivers.nspawn.snapshots import NodeSnapshot
-from primetime.inventory.ec2.resources import BAKE
+from primetime.inventory.ec2.resources import BAKE, NODE
 from tests.support.aws.authority import Authority
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import REGION, Moto, running
@@ -57,6 +57,7 @@ from tests.support.simulated_ec2.hooks import ENDING, Hooks, acting, giving, ima
 from tests.support.simulated_ec2.launches import launching, role_of, tags_of
 from tests.support.simulated_ec2.operator import ADMINISTRATOR, Operator
 from tests.support.simulated_ec2.volumes import Volumes, volumes
+from tests.support.waiting import CLUSTER_S, wait_for
 
 LOOKS_S, USER_DATA_S, MAX_FAILURES = 1.0, 3600.0, 30
 ROOT_DEVICES = ("/dev/xvda", "/dev/sda1")  # Debian's, and one that moto adds
@@ -114,6 +115,19 @@ class SimulatedEc2:
     def operator(self, topology: Path, outside: bool = False) -> Operator:
         """The command line with the operator's policy: `outside` on the laptop, otherwise as if in a VPN."""
         return Operator(topology, authority=self.authority, laptop=self.laptop, outside=outside)
+
+    def node(self, name: str) -> Any:
+        """moto's instance of a fixed host."""
+        return next(each for each in self.ec2.all_instances() if tags_of(each).get(NODE) == name)
+
+    def members(self) -> dict[str, bool]:
+        """The instances of all groups → whether they are protected from scaling in."""
+        every = self.client("autoscaling").describe_auto_scaling_instances()["AutoScalingInstances"]
+        return {each["InstanceId"]: each["ProtectedFromScaleIn"] for each in every}
+
+    def wait_for_guards(self) -> None:
+        """On a busy machine events are late, and a guard protects its instance for another minute."""
+        wait_for(lambda: not any(self.members().values()), "no collector is protected", CLUSTER_S)
 
     def shell(self, instance: str, command: str) -> str:
         """Standard output of a command on an instance's host."""

@@ -12,12 +12,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from primetime.inventory.ec2.resources import NODE
 from tests.support.docs.ec2_page import Reader
 from tests.support.simulated_ec2.balancer import balancer
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import SimulatedEc2, simulated_ec2
-from tests.support.simulated_ec2.launches import tags_of
 from tests.support.simulated_ec2.operator import Operator
 from tests.support.simulated_ec2.sizes import BALANCER, CONFIGURING_MB, HOSTS, MEMORY_MB
 
@@ -39,9 +37,6 @@ class Walk:
 
     def result(self, command: str, code: int = 0) -> dict[str, Any]:
         return json.loads(self.page.run(f"{command} --json", code).splitlines()[-1])
-
-    def node(self, name: str) -> Any:
-        return next(each for each in self.aws.ec2.all_instances() if tags_of(each).get(NODE) == name)
 
     def create_project(self, change: Callable[[dict[str, Any]], None]) -> None:
         page = self.page
@@ -87,14 +82,6 @@ class Walk:
                 ended.set()
             sending.result()
 
-    def wait_for_guards(self) -> None:
-        """On a busy machine events are late, and a guard protects its instance for another minute."""
-        members = self.aws.client("autoscaling").describe_auto_scaling_instances
-        Cluster.wait_until(
-            lambda: not any(each["ProtectedFromScaleIn"] for each in members()["AutoScalingInstances"]),
-            "a collector stays protected",
-        )
-
     def finish(self, events: int) -> None:
         """The morning after, with this many stored events."""
         page = self.page
@@ -102,7 +89,7 @@ class Walk:
         page.type("show report")
         assert "Nothing is missing" in (page.project / "quiz.html").read_text()
         assert [self.result(page.take(verb))["events"] for verb in ("backup", "archive")] == [events, events]
-        self.wait_for_guards()
+        self.aws.wait_for_guards()
         assert "0 resources left, 0.00/h" in page.type("down")
         assert page.lines == []
         Cluster.wait_until(lambda: not self.aws.hosts, "hosts still run")
@@ -110,10 +97,19 @@ class Walk:
 
 
 @contextmanager
+def simulated_account() -> Iterator[SimulatedEc2]:
+    """An empty account with a load balancer, whose instances have Debian 13 and the sizes of sizes.py."""
+    with (
+        simulated_ec2(
+            "test-ec2-walk", HOSTS, lambda name: MEMORY_MB.get(name.partition("-")[0], 0) + CONFIGURING_MB, "trixie"
+        ) as aws,
+        balancer(aws, BALANCER),
+    ):
+        yield aws
+
+
+@contextmanager
 def walking(tmp_path: Path) -> Iterator[Walk]:
-    with simulated_ec2(
-        "test-ec2-walk", HOSTS, lambda name: MEMORY_MB.get(name.partition("-")[0], 0) + CONFIGURING_MB, "trixie"
-    ) as aws:
+    with simulated_account() as aws:
         operator = aws.operator(tmp_path / "tv/inventories/tv-production.yml", outside=True)
-        with balancer(aws, BALANCER):
-            yield Walk(aws, operator, Reader(tmp_path, operator.execute))
+        yield Walk(aws, operator, Reader(tmp_path, operator.execute))

@@ -46,7 +46,7 @@ TYPED = {
     "docs/develop/pyinfra.md": "tests/machine/test_plain_deploys.py",
     "docs/develop/apps.md": "tests/machine/test_apps_page.py",
     "docs/start/first-cluster.md": "tests/cluster/test_first_cluster.py",
-    "docs/hosts/ec2.md": "tests/machine/test_ec2_walk.py",
+    "docs/hosts/ec2.md": "tests/machine/test_first_show_on_ec2.py",
     "docs/hosts/servers.md": "tests/machine/test_servers.py",
     "docs/repair/total-loss.md": "tests/cluster/test_total_loss.py",
     "docs/hosts/ec2-company.md": "tests/wire/repo/test_ec2_company_page.py",

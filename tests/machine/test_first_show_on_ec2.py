@@ -1,0 +1,191 @@
+"""From `init --ec2` to the topology of docs/run/first-show.md by changes to the running cluster, a show, and `down`.
+
+The tests type the commands of that page and of docs/hosts/ec2.md, with exactly the exported policy, and depend on their
+order. Instead of waiting, they start the timers' jobs.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from primetime.core.paths import REPO
+from tests.support.docs.documented import block_with
+from tests.support.docs.first_show_page import APPLY, PAGE
+from tests.support.first_show.ec2_team import AUDIENCE, Team, ec2_team, shrink
+from tests.support.first_show.steps import CLOSE, OPEN, POLLS, PROJECT, RESULT, SHOW, SITE, editing
+from tests.support.simulated_ec2.network import BALANCER
+from tests.support.simulated_ec2.walk import FILL_CACHE
+from tests.support.waiting import CLUSTER_S, wait_for
+
+pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
+
+REHEARSED = 10_000
+REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
+AGENT = """from pyinfra.operations import files
+
+files.put(name="Configure the agent", src="files/agent.conf", dest="/etc/agent.conf")
+"""
+
+
+@pytest.fixture(scope="module")
+def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
+    with ec2_team(tmp_path_factory.mktemp("t")) as made:
+        yield made
+
+
+def ports(team: Team, *ways: tuple[str, int]) -> list[str]:
+    return team.first.run(*(REACHES.format(*way) for way in ways)).split()
+
+
+def run_job(team: Team, node: str, job: str) -> str:
+    """Start a job as its timer does, and return its log."""
+    log = f"journalctl --sync; journalctl -q -o cat -u primetime-{job}"
+    output = team.aws.shell(team.aws.node(node).id, f"systemctl start primetime-{job} && echo done; {log}")
+    assert output.startswith("done"), output
+    return output
+
+
+def fill_cache(team: Team) -> None:
+    team.run_with_mirrors(f"PYTHONPATH={REPO} {sys.executable} -BPc '{FILL_CACHE}'")
+
+
+def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
+    team.type("init")
+    assert team.line("cd") == f"cd {PROJECT}"
+    team.first.exported.update([team.line("export PRIMETIME").removeprefix("export ").split("=")])
+    team.first.run("git init --quiet -b main", "primetime init --role counter", "primetime init --ci github")
+    with editing(team.first) as topology:
+        shrink(topology)
+        topology["groups"]["collector"]["roles"].append("counter")
+    fill_cache(team)
+    team.grant_policy()
+    assert "AWS will refuse" not in team.type("plan")
+    assert re.search(r"sent to http://\S+ was read back from HBase", team.type("up"))
+    assert team.first.json("primetime up --yes")["changed"] == 0
+    team.type("status")
+    assert team.result("converge")["changes"] == []
+    assert team.result("verify")["failed"] == []
+    store = team.aws.node("store-1")
+    assert ports(team, (store.public_ip, 22), (store.public_ip, 9090), (store.private_ip, 22)) == [
+        "open",
+        "closed",
+        "closed",
+    ]
+    sent = team.first.json(f"{team.line('rehearse')} --show {SHOW}")
+    assert (sent["acked"], sent["stored"], sent["missing"]) == (REHEARSED, REHEARSED, 0)
+
+
+def test_the_commands_of_the_page_harden_the_running_cluster(team: Team) -> None:
+    instances = set(team.aws.hosts)
+    with editing(team.first) as topology:
+        topology |= team.topology()
+        topology["groups"]["collector"]["roles"].append("counter")
+        del topology["settings"]["collector_origins"]
+    fill_cache(team)
+    team.grant_policy()
+    assert team.line("certificate set") in APPLY
+    output = team.type_with_secrets(APPLY)
+    assert "to install it on the collectors, run primetime up" in output
+    assert "the collectors still have the earlier configuration" in output
+    assert f"phones connect to https://{SITE}\n" in output
+    team.publish_site()
+    [member] = team.aws.members()
+    plain = [(SITE, 80), (SITE, 8080), (team.aws.ec2.get_instance(member).public_ip, 8080)]
+    assert ports(team, (SITE, 443), *plain) == ["open", "closed", "closed", "closed"]
+    assert set(team.aws.hosts) == instances
+
+
+def test_the_generated_pipeline_applies_the_last_key_and_a_further_role(team: Team) -> None:
+    for name, text in {"roles/agent/deploy.py": AGENT, "files/agent.conf": "studio = 7\n"}.items():
+        (team.first.project / name).parent.mkdir()
+        (team.first.project / name).write_text(text)
+    with editing(team.first) as topology:
+        topology["settings"] = team.topology()["settings"]
+        topology["groups"]["collector"]["roles"].append("agent")
+    assert "Configure the agent" in team.run_github_job("plan")
+    assert re.search(r"sent to https://\S+ was read back from HBase", team.run_github_job("apply"))
+    planned = team.first.run("primetime plan")
+    assert "no changes" in planned and "still lacks" not in planned
+
+
+def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
+    run_job(team, "store-1", "backup")
+    *checks, restore, ready = (
+        line.partition("#")[0].replace("4e4", str(AUDIENCE)) for line in block_with(PAGE, "show ready")
+    )
+    for line in checks:
+        team.first.run(line)
+    team.run_with_mirrors(restore)
+    team.type("show calendar")
+    result = team.first.json(ready)
+    [launch] = [line for line in result["checks"] if line["state"] != "passed"]
+    assert result["go"] and launch["check"] == "launch" and "scale collector 2" in launch["next_step"]
+    assert team.channels.texts("pagerduty", "This is a trial by first@")
+
+
+def test_the_timer_sends_a_go_through_the_public_name(team: Team) -> None:
+    watch, config = team.aws.node("watch-1").id, "/etc/primetime/ready/config.json"
+    changes = {"/etc/hosts": f"$a {BALANCER} {SITE}", config: r's/"before_s": *[0-9]*/"before_s": 400000/'}
+    team.aws.shell(watch, "; ".join(f"sed -i.before '{edit}' {file}" for file, edit in changes.items()))
+    try:
+        log = run_job(team, "watch-1", "ready")
+    finally:
+        team.aws.shell(watch, "; ".join(f"mv {file}.before {file}" for file in changes))
+    assert re.search(f"passed: burst: .*https://{SITE}", log) and "failed: " not in log, log
+    wait_for(lambda: team.channels.texts("slack", f"Go for {SHOW}"), "the go at Slack", CLUSTER_S)
+    assert team.channels.got["heartbeat"] and team.channels.refused == []
+
+
+def test_a_new_member_equals_the_changed_one(team: Team) -> None:
+    [old] = team.aws.members()
+    team.first.run(team.line("scale collector 3").replace("3", "2"))
+    [new] = team.aws.members().keys() - {old}
+    assert team.aws.shell(new, "cat /etc/agent.conf").strip() == "studio = 7"
+    checks = team.first.json(f"primetime show ready {SHOW} --no-trial")["checks"]  # with drift and launch
+    assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert"]
+
+
+def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
+    team.first.run(OPEN)
+    team.vote(100)
+    for member in team.aws.members():
+        team.aws.shell(member, """grep -rqa '"poll":"final"' /var/spool/primetime""")
+    with ThreadPoolExecutor(1) as pool:
+        scaling = pool.submit(team.first.run, team.line("scale collector 2").replace("2", "1"))
+        wait_for(lambda: team.vote(50) or len(team.aws.members()) == 1, "a collector has left", 2 * CLUSTER_S)
+        scaling.result()
+    team.vote(50)
+    team.first.run(CLOSE)
+    result = team.first.json(RESULT)
+    counted = Counter(vote["choice"] for vote in team.votes if vote["has_token"])
+    assert (result["final"], result["votes"], result["unverified"]) == (True, counted, len(team.votes) // 10)
+    recount = team.first.run("cd notary", *block_with(POLLS, "recount.sql"))
+    assert recount.splitlines()[-2:] == [f"{choice}|{votes}" for choice, votes in counted.most_common()]
+
+
+def test_the_morning_after_has_the_events_from_before_and_after_the_changes(team: Team) -> None:
+    assert team.result("ledger")["problems"] == []
+    team.type("show report")
+    assert "Nothing is missing" in (team.first.project / "quiz.html").read_text()
+    events = REHEARSED + len(team.votes)
+    assert (team.result("archive")["events"], team.result("backup")["events"]) == (events, events + AUDIENCE)
+
+
+def test_down_needs_the_protection_lifted_and_leaves_only_the_backups(team: Team) -> None:
+    down = team.line("down")
+    assert "has protect_data" in team.first.run(down, code=1)
+    with editing(team.first) as topology:
+        del topology["protect_data"]
+    assert "protect_data" in team.first.run(down, code=1)
+    team.first.run("primetime up --yes")
+    team.aws.wait_for_guards()
+    assert "0 resources left, 0.00/h" in team.first.run(down)
+    wait_for(lambda: not team.aws.hosts, "all hosts have ended", CLUSTER_S)
+    team.first.run("primetime backup check")
+    assert (team.untyped, team.aws.authority.refused) == ([], [])

@@ -1,0 +1,152 @@
+"""The team that runs the topology for EC2 of docs/run/first-show.md, on machines outside the simulated EC2."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import ssl
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from tests.support.aws.moto_server import REGION
+from tests.support.docs import ec2_page
+from tests.support.docs import first_show_page as page
+from tests.support.docs.documented import typed
+from tests.support.first_show import steps
+from tests.support.monitoring import channels as stand_in
+from tests.support.simulated_ec2 import network, sizes
+from tests.support.simulated_ec2.instances import SimulatedEc2
+from tests.support.simulated_ec2.walk import simulated_account
+from tests.support.team import new_key
+from tests.support.workstation import Workstation
+
+DOMAIN, BUCKET, CALLER = "show.test", "company-backups", "team"
+AUDIENCE = 2000
+_NEED_A_MIRROR = ("ci/run packages", "ci/run install")  # runners have this checkout's primetime instead
+
+
+@dataclass
+class Team:
+    """`untyped`: the commands of docs/hosts/ec2.md that are still to come. `votes`: all that were acknowledged."""
+
+    aws: SimulatedEc2
+    channels: stand_in.Channels
+    folder: Path
+    untyped: list[str] = field(
+        default_factory=lambda: [line for block in typed(ec2_page.PAGE) for line in block.commands]
+    )
+    votes: list[dict[str, Any]] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.first, self.pipeline_key = self.workstation("first"), new_key(self.folder / "pipeline-key")
+        self.alerts_url = f"http://{network.AWS}:{self.channels.http_port}"
+        self._export_policy = self.line("export iam-policy")
+
+    def workstation(self, name: str) -> Workstation:
+        """A machine with the address in `controllers`, and credentials that have only the granted policy."""
+        login = {
+            "AWS_ENDPOINT_URL": f"http://{network.AWS}",
+            "AWS_ACCESS_KEY_ID": CALLER,
+            "AWS_SECRET_ACCESS_KEY": "test",
+        }
+        return Workstation(self.folder / name, steps.PROJECT, login, self.aws.laptop.enter(Path("/"), outside=True))
+
+    def line(self, beginning: str) -> str:
+        """Take the first untyped command that begins with these words."""
+        line = next(line for line in self.untyped if line.removeprefix("primetime ").startswith(beginning))
+        self.untyped.remove(line)
+        return line
+
+    def type(self, beginning: str) -> str:
+        return self.first.run(self.line(beginning))
+
+    def result(self, beginning: str) -> dict[str, Any]:
+        return self.first.json(self.line(beginning))
+
+    def type_with_secrets(self, lines: Sequence[str]) -> str:
+        return steps.type_with_secrets(self.first, lines, steps.given_secrets(self.alerts_url), self.folder)
+
+    def run_with_mirrors(self, line: str) -> str:
+        """Run a command in this machine's network: the simulated internet has no package mirrors."""
+        outside, self.first.enter = self.first.enter, ()
+        try:
+            return self.first.run(line)
+        finally:
+            self.first.enter = outside
+
+    def grant_policy(self) -> None:
+        """Replace the team's permissions by those that its topology needs now."""
+        self.first.run(self._export_policy)
+        self.aws.authority.users[CALLER] = json.loads((file := self.first.project / "policy.json").read_text())
+        file.unlink()
+
+    def topology(self) -> dict[str, Any]:
+        """The page's topology with this team's addresses, names, time and sizes."""
+        data = page.filled_in(page.EC2, {"example.org": DOMAIN, page.KEY: self.first.key})
+        data["operators"]["ci"] = self.pipeline_key
+        data["notify"]["pagerduty"] = {"url": f"{self.alerts_url}/v2/enqueue"}
+        shrink(data)
+        return data | steps.DECLARED_POLLS
+
+    def publish_site(self) -> None:
+        """Let machines outside resolve the site, which Route 53 must have as an alias of the balancer."""
+        [zone] = (dns := self.aws.client("route53")).list_hosted_zones()["HostedZones"]
+        records = dns.list_resource_record_sets(HostedZoneId=zone["Id"])["ResourceRecordSets"]
+        [alias] = [record["AliasTarget"]["DNSName"] for record in records if record["Name"] == f"{steps.SITE}."]
+        [balancer] = self.aws.client("elbv2").describe_load_balancers()["LoadBalancers"]
+        assert alias.rstrip(".") == balancer["DNSName"].lower()
+        self.aws.laptop.resolve({steps.SITE: network.BALANCER})
+
+    def run_github_job(self, name: str) -> str:
+        """Run a job of the generated workflow on a new runner. Only artifacts pass from one job to the next."""
+        [workflow] = self.first.project.glob(".github/workflows/*.yml")
+        runner, output = self.workstation(f"runner{len(list(self.folder.glob('runner*')))}"), ""
+        shutil.rmtree(runner.home / ".ssh")
+        values = {"${{ secrets.CI_SSH_KEY }}": (self.folder / "pipeline-key").read_text()}
+        given = runner.exported | {"GITHUB_STEP_SUMMARY": str(runner.home / "summary"), "GITHUB_RUN_ID": "1"}
+        for step in yaml.safe_load(workflow.read_text())["jobs"][name]["steps"]:
+            action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
+            artifact = self.folder / "artifacts" / inputs.get("name", "")
+            if action == "actions/checkout":
+                depth = inputs.get("fetch-depth", 1)  # the default in its action.yml
+                runner.run(f"git clone --quiet {f'--depth {depth}' if depth else ''} file://{self.first.project}")
+            elif action == "actions/upload-artifact":
+                shutil.rmtree(artifact, ignore_errors=True)
+                shutil.copytree(runner.project / inputs["path"], artifact)
+            elif action == "actions/download-artifact":
+                shutil.copytree(artifact, runner.project / inputs["path"])
+            elif action != "aws-actions/configure-aws-credentials" and step["run"] not in _NEED_A_MIRROR:
+                runner.exported = given | {variable: values[text] for variable, text in step.get("env", {}).items()}
+                output += runner.run(step["run"])
+        return output
+
+    def vote(self, count: int) -> None:
+        steps.vote(self.first, self.folder, self.votes, count)
+
+
+def shrink(topology: dict[str, Any]) -> None:
+    """One collector, one host for the store and Redis, and the monitoring host, for a small show in three days."""
+    watch = topology["groups"]["watch"]
+    sizes.with_two_hosts(topology)
+    topology["groups"]["watch"] = watch | {"roles": ["monitoring"]}
+    topology["shows"][0] |= {"updates": AUDIENCE, "phones": AUDIENCE}
+    steps.move_show(topology, timedelta(days=3))
+
+
+@contextmanager
+def ec2_team(folder: Path) -> Iterator[Team]:
+    """An account that has the company's zone and its bucket for backups."""
+    steps.issue_certificate(folder)
+    with (
+        simulated_account() as aws,
+        stand_in.channels(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), network.AWS) as channels,
+    ):
+        aws.client("route53").create_hosted_zone(Name=DOMAIN, CallerReference="company")
+        aws.client("s3").create_bucket(Bucket=BUCKET, CreateBucketConfiguration={"LocationConstraint": REGION})
+        yield Team(aws, channels, folder)
