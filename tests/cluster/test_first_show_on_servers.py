@@ -16,6 +16,7 @@ from datetime import timedelta
 
 import pytest
 
+from primetime.drivers.ssh.on_server import STATE
 from tests.support.docs.documented import block_with, typed
 from tests.support.docs.first_show_page import APPLY, PAGE
 from tests.support.first_show.data_centre import BALANCER
@@ -40,6 +41,7 @@ DOCTOR, PLAN, BUCKET_KEYS = own_commands(PAGE, "primetime doctor")
 STOPPED, ABANDONED, REPLACED = "master-1", "collector-3", "store-1"
 REMAINING = [node for node in ADDRESSES if node != ABANDONED]
 KEYS = "~ops/.ssh/authorized_keys"
+PACKAGE_USER = re.compile("^prometheus:| /etc/(passwd|group|g?shadow)$")  # Debian keeps it after a purge
 
 
 @pytest.fixture(scope="module")
@@ -121,6 +123,7 @@ def test_the_timer_sends_a_go_through_the_public_address(team: Team) -> None:
     log = run_job(team, "watch-1", "ready")
     assert re.search(f"passed: burst: .*{SITE}", log) and "failed: " not in log, log
     wait_for(lambda: team.centre.channels.texts("slack", f"Go for {SHOW}"), "the go at Slack", CLUSTER_S)
+    assert team.centre.channels.texts("pagerduty", "Go for") == []
     assert team.centre.channels.got["heartbeat"] and team.centre.channels.refused == []
 
 
@@ -209,7 +212,7 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
     assert can_log_in(team.first, REPLACED)
     up, *others = block_with(SERVERS, "primetime ledger")
     assert "revoked" in team.second.run(up, code=3)
-    team.console(REPLACED, "test ! -e /var/lib/primetime-server/secrets")
+    team.console(REPLACED, f"test ! -e {STATE}/secrets")
 
     team.console(REPLACED, f"sed -i '\\|^{team.first.key}$|d' {KEYS}")
     for line in (up, *others):
@@ -226,8 +229,10 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
         del topology["protect_data"]
     team.second.run("primetime up --yes")
     team.second.run(purge)
-    left = {node: sorted(team.centre.state(ADDRESSES[node]) ^ team.bare[node]) for node in REMAINING}
-    assert not any(left.values()), left
+    for node in REMAINING:
+        differences = team.centre.state(ADDRESSES[node]) ^ team.bare[node]
+        assert [line for line in differences if not PACKAGE_USER.search(line)] == [], node
+        assert can_log_in(team.second, node)
     assert [node for node in REMAINING if can_log_in(team.first, node)] == []
 
 

@@ -35,7 +35,7 @@ NAMES |= {"company-backups.s3.eu-central-1.amazonaws.com": "127.0.0.9"}
 
 _INSTALL = "apt-get -qq install --no-install-recommends"
 _IMAGE = f"""
-{_INSTALL} sudo
+{_INSTALL} sudo e2fsprogs
 useradd -m -p '*' -s /bin/bash ops; mkdir ~ops/.ssh; echo '{{key}}' >~ops/.ssh/authorized_keys; chown -R ops: ~ops/.ssh
 echo 'ops ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ops
 printf '%s %s\\n' {" ".join(f"{address} {name}" for name, address in NAMES.items())} >>/etc/hosts
