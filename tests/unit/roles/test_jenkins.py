@@ -13,6 +13,7 @@ import bcrypt
 import pytest
 import yaml
 
+from primetime.certificates import own_authority
 from primetime.converge import tls
 from primetime.converge.operations import rendered
 from primetime.converge.passwords import hashed
@@ -176,12 +177,12 @@ def test_a_deploy_is_started_manually_with_a_topology() -> None:
 
 
 CERTIFICATE = "-----BEGIN CERTIFICATE-----\nA\n-----END CERTIFICATE-----\n"
-PEM = f"{CERTIFICATE}-----BEGIN PRIVATE KEY-----\nB\n-----END PRIVATE KEY-----\n"
 
 
 def test_a_given_certificate_is_decoded() -> None:
-    value = Value("jenkins_certificate", base64.b64encode(PEM.encode()).decode())
-    assert tls.given(value).text == PEM
+    pem = own_authority.authority().issue(["10.0.0.1"], 1)
+    value = Value("jenkins_certificate", base64.b64encode(pem.encode()).decode())
+    assert tls.given(value).text == pem
 
 
 @pytest.mark.parametrize("text", ["no base64!", "bm90aGluZw==", base64.b64encode(CERTIFICATE.encode()).decode()])

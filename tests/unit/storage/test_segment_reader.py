@@ -28,7 +28,9 @@ def segment(tmp_path: Path) -> Iterator[Path]:
 
 def whole(path: Path, state: State, tail: SegmentReader | None = None) -> tuple[list[bytes], SegmentReader]:
     """Everything a segment yields now, and the tail that read it."""
-    tail = tail or SegmentReader(os.open(path, os.O_RDONLY))
+    if not tail:
+        with path.open("rb") as file:
+            return whole(path, state, SegmentReader(file.fileno()))
     events = []
     while records := tail.read(state, 1):
         events += [event for record in records for event in record.events]
