@@ -14,6 +14,7 @@ from primetime.inventory.firewall import out_of
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import Inventory
 from primetime.machines.ec2.policies import iam_policy
+from primetime.rolespec import Endpoint
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import inventory_groups
 from tests.support.aws.monitored import GROUPS, WATCHED, inventory
@@ -59,6 +60,13 @@ def test_members_are_not_in_files_that_a_converge_writes() -> None:
     nodes = {job["labels"]["node"] for what in ("scrapes", "probes") for job in data[what]}
     assert nodes == {"watch-1", "cache-1", "cache-2"}
     assert {job["labels"]["node"] for job in data["discovery"]["now"]} == {MEMBER}
+
+
+@pytest.mark.parametrize(("source", "is_named"), [("base", False), ("redis", True)])
+def test_a_member_is_in_etc_hosts_only_if_a_daemon_connects_to_it(source, is_named, monkeypatch) -> None:
+    monkeypatch.setattr(settings_classes()["shipper"], "exposes", lambda _: [Endpoint("own", 8125, open_to=[source])])
+    found = inventory(MEMBER)
+    assert (MEMBER in [host["name"] for host in found.named(found.fixed[0])]) == is_named
 
 
 def test_nothing_is_found_where_no_group_scales() -> None:

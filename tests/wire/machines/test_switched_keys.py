@@ -85,8 +85,9 @@ class Team:
         return {f"{use['InstanceId']} {use['VolumeId']}" for volume in volumes for use in volume["Attachments"]}
 
     def state(self) -> dict[Any, Any]:
-        """Without what AWS chooses, and without bundles and secrets, of which the earlier ones stay."""
+        """Without what AWS chooses, and without what stays: earlier bundles, secrets and recorded keys."""
         found = find(self.account.as_user(ADMINISTRATOR), NAME)
+        guards = guard_record.read(self.topology)
         [zone] = self.client("route53").list_hosted_zones()["HostedZones"]
         records = self.client("route53").list_resource_record_sets(HostedZoneId=zone["Id"])["ResourceRecordSets"]
         return {
@@ -96,7 +97,7 @@ class Team:
         } | {
             "ports": {listener.port: listener.to_port for listener in listeners(self.client("elbv2"))},
             "records": sorted((record["Name"], record["Type"]) for record in records),
-            "guards": replace(guard_record.read(self.topology), id=""),
+            "guards": replace(guards, id="", operators=guards.operators if guards.has_operators else {}),
         }
 
 
