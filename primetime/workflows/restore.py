@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from primetime.backup import drills, erasure_log, imported, manifest, polls, snapshot
+from primetime.backup import drills, erasure_log, given_up_spools, imported, manifest, polls, snapshot
 from primetime.backup.cells import StoredCell
 from primetime.backup.completeness import has_every_show
 from primetime.backup.erased_cells import without
@@ -106,6 +106,8 @@ def restore(
             tokens = parse_tokens(in_hbase.read(hbase))
             with applying_new_erasures(inventory, hbase, reporter.progress):
                 restored = snapshot.restore(hbase, vault, backup, reporter.progress, erased)
+                if given_up := backup.tables.get(given_up_spools.PART):
+                    given_up_spools.restore(hbase, snapshot.cells_of(vault, given_up))
                 ledger = snapshot.cells_of(vault, backup.tables["ledger"])
                 if after_restore.correct(hbase, ledger, backup.name, time.time_ns() // 1_000_000):
                     failures += _restart_shippers(inventory)

@@ -255,5 +255,6 @@ def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(te
         laptop.run(line)
 
     assert stored_voters(laptop) == sorted(vote["user"] for vote in team.votes)
+    assert "1 spool was given up" in laptop.run("primetime ledger")
     result = laptop.json(f"primetime poll result {SHOW} {POLL}")
     assert all(result[key] == team.result[key] for key in ("final", "votes", "ballots_sha256"))

@@ -25,7 +25,8 @@ from primetime.shows import erase_again, erasure_records
 from primetime.storage.hbase import HbaseUnavailable, admin
 from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import parse_tokens
-from primetime.storage.tables import erasures
+from primetime.storage.tables import erasures, spool_records
+from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
 from primetime.topology import load
 from primetime.workflows import backup as backing_up
 from primetime.workflows import erasure, polls
@@ -78,6 +79,19 @@ def test_a_new_store_is_refused_then_restored_without_what_only_this_machine_kno
     assert (result["exit"], result["events"], result["erased"], cluster.store.events()) == (0, 2, 2, left)
     assert cluster.run("backup")["events"] == 2
     assert cluster.run("backup", "check")["exit"] == 0
+
+
+@pytest.mark.usefixtures("no_local_hosts")
+def test_a_restored_store_knows_the_spools_that_were_given_up(cluster: Cluster) -> None:
+    lost, serving = SpoolRecord("collector-2", SpoolState.GIVEN_UP, 5), SpoolRecord("collector-1")
+    for spool, record in {"LOST": lost, "RETURNED": lost, "SERVING": serving}.items():
+        spool_records.write(cluster.store, spool, record)
+    cluster.run("backup")
+    cluster.store = Store()
+    spool_records.write(cluster.store, "RETURNED", serving)
+    assert cluster.run("restore")["exit"] == 0
+    assert spool_records.read_all(cluster.store) == {"LOST": lost, "RETURNED": serving}
+    assert cluster.run("backup")["exit"] == cluster.run("backup", "check")["exit"] == 0
 
 
 def test_keep_alone_keeps_by_number_only(cluster: Cluster) -> None:
