@@ -5,13 +5,13 @@ from __future__ import annotations
 import runpy
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from pyinfra.api.config import Config
 from pyinfra.api.connect import connect_all
 from pyinfra.api.inventory import Inventory as Hosts
 from pyinfra.api.state import State, StateStage
+from pyinfra.api.util import get_file_io
 from pyinfra.connectors.base import BaseConnector
 from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
@@ -42,7 +42,8 @@ class RecordingConnector(BaseConnector):
         yield f"@fake/{name}", {}, []
 
     def put_file(self, filename: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
-        text = filename.read() if hasattr(filename, "read") else Path(filename).read_bytes()
+        with get_file_io(filename) as file:  # from its start, as pyinfra's connectors read it
+            text = file.read()
         self.told.files[remote_filename] = text if isinstance(text, str) else text.decode(errors="replace")
         return True
 

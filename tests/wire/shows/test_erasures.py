@@ -57,7 +57,7 @@ class Cluster:
             "warehouse_of": lambda _: postgres.connect("controller"),
             "live": lambda topology: Inventory(topology, located, "127.0.0.0/24", ()),
             "using": lambda inventory, *_: inventory,
-            "job": lambda _, *words: [
+            "audience_command": lambda _, *words: [
                 "sh",
                 "-c",
                 f'echo "$@" $([ $1 != forget ] || cat) >>jobs; echo 7; {self.job_end}',
