@@ -30,7 +30,9 @@ def test_a_terminal_gets_one_line_for_each_host_and_ports_on_request(is_terminal
 
 @pytest.mark.parametrize("verbose", [True, False])
 def test_skipped_checks_are_counted_and_named_on_request(verbose, capsys):
-    report = SimpleNamespace(checked=3, failed=[], following=[], skipped=[SimpleNamespace(check="has swap off")])
+    report = SimpleNamespace(
+        checked=3, failed=[], following=[], notes=[], skipped=[SimpleNamespace(check="has swap off")]
+    )
     print_checks(Console(verbose=verbose), report)
     output = capsys.readouterr().out
     assert ("2 checks passed, 1 skipped" in output, "has swap off" in output) == (True, verbose)

@@ -27,7 +27,7 @@ class Hosts:
         self.serving = set(self.files)
         self.ill = ""
 
-    def leads(self, _: Inventory, node: Any) -> list[str]:
+    def find_leaders(self, _: Inventory, node: Any) -> list[str]:
         return {"store-1": ["hdfs_namenode"], "third-1": ["zookeeper"]}.get(node.name, [])
 
     def hand_over(self, _: Inventory, node: Any) -> None:
