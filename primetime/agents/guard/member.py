@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping
 
 from primetime.agents.guard.show_freeze import Quiet
 from primetime.drivers.aws.autoscaling import AutoScaleMember, AutoScalingDriver
 from primetime.drivers.aws.drain_hook import DRAIN
+from primetime.drivers.aws.errors import NotFound
 from primetime.drivers.aws.load_balancer import BalancingDriver
 from primetime.drivers.aws.metadata import Metadata
 
+TARGETS_KEPT_S = 300.0  # `up` can add a target group while the member runs
 _RECEIVING_STATES = {
     "initial",
     "healthy",
@@ -25,6 +28,7 @@ class Member:
         self._id = ""
         self._group: str | None = None
         self._targets: tuple[str, ...] = ()
+        self._targets_until = 0.0
 
     def is_terminating(self) -> bool:
         """Return whether its group is terminating it, or a spot interruption is announced."""
@@ -73,21 +77,32 @@ class Member:
 
     def is_balanced(self) -> bool:
         """Return whether any load balancer still sends traffic to it."""
-        return any(
-            self._balancing.ex_target_health(arn).get(self._id) in _RECEIVING_STATES for arn in self._target_groups()
-        )
+        return any(state in _RECEIVING_STATES for state in self._target_states())
 
     def is_healthy_target(self) -> bool:
         """Return whether each of its target groups calls it healthy."""
-        return all(self._balancing.ex_target_health(arn).get(self._id) == "healthy" for arn in self._target_groups())
+        return all(state == "healthy" for state in self._target_states())
 
     def leave(self) -> None:
         """Deregister from all target groups. Auto Scaling does so too, but at an unspecified time."""
         for arn in self._target_groups():
             self._balancing.ex_deregister(arn, [self._id])
 
+    def _target_states(self) -> list[str | None]:
+        """Return its state in each target group. If `up` has deleted one, the list of them is read again."""
+
+        def read() -> list[str | None]:
+            return [self._balancing.ex_target_health(arn).get(self._id) for arn in self._target_groups()]
+
+        try:
+            return read()
+        except NotFound:
+            self._targets = ()
+            return read()
+
     def _target_groups(self) -> tuple[str, ...]:
-        if not self._targets and self._group:
+        if self._group and (not self._targets or time.monotonic() >= self._targets_until):
+            self._targets_until = time.monotonic() + TARGETS_KEPT_S  # after an error, the known ones stay in use
             for group in self._scaling.list_auto_scale_groups([self._group]):
                 self._targets = tuple(group.extra.get("TargetGroupARNs") or ())
         return self._targets
