@@ -57,12 +57,13 @@ reload) # a role may leave that to the next boot
     for path in "${of_sshd[@]}"; do
         differs "$path" || continue
         [[ ! -e $root_login ]] || exec systemctl restart ssh # which computes its options again
-        exec systemctl try-reload-or-restart ssh
+        systemctl try-reload-or-restart ssh
+        break
     done
     ;;
 inspect) # for a host that has no key to log in to itself
     options=()
-    [[ ! -e $root_login ]] || options=(-oPermitRootLogin=prohibit-password -oAllow{Users,Groups}=root)
+    [[ ! -e $root_login ]] || options=(-oPermitRootLogin=prohibit-password "-oAllowUsers=root" "-oAllowGroups=root")
     refusing='permitrootlogin (no|forced.*)|pubkeyauthentication no|deny(users|groups) (root|\*)'
     settings=$(sshd -T "${options[@]}" -C user=root,host=localhost,addr=127.0.0.1)
     if differs /etc/ssh; then
