@@ -122,6 +122,7 @@ def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     for line in checks:
         team.first.run(line)
     team.run_with_mirrors(restore)
+    run_job(team, "store-1", "backup")  # the monitoring learns of the restore test from its next run
     team.type("show calendar")
     result = team.first.json(ready)
     [launch] = [line for line in result["checks"] if line["state"] != "passed"]
