@@ -113,7 +113,7 @@ def test_the_adopter_of_a_spool_continues_at_the_old_position(shipper: Shipper, 
     process.wait()
     writer.write(event(2)).seal()
     assert shipper.start("--drain", **flow()).wait(TIMEOUT_S) == 0
-    assert consumed(streams, STREAM) == [event(1), event(2)]
+    assert sorted(consumed(streams, STREAM)) == [event(1), event(2)]  # their viewers are in different shards
     assert position.read_text().strip() == "2:0"
     assert position.stat().st_mode & 0o777 == 0o660
 

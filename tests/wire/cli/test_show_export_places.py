@@ -41,7 +41,8 @@ def settled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[bytes]:
     told.write_bytes(msgspec.json.encode(declared, enc_hook=str))
     program = [sys.executable, "-m", "primetime.agents.audience"]
     monkeypatch.setattr(
-        "primetime.workflows.warehouse_files.job", lambda _, *words: [*program, *words, "--config", str(told)]
+        "primetime.workflows.warehouse_files.audience_command",
+        lambda _, *words: [*program, *words, "--config", str(told)],
     )
     yield parquet.file_of(tmp_path / "shows", SHOW).read_bytes()
 
