@@ -37,6 +37,7 @@ class Request:
     def __init__(self, app: str, queue: Queue, message: Message) -> None:
         self._queue, self._message = queue, message
         self._connection = _connection(app, None)
+        self._is_ended = False
 
     def run(self) -> str:
         headers = {
@@ -46,6 +47,9 @@ class Request:
             "X-Message-Try": str(self._message.tries),
         }
         try:
+            self._connection.connect()
+            if self._is_ended:
+                return "the job was aborted"
             self._connection.request("POST", f"/jobs/{self._queue.name}", self._message.body.encode(), headers)
             response = self._connection.getresponse()
             body = response.read(2000).decode(errors="replace")
@@ -60,6 +64,7 @@ class Request:
         )
 
     def end(self) -> None:
+        self._is_ended = True
         if self._connection.sock:
             with contextlib.suppress(OSError):
                 self._connection.sock.shutdown(socket.SHUT_RDWR)
@@ -71,6 +76,7 @@ class Process:
     def __init__(self, config: Config, queue: Queue, message: Message) -> None:
         self._config, self._queue, self._message = config, queue, message
         self._running: subprocess.Popen[bytes] | None = None
+        self._is_ended = False
 
     def run(self) -> str:
         environment = {name: value for name, value in os.environ.items() if name not in _WORKER_VARIABLES}
@@ -80,11 +86,14 @@ class Process:
             self._running = subprocess.Popen([program], stdin=subprocess.PIPE, env=environment, start_new_session=True)
         except (OSError, PrimetimeError) as error:
             return f"{self._queue.process} does not start: {error}"
+        if self._is_ended:  # while it was starting
+            self.end()
         self._running.communicate(self._message.body.encode())
         code = self._running.returncode
         return f"{self._queue.process} ended with {code}" if code else ""
 
     def end(self) -> None:
+        self._is_ended = True
         if self._running and self._running.poll() is None:
             os.killpg(self._running.pid, signal.SIGKILL)
 

@@ -19,8 +19,9 @@ import pytest
 
 from primetime.agents.worker.config import Config, Queue
 from primetime.agents.worker.consumer import Consumer
+from primetime.agents.worker.job import Process, Request
 from primetime.core.paths import REPO
-from primetime.drivers.aws.sqs import QueuesDriver
+from primetime.drivers.aws.sqs import Message, QueuesDriver
 from tests.support.servers import frames
 from tests.support.waiting import wait_for
 
@@ -231,3 +232,15 @@ def test_the_program_sends_scheduled_messages_and_stops_with_systemd(queues: Que
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
     assert [each["at"][-7:] for each in app.got] == [":00:00Z"]
+
+
+def test_a_job_that_is_aborted_while_it_starts_does_not_go_on(tmp_path: Path) -> None:
+    queue, message = Queue("jobs", "", 60, process="job"), Message(id="1", receipt="", body="{}", tries=1)
+    release = script(tmp_path, "cat")
+    config = Config("", release / "slots", release / "worker.json", 1, 0, (queue,))
+    with serving() as app:
+        jobs = [Process(config, queue, message), Request(app.url, queue, message)]
+        for job in jobs:
+            job.end()
+        assert [job.run() for job in jobs] == ["job ended with -9", "the job was aborted"]
+    assert app.got == []
