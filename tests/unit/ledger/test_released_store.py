@@ -17,6 +17,7 @@ from tests.support.ledger_checks import checked, drop_events, kinds, restore, sh
 from tests.support.shipping import SHOW, SPOOL, Writer, event
 
 RECORDED = json.loads((Path(__file__).parents[1] / "recorded/store_of_0.3.0.json").read_text())
+THIRD = event(3).replace(b"+tv@example.org", b"")  # as it was recorded
 REDIS = {f"position:{SPOOL}-w00": "3:0", f"total:{SHOW}": "4"}
 
 
@@ -61,7 +62,7 @@ def test_its_drained_spool_and_its_repeat_raise_no_alarm_also_after_a_merge(stor
 def test_redis_shows_its_lost_spool_and_its_deleted_event(store):
     report = checked(store, redis={f"position:{SPOOL}-w00": "4:0", f"total:{SHOW}": "504"})
     assert (kinds(report), report.counted_only_by_redis) == (["lost"], 499)
-    store.lose(event(3))
+    store.lose(THIRD)
     assert "fewer than the ledger" in checked(store, redis=REDIS, every_id=True).verdict.reasons[0]
 
 
@@ -76,7 +77,7 @@ def test_without_redis_a_repeat_is_not_proved_until_it_is_accepted(store):
     assert (report.verdict.outcome, report.problems) == (Outcome.NOT_PROVED, [])
     accepted_losses.accept(store, [report.comparisons[0].problem], "today", report.comparisons)
     assert checked(store, every_id=True).verdict.is_proved
-    store.lose(event(3))
+    store.lose(THIRD)
     assert kinds(checked(store, every_id=True)) == kinds(checked(store)) == ["disappeared"]
 
 
