@@ -76,7 +76,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
         return str(error)
     topology = change.provider.topology
     require_none_listed(topology, change.record, f"admit it again with {topology.command('converge')} first")
-    with change.applying():
+    with change.applying(only_keys=True):
         _make_ticket_key(change)
         report = converge(topology, limit=[collector], progress=reporter.progress)
         change.exit_code = 1 if report.failures else 0

@@ -90,8 +90,11 @@ class Change:
         if self._strictest.protect_data:
             raise protection.deletion_refusal(self._topology, action)
 
-    def applying(self, *, has_saved_plan: bool = False) -> AbstractContextManager[None]:
-        """Record the topology that the block applies. Only the cluster's own, current file can loosen the record."""
+    def applying(self, *, has_saved_plan: bool = False, only_keys: bool = False) -> AbstractContextManager[None]:
+        """Record the topology that the block applies. Only the cluster's own, current file can loosen the record.
+
+        With `only_keys`, the recorded shows, retention and protections stay.
+        """
         if error := self._read_error:
             if not isinstance(error, guard_record.DamagedRecord):
                 return record_update.leaving_unknown(self._state, error, writes_keys=bool(self._checkout))
@@ -101,6 +104,7 @@ class Change:
             self.record,
             self._review,
             may_loosen=self._may_loosen(),
+            only_keys=only_keys,
             has_saved_plan=has_saved_plan,
             has_failed=lambda: self.exit_code == 1,
         )

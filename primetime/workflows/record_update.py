@@ -22,6 +22,7 @@ def updating(
     review: Review,
     *,
     may_loosen: bool,
+    only_keys: bool,
     has_saved_plan: bool,
     has_failed: Callable[[], bool],
 ) -> Iterator[None]:
@@ -41,6 +42,8 @@ def updating(
             stored = record
 
     wanted, during = review.declared if may_loosen else review.tightened, review.tightened
+    if only_keys:
+        wanted = replace(during, operators=wanted.operators, revoked=wanted.revoked)
     revoked = {**(during.revoked if has_saved_plan else {}), **wanted.revoked}
     operators = {key: name for key, name in wanted.operators.items() if key not in revoked}
     protect_data = (during if has_saved_plan else wanted).protect_data
