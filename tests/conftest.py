@@ -43,6 +43,12 @@ def pytest_configure() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _forget_last_command() -> None:
+    """A command that another file ran in this process would add its `-t` to the hints of this file."""
+    program._at_work_on.clear()
+
+
 @pytest.fixture(autouse=True)
 def _forget_loaded_project() -> Iterator[None]:
     yield

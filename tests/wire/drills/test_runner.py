@@ -123,4 +123,4 @@ def test_a_show_without_events_is_an_error_and_nothing_passes(cluster: Cluster) 
 def test_collectors_that_do_not_know_the_show_end_the_scenario(cluster: Cluster) -> None:
     first, *others = run(replace(cluster, show="drill"), BURST, "Then every event is acknowledged")
     assert (first.step, first.verdict, [step.verdict for step in others]) == (BEFORE, ERROR, [SKIPPED] * 2)
-    assert first.message.endswith("converge -t t.yml")
+    assert first.message.endswith("converge")
