@@ -223,12 +223,9 @@ class Inventory:
         ]
 
     def _is_looked_for(self, node: NodeSpec) -> bool:
-        """Whether daemons of this cluster connect to the node.
-
-        Monitoring uses addresses, and `base` has no such daemon. Otherwise each new member would be drift on all hosts.
-        """
-        others = self.cluster.keys() - {"monitoring", "base"}
-        return any(others & set(endpoint.open_to) for _, endpoint in self.endpoints(node, self.settings(node)))
+        """Whether daemons of this cluster connect to the node by its name. Monitoring uses addresses."""
+        others, endpoints = self.cluster.keys() - {"monitoring"}, self.endpoints(node, self.settings(node))
+        return any(endpoint.by_name and others & set(endpoint.open_to) for _, endpoint in endpoints)
 
     def settings(self, node: NodeSpec) -> dict[str, Any]:
         """Every setting that applies to a host: group_data, overridden by the topology's settings."""

@@ -21,6 +21,9 @@ class Endpoint:
 
     With `users`, for a TCP port without a login, only root and these system users may connect from the hosts that the
     port is open to. Hosts of a role that declares `reaches_as` for such a port are not restricted.
+
+    Set `by_name=False` if no other host connects to the port by a host name. On EC2, the members of a scaling group
+    then stay out of the others' /etc/hosts, so that scaling needs no converge.
     """
 
     name: str
@@ -33,3 +36,4 @@ class Endpoint:
     leader_only: bool = False
     costly: bool = False
     users: Sequence[str] = ()
+    by_name: bool = True

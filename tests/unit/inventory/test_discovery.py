@@ -62,9 +62,11 @@ def test_members_are_not_in_files_that_a_converge_writes() -> None:
     assert {job["labels"]["node"] for job in data["discovery"]["now"]} == {MEMBER}
 
 
-@pytest.mark.parametrize(("source", "is_named"), [("base", False), ("redis", True)])
-def test_a_member_is_in_etc_hosts_only_if_a_daemon_connects_to_it(source, is_named, monkeypatch) -> None:
-    monkeypatch.setattr(settings_classes()["shipper"], "exposes", lambda _: [Endpoint("own", 8125, open_to=[source])])
+@pytest.mark.parametrize("source", ["base", "redis"])
+@pytest.mark.parametrize(("options", "is_named"), [({}, True), ({"by_name": False}, False)])
+def test_a_member_is_in_etc_hosts_only_if_others_connect_by_name(source, options, is_named, monkeypatch) -> None:
+    endpoint = Endpoint("own", 8125, open_to=[source], **options)
+    monkeypatch.setattr(settings_classes()["shipper"], "exposes", lambda _: [endpoint])
     found = inventory(MEMBER)
     assert (MEMBER in [host["name"] for host in found.named(found.fixed[0])]) == is_named
 
