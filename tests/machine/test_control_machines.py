@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import io
 import shlex
 import socketserver
-import subprocess
-import tarfile
 import threading
 from collections.abc import Iterator
 from contextlib import suppress
 
 import pytest
 
-from primetime.core.paths import REPO
-from primetime.machines.ec2.demo.instance import TREE
 from tests.support.hosts import small_demo
 from tests.support.qemu import control_machine
 from tests.support.qemu.control_machine import USER
@@ -46,12 +41,8 @@ class Outside(socketserver.StreamRequestHandler):
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])
 def guest(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
     """A guest with a clone and a project folder. The only address outside that it reaches is OUTSIDE."""
-    folder, files = tmp_path_factory.mktemp("guest"), io.BytesIO()
+    folder = tmp_path_factory.mktemp("guest")
     disk = control_machine.disk(request.param, folder, ROUTE)
-    with tarfile.open(fileobj=files, mode="w") as tar:
-        tar.add(small_demo.project(folder / "project"), "project")
-        for name in ("primetime", *TREE):
-            tar.add(REPO / name, f"primetime/{name}", filter=lambda each: None if "__pycache__" in each.name else each)
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Outside) as outside:
         threading.Thread(target=outside.serve_forever, daemon=True).start()
         network = Network(services={OUTSIDE: outside.server_address[1]})
@@ -59,7 +50,7 @@ def guest(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
             with running(folder, disk, network, Hardware(memory_mb=3072)) as made:
                 (disk.folder / "disk.raw").unlink()
                 made.wait_for_ssh()
-                subprocess.run(made.ssh("tar -xm -C /srv"), input=files.getvalue(), check=True)
+                control_machine.copy_clone_and_project(made, folder)
                 assert made.run("stat -fc %T /sys/fs/cgroup") == "cgroup2fs\n"
                 yield made
         finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shlex
 import subprocess
+from collections.abc import Sequence
 from pathlib import Path
 
 from primetime.artifacts import bundle, debs
@@ -58,9 +59,9 @@ def project(folder: Path, more: str = "") -> Path:
     return folder
 
 
-def pack_cache(tar: Path, release: str = distributions.DEFAULT) -> Path:
+def pack_cache(tar: Path, release: str = distributions.DEFAULT, more: Sequence[Path] = ()) -> Path:
     """Write the cache for a control machine of a release to a tar, with paths from the root."""
-    image, paths = images.ensure("bookworm").folder, list[Path]()
+    image, paths = images.ensure("bookworm").folder, list(more)
     for node in parse(TOPOLOGY, f"{NAME}.yml").nodes:
         wanted = packages(node.groups, "bookworm")
         paths += [Path(layer).parent for layer in prepared.ensure(image, wanted, (), (), print)]

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import io
+import subprocess
+import tarfile
+from collections.abc import Sequence
 from pathlib import Path
 
+from primetime.core.paths import REPO
 from primetime.machines.doctor import prerequisites
+from primetime.machines.ec2.demo.instance import TREE
 from tests.support.hosts import small_demo
 from tests.support.qemu import image
+from tests.support.qemu.guest import Guest
 
 USER = "vagrant"  # with sudo, and without a password
 SYSTEM = (
@@ -42,12 +49,24 @@ systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service
 """
 
 
-def disk(release: str, folder: Path, script: str = "") -> image.Image:
-    """A new disk in `folder`. Docker and ufw are installed, and off. `script` runs in it last."""
+def disk(release: str, folder: Path, script: str = "", cached: Sequence[Path] = ()) -> image.Image:
+    """A new disk in `folder`. Docker and ufw are installed, and off.
+
+    `script` runs in it last. `cached` are further paths of this machine's cache that it gets.
+    """
     base = image.ensure(image.Contents(_PACKAGES, (), FILES, _SCRIPT, release, disk_gb=12))
-    tar = small_demo.pack_cache(folder / "cache.tar", release)
+    tar = small_demo.pack_cache(folder / "cache.tar", release, cached)
     try:
         steps = "\n".join([small_demo.MAKE_ENVIRONMENT, small_demo.COMPILE, script])
         return image.changed(base, folder / "image", steps, tar)
     finally:
         tar.unlink()
+
+
+def copy_clone_and_project(guest: Guest, scratch: Path) -> None:
+    """Write this checkout to /srv/primetime, and the small demo's project to /srv/project."""
+    with tarfile.open(fileobj=(files := io.BytesIO()), mode="w") as tar:
+        tar.add(small_demo.project(scratch / "project"), "project")
+        for name in {"primetime", "vm", "Containerfile", ".dockerignore", *TREE}:
+            tar.add(REPO / name, f"primetime/{name}", filter=lambda each: None if "__pycache__" in each.name else each)
+    subprocess.run(guest.ssh("tar -xm -C /srv"), input=files.getvalue(), check=True)

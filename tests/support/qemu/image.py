@@ -95,12 +95,25 @@ def changed(image: Image, folder: Path, script: str, tar: Path | None = None) ->
 
 def ensure(contents: Contents) -> Image:
     """The image with these contents, from the cache if it was built before."""
-    version = hashlib.sha256(repr((contents, _REPOSITORY)).encode()).hexdigest()[:12]
-    return Image(build_once(cache() / "qemu" / version, lambda scratch: _build(contents, scratch)))
+    return Image(build_once(_cached(contents), lambda scratch: _build(contents, scratch)))
 
 
-def _build(contents: Contents, scratch: Path) -> Path:
-    root, image = scratch / "root", scratch / "image"
+def ensure_tar(contents: Contents) -> Path:
+    """These contents as the base image of a container, which needs no kernel."""
+
+    def build(scratch: Path) -> Path:
+        _build_root(contents, scratch / "root")
+        _run("tar", "-C", scratch / "root", "--numeric-owner", "-cf", scratch / "root.tar", ".")
+        return scratch / "root.tar"
+
+    return build_once(_cached(contents).with_suffix(".tar"), build)
+
+
+def _cached(contents: Contents) -> Path:
+    return cache() / "qemu" / hashlib.sha256(repr((contents, _REPOSITORY)).encode()).hexdigest()[:12]
+
+
+def _build_root(contents: Contents, root: Path) -> None:
     _install(contents, root)
     for path in (*root.glob("etc/apt/sources.list*/*"), *root.glob("etc/ssh/ssh_host_*")):
         path.unlink()
@@ -111,6 +124,11 @@ def _build(contents: Contents, scratch: Path) -> Path:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
     _run("chroot", root, "sh", "-ec", contents.script)
+
+
+def _build(contents: Contents, scratch: Path) -> Path:
+    root, image = scratch / "root", scratch / "image"
+    _build_root(contents, root)
     image.mkdir()
     for pattern, target in (("vmlinuz-*", Image(image).kernel), ("initrd.img-*", Image(image).initrd)):
         [found] = (root / "boot").glob(pattern)
