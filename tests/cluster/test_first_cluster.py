@@ -1,18 +1,27 @@
-"""Types docs/start/first-cluster.md, from `init` to `down`."""
+"""Types docs/start/first-cluster.md, from `init` to `down`, and compares the output that the manual shows."""
 
 import pytest
 
-from tests.support.docs.documented import Block, Shell, typed
+from tests.support.docs.documented import Shell, typed
+from tests.support.docs.shown_output import assert_shown
+
+PAGE = "docs/start/first-cluster.md"
+OWN = {
+    "first-show": "test-first",
+    "primetime status": "NO_COLOR=1 script -qec 'primetime status' /dev/null",
+    "# exits 3": "&& exit 1 || test $? = 3",
+}
 
 
+@pytest.mark.gate
 @pytest.mark.long
 def test_the_page_leads_to_a_working_cluster_and_removes_it(tmp_path):
-    shell = Shell(tmp_path, "test-first", {"first-show": "test-first"})
-    commands = tuple(line for block in typed("docs/start/first-cluster.md") for line in block.commands)
+    shell = Shell(tmp_path, "test-first", OWN)
     try:
-        with shell.start(Block("sh", False, commands)) as process:
-            output, errors = process.communicate()
-        assert process.returncode == 0, output[-3000:] + errors[-3000:]
-        assert "no events are missing" in output and "maxmemory 96mb" in output
+        output = shell.run(*(line for block in typed(PAGE) for line in block.commands))
     finally:
         shell.run("cd first-show", "primetime down")
+    assert "maxmemory 96mb" in output
+    assert_shown(PAGE, output.replace("test-first", "first-show"))
+    # A segment is sealed after some seconds, which a busy machine may take.
+    assert_shown("docs/repair/ledger.md", output.replace(" done ", " open "))
