@@ -22,6 +22,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from time import monotonic, process_time
 
+from primetime.core.waiting import stretch
 from primetime.rehearsal import idle_crowd
 from primetime.rehearsal.connection import IDLE, LATER, READABLE, WRITABLE, Connection, TlsConnection
 from primetime.rehearsal.http_response import Response, parse
@@ -54,7 +55,7 @@ class Generator:
             TlsConnection(address, self.epoll, context, name) if context else Connection(address, self.epoll)
             for address in addresses
         ]
-        self.connect_timeout_s = HANDSHAKE_TIMEOUT_S if share.trust else CONNECT_TIMEOUT_S
+        self.connect_timeout_s = stretch(HANDSHAKE_TIMEOUT_S if share.trust else CONNECT_TIMEOUT_S)
         self.by_fd: dict[int, Connection] = {}
         self.idle: deque[Connection] = deque()
         self._unopened = set(self.connections)

@@ -19,10 +19,11 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.core.plurals import plural
+from primetime.core.waiting import stretch
 from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.machine_load import MachineLoad
 from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.worker_messages import Share, Tally, merge
+from primetime.rehearsal.worker_messages import ATTEMPT_TIMEOUT_S, Share, Tally, merge
 
 REQUESTS_PER_S = 50_000  # a safe rate for one process
 CONNECTIONS_PER_PROCESS = 15_000  # a process may open 20,000 files
@@ -66,6 +67,7 @@ def shares(
             connections=len(range(part, burst.plan.connections, parts)),
             part=part,
             parts=parts,
+            attempt_timeout_s=stretch(ATTEMPT_TIMEOUT_S),
             trust=trust,
             token=token,
         )

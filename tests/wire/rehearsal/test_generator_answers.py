@@ -150,6 +150,19 @@ def test_connections_that_are_accepted_and_then_dropped_count_as_unopened() -> N
     assert (set(tally.outcomes), tally.unopened) == ({ACKED}, 4)
 
 
+@pytest.mark.parametrize(("factor", "unopened"), [("1", 1), ("100", 0)])
+def test_the_time_factor_lets_a_connection_wait_for_a_slow_answer(factor, unopened, monkeypatch) -> None:
+    def slowly(body: bytes, times: int) -> bytes:
+        time.sleep(2)
+        return STORED
+
+    monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
+    monkeypatch.setattr(worker_pool, "ATTEMPT_TIMEOUT_S", 0.1)
+    with collector(slowly) as server:
+        burst = burst_of(10, connections=1, deadline_s=int(factor))
+        assert worker_pool.send(burst, [server.address], lambda _: None).unopened == unopened
+
+
 def test_slow_answers_make_the_cluster_the_limit() -> None:
     def slowly(body: bytes, times: int) -> bytes:
         time.sleep(1.5)
