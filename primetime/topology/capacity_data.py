@@ -32,7 +32,7 @@ SLOWER = {
     "accept_batch_10": replace(FIGURES["accept_batch_10"], value=374_455),
     "accept_batch_20": replace(FIGURES["accept_batch_20"], value=347_641),
 }
-TOKEN_COST = 1.3  # CPU of a browser's vote with its own token, to that of a bare vote: bench/tokens
+TOKEN_COST = 1.45  # CPU of a browser's vote with its own token, to that of a bare vote: bench/tokens
 
 
 def measured_figures(has_tokens: bool) -> dict[str, Figure]:
