@@ -135,7 +135,7 @@ class Certificate:
             )
         for number, what in (
             (self.refused, "refused by the collectors; run.json in the run's folder has the reasons"),
-            (self.unanswered, f"unanswered within the deadline: check the collectors with {program.command('verify')}"),
+            (self.unanswered, f"unanswered within the deadline: check the collectors with {program.command('status')}"),
             (self.dead_lettered, "dead letters, which could not be stored as events"),
             (self.unacked_stored, "stored without an acknowledgement, which is harmless"),
             (self.duplicates, "duplicates in the spool, each stored once"),
@@ -151,7 +151,7 @@ class Certificate:
             again = program.command("rehearse", "--check", self.run)
             lines.append(f"they may still be stored later; to check again, run {again}")
         if self.unopened:
-            lines.append(f"for the connections, check `ulimit -Hn` on this machine, and {program.command('verify')}")
+            lines.append(f"for the connections, check `ulimit -Hn` on this machine, and {program.command('status')}")
         stored = f"all {plural(self.acked, 'acknowledged update is', 'acknowledged updates are')} stored"
         if not self.passed:
             lines.append(f"FAILED: {', '.join(self.verdict.reasons)}")

@@ -104,7 +104,7 @@ def send(
             if not standing:
                 where = ", ".join(f"{host}:{port}" for host, port in collectors)
                 raise PrimetimeError(
-                    f"no collector responds at {where}; nothing was sent", hint=f"check {program.command('verify')}"
+                    f"no collector responds at {where}; nothing was sent", hint=f"check {program.command('status')}"
                 )
             wanted = sum(share.connections for share in parts)
             updates = plural(burst.plan.updates, "update")

@@ -39,7 +39,7 @@ class Sender:
             self.close()
             if self._should_give_up():
                 raise PrimetimeError(
-                    f"collectors did not accept the seeded show: {complaint}", hint=f"check {program.command('verify')}"
+                    f"collectors did not accept the seeded show: {complaint}", hint=f"check {program.command('status')}"
                 )
             waiting.pause(RETRY_S)
 
