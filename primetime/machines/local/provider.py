@@ -104,6 +104,10 @@ class LocalProvider(ThisMachineProvider):
         states = hosts.existing_states(self.topology)
         self.topology.require_nodes(name for name in nodes or () if name not in states)
         doomed = [f"{name} ({state})" for name, state in states.items() if nodes is None or name in nodes]
+        if nodes and doomed:
+            from primetime.machines.maintenance.decommission import warn_of_refusal  # it loads HBase's clients
+
+            warn_of_refusal(self.topology, nodes, options.purge)
         return DeletionPlan(would_remove=doomed, lines=[f"would delete {host}" for host in doomed])
 
     def check_down(self, nodes: Sequence[str] | None, options: DownOptions, reporter: Reporter) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from primetime.converge.removal import drains, refusals
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -29,25 +30,39 @@ def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: b
 
     UsageError, before any change, if the cluster needs one of them, or if one has a last copy and `purge` is not set.
     """
-    declared, topology = topology, _with_undeclared(topology, progress)
-    topology.require_nodes(names)
-    nodes = [node for node in topology.nodes if node.name in names]
-    _require_spare(declared, nodes)
-    topology = _with_recorded_roles(topology, names)
-    nodes = [node for node in topology.nodes if node.name in names]
-    _require_copies(topology, nodes, purge)
-    for node in nodes:
+    topology = _require_removable(topology, _with_undeclared(topology, progress), names, purge)
+    for node in [node for node in topology.nodes if node.name in names]:
         _remove(live(topology), node, names, progress)
         topology = replace(topology, nodes=tuple(other for other in topology.nodes if other != node))
 
 
-def _with_undeclared(topology: Topology, progress: Progress) -> Topology:
-    """The topology with its undeclared hosts, which have the roles that they have recorded. Starts stopped ones."""
+def warn_of_refusal(topology: Topology, names: Sequence[str], purge: bool) -> None:
+    """Tell the reader of a dry run that `leave` would refuse. No host is started for that."""
+    try:
+        _require_removable(topology, _with_undeclared(topology, None), names, purge)
+    except UsageError as refusal:
+        notices.send(f"warning: without --dry-run, this is refused: {refusal}")
+    except PrimetimeError as error:
+        notices.send(f"warning: it is not proved that the cluster can spare {', '.join(names)}: {error.message}")
+
+
+def _require_removable(declared: Topology, existing: Topology, names: Sequence[str], purge: bool) -> Topology:
+    """Return `existing` with the recorded roles of these hosts. UsageError if one of them must stay."""
+    existing.require_nodes(names)
+    _require_spare(declared, [node for node in existing.nodes if node.name in names])
+    existing = _with_recorded_roles(existing, names)
+    _require_copies(existing, [node for node in existing.nodes if node.name in names], purge)
+    return existing
+
+
+def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
+    """The topology with its undeclared hosts and their recorded roles. With `progress`, stopped ones are started."""
     names = hosts.undeclared(topology, hosts.existing_states(topology))
     if not names:
         return topology
     driver = driver_for(topology)
-    if stopped := [node for node in driver.list_nodes() if node.name in names and node.state != "running"]:
+    stopped = [node for node in driver.list_nodes() if node.name in names and node.state != "running"]
+    if stopped and progress:
         for node in stopped:
             progress(f"{node.name}: starting it, to see what it holds")
             driver.start_node(node)

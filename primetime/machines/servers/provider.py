@@ -81,6 +81,10 @@ class ServersProvider(DriverProvider):
         lines = (
             [f"would remove {part}" for part in doomed] + [f"would abandon {server}" for server in lost] + unreachable
         )
+        if nodes and (claimed := [host.server.name for host in servers if host.state == OURS]):
+            from primetime.machines.maintenance.decommission import warn_of_refusal  # it loads HBase's clients
+
+            warn_of_refusal(self.topology, claimed, options.purge)
         return DeletionPlan(would_remove=doomed, unreachable=unreachable, lines=lines or ["nothing to remove"])
 
     def check_down(self, nodes: Sequence[str] | None, options: DownOptions, reporter: Reporter) -> None:

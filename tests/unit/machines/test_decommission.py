@@ -16,6 +16,7 @@ from primetime.machines.maintenance import block_copies, health
 from primetime.machines.maintenance import decommission as leaving
 from primetime.machines.maintenance.decommission import leave
 from primetime.topology import Topology, load, parse
+from primetime.workflows.cluster import plan_down
 
 EXTRA = """\
 name: extra
@@ -158,3 +159,11 @@ def test_purge_gives_up_the_last_copy_of_a_role_but_never_of_the_events(rack):
     rack.records["edge-2"] = Record({"warehouse": Resources()}, left={"monitoring": Resources()})
     leave(rack.topology, ["edge-2"], len, purge=True)
     assert [node.name for node in rack.deleted] == ["edge-2"]
+
+
+@pytest.mark.parametrize(("nodes", "refusal"), [(["edge-2"], ""), (["edge-1", "edge-2"], "collector would have 0")])
+def test_a_dry_run_announces_a_refusal(rack, nodes, refusal, monkeypatch) -> None:
+    monkeypatch.setattr(leaving.notices, "send", (warnings := []).append)
+    assert len(plan_down(rack.topology, nodes).would_remove) == len(nodes)
+    assert [f"this is refused: {refusal}" in text for text in warnings] == [True] * bool(refusal)
+    assert rack.deleted == rack.scripts == []
