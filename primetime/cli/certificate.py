@@ -15,6 +15,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.inventory import phones
 from primetime.machines.maintenance import collector_certificates
+from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.certificate import renew, store
@@ -85,7 +86,7 @@ def _show(topology: Topology, arguments: argparse.Namespace, console: Console) -
         names, ends = pem.names_of(collector.served), collector.served.not_valid_after_utc
         served[collector.name] = {"names": names, "ends": ends.isoformat()}
         if not stored or collector.served != stored.certificates[0]:
-            other = f"; {topology.command('converge')} installs the stored one" if stored else ""
+            other = f"; {provider_for(topology).applying_command()} installs the stored one" if stored else ""
             console.print(f"{collector.name} serves {', '.join(names)}: valid until {ends:%Y-%m-%d %H:%M} UTC{other}")
     if source == "given":
         return _print_certificate(topology, stored, console, collectors=served)
@@ -96,7 +97,7 @@ def _show(topology: Topology, arguments: argparse.Namespace, console: Console) -
 def _set(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     bundle = store(topology, arguments.files)
     first = f"{topology.command('up', '--yes')} and then " if "collector_tickets" in secrets.missing(topology) else ""
-    console.print(f"saved; to install it on the collectors, run {first}{topology.command('converge')}")
+    console.print(f"saved; to install it on the collectors, run {first}{provider_for(topology).applying_command()}")
     if not bundle.is_ecdsa:
         console.print("warning: its key is not ECDSA, so each new connection takes twice the CPU time on collectors")
     return _print_certificate(topology, bundle, console)

@@ -9,6 +9,7 @@ from primetime.cli.parser import reading
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.quantities import count, seconds
+from primetime.machines.providers import provider_for
 from primetime.rehearsal.plan import AUTO_CONNECTIONS, Plan
 from primetime.rehearsal.record import runs
 from primetime.rehearsal.tokens import default_batch
@@ -89,9 +90,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         )
     console.print(f"rehearsal certificate: {runs(topology) / certificate.run / PAGE}")
     if certificate.refused:
-        console.print(
-            f"if the collectors do not know the show {certificate.show} yet, run {topology.command('converge')}"
-        )
+        apply = provider_for(topology).applying_command()
+        console.print(f"if the collectors do not know the show {certificate.show} yet, run {apply}")
     for sentence in certificate.text_lines():
         console.print(sentence)
     console.result(certificate.to_json())

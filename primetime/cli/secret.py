@@ -9,11 +9,12 @@ from datetime import UTC, datetime
 from typing import Any
 
 from primetime.cli import add_topology
-from primetime.core import inputs, program
+from primetime.core import inputs
 from primetime.core.console import Console, table
 from primetime.core.paths import page
 from primetime.core.quantities import age
 from primetime.core.text_files import decoded
+from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.secrets import list_secrets, rotate, set_secret
@@ -64,12 +65,12 @@ def _set(topology: Topology, arguments: argparse.Namespace, console: Console) ->
             inputs.read_stream(sys.stdin.buffer, "standard input", "a file with the value"), "standard input"
         )
     set_secret(topology, name, text.removesuffix("\n").removesuffix("\r"), console)
-    return _print_next_steps(topology, [name], arguments, console, "set")
+    return _print_next_steps(topology, [name], console, "set")
 
 
 def _rotate(topology: Topology, arguments: argparse.Namespace, console: Console) -> dict[str, Any]:
     rotation = rotate(topology, arguments.name, every=arguments.all, key=arguments.key, reporter=console)
-    result = _print_next_steps(topology, rotation.rotated, arguments, console, "rotated")
+    result = _print_next_steps(topology, rotation.rotated, console, "rotated")
     for name, reason in rotation.not_rotated.items():
         console.print(f"not rotated: {name}, because {reason}", colour="yellow")
     if rotation.not_rotated:
@@ -77,12 +78,10 @@ def _rotate(topology: Topology, arguments: argparse.Namespace, console: Console)
     return {"key": arguments.key, **result, "not_rotated": rotation.not_rotated}
 
 
-def _print_next_steps(
-    topology: Topology, names: list[str], arguments: argparse.Namespace, console: Console, done: str
-) -> dict[str, Any]:
+def _print_next_steps(topology: Topology, names: list[str], console: Console, done: str) -> dict[str, Any]:
     """Print the changes, and the converge that installs them on the hosts."""
     wanted = secrets.declared(topology)
-    following = program.command("converge", topology=arguments.topology) if names else None
+    following = provider_for(topology).applying_command() if names else None
     for name in names:
         console.print(f"{done} {name}; at the next converge: {wanted[name][1].rotation}")
     if following:

@@ -179,6 +179,10 @@ class Provider(ABC):
     def down(self, options: DownOptions, reporter: Reporter) -> Deleted:
         """Delete the whole cluster."""
 
+    def applying_command(self) -> str:
+        """The command that gives the services a changed setting, show or secret."""
+        return self.topology.command("converge")
+
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         """Look for leftovers of `down`. This runs after the lock is released, which would count as one."""
         return deleted

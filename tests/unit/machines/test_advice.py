@@ -7,7 +7,8 @@ from dataclasses import asdict
 
 import pytest
 
-from primetime.cli import _parser
+from primetime.cli import _parser, _run
+from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import lock
 from primetime.drivers.ssh.login import NO_LOGIN, Server
@@ -128,3 +129,12 @@ def test_a_runbook_works_on_ec2_and_on_servers(path):
         assert _parser(words).parse_args(words).yes and "--purge" not in words
     assert "\nprimetime up" not in text or "your own servers" in text
     assert all("On EC2" in part for part in text.split("\n\n") if "primetime scale" in part)
+
+
+@pytest.mark.parametrize(("provider", "action"), [("nspawn", "converge"), ("processes", "up")])
+def test_a_new_secret_names_a_command_that_the_provider_has(tmp_path, capsys, no_local_hosts, provider, action):
+    topology = {"name": "advised", "provider": provider, "image": "bookworm", "shows": ["quiz"], "partial": True}
+    topology["groups"] = {"cache": {"roles": ["redis"], "count": 1, "memory_mb": 256}}
+    (file := tmp_path / "t.yml").write_text(json.dumps(topology))
+    assert _run(["secret", "rotate", "redis_controller", "-t", str(file)], Console()) == 0
+    assert f"primetime {action} -t {file}\n" in capsys.readouterr().out
