@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from primetime.core import outputs
+from primetime.core import notices, outputs
 from primetime.core.errors import UsageError
 from primetime.topology import Topology
 
@@ -29,6 +29,7 @@ def cloudformation(topology: Topology) -> Exported:
 def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_divided: bool) -> Exported:
     """The IAM policy for operators or demos. A missing `account` comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
+    from primetime.drivers.aws.credentials import NoCredentials
     from primetime.drivers.aws.iam import Account, StsDriver
     from primetime.machines.ec2.demo import policy as of_demos
     from primetime.machines.ec2.policies import key_policy
@@ -37,7 +38,10 @@ def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_di
     from primetime.topology import cloud_of
 
     region = regions.configured_region() if for_demo else cloud_of(topology).region
-    owner = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
+    try:
+        owner = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
+    except NoCredentials as error:
+        raise NoCredentials(error.message, hint=f"name the account with --account, or {error.hint}") from error
     document = of_demos.policy(region, owner) if for_demo else fitted(policy(topology, owner))
     remarks = notes(document)[: 1 if is_divided else None]  # the second one is about its size
     return document, [of_demos.WARNING] if for_demo else [*remarks, *key_policy.notes(cloud_of(topology), owner)]
@@ -62,6 +66,7 @@ def load_plan(
     topology: Topology, tool: str, show: str | None, people: int, phases_s: tuple[float, float, float], to: str | None
 ) -> tuple[str, Load]:
     """The text of a tool's plan, and its load. Without the URL `to`, the topology's hosts must be up."""
+    from primetime.inventory import phones
     from primetime.rehearsal import load_plans
     from primetime.rehearsal.plan import undeclared_poll
     from primetime.topology import series
@@ -69,6 +74,11 @@ def load_plan(
     show = show or series.rehearsal_show(topology)
     series.require_show(topology, show)
     targets, https = _parse_target(to) if to else _phone_targets(topology)
+    if phones.settings(topology).checks_tokens:
+        notices.send(
+            "warning: this plan sends no viewer tokens, so its events are refused or unverified: "
+            f"{topology.command('rehearse')} sends tokens"
+        )
     join_s, answer_s, tail_s = phases_s
     crowd = load_plans.Load(
         show=show,

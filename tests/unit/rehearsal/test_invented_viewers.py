@@ -64,3 +64,11 @@ def test_a_dead_letter_fails_a_drill():
     no_phones = SimpleNamespace(acknowledged=[], missing=lambda hbase: [])
     with pytest.raises(NotAsDeclared, match="1 valid event stored only as dead letters"):
         checks.none_is_missing(checks.Observations(cluster, no_phones, None, print, 0, (0, 0), [traffic]))
+
+
+@pytest.mark.parametrize("tokens", ["off", "marked", "required"])
+def test_an_export_warns_if_its_viewers_would_need_tokens(tmp_path, capsys, tokens):
+    (tmp_path / "t.yml").write_text(f"{declaring(WEEKLY)}settings: {{collector_tokens: {tokens}}}\n")
+    assert _run(["export", "k6", "--to", "http://127.0.0.1:1", "-t", str(tmp_path / "t.yml")], Console()) == 0
+    plan, errors = capsys.readouterr()
+    assert ("sends no viewer tokens" in errors) == (tokens != "off") and "warning" not in plan
