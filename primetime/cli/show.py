@@ -254,8 +254,8 @@ def _checks_tokens(topology: str, console: Console) -> bool:
 
     try:
         return bool(phones.settings(load(topology)).checks_tokens)
-    except PrimetimeError:  # a cluster is sized before its topology is written
-        console.print(f"the topology {topology} cannot be read: add --tokens if viewers will have tokens")
+    except PrimetimeError as error:  # a cluster is sized before its topology is written
+        console.print(f"the topology cannot be read ({error.message}): add --tokens if viewers will have tokens")
         return False
 
 

@@ -137,7 +137,7 @@ def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate
             f"collectors: {plural(cores, 'core')} / {crowd.cores} per "
             f"machine{', and the phones,' if crowd.phones else ''} = {plural(needed, 'machine')}; with "
             f"{math.ceil(needed / (crowd.zones - 1))} in each of {plural(crowd.zones, 'zone')} = {collectors}, "
-            f"{needed} remain when a zone is lost"
+            f"at least {needed} remain when a zone is lost"
         ),
     )
     return needed
@@ -188,7 +188,7 @@ def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: 
         (
             f"stores: {crowd.updates:,} within {crowd.stored_within_s:g} s are {storing:,.0f} updates/s / "
             f"({per_store:,.0f} per RegionServer x {HEADROOM}), at least {REPLICATION} for the replicas = {needed}; "
-            f"with {stores}, these remain when one of {plural(crowd.zones, 'zone')} is lost"
+            f"to keep {needed} when one of {plural(crowd.zones, 'zone')} is lost, take {stores}"
         ),
     )
     disk = crowd.updates * row_bytes * REPLICATION / GB
