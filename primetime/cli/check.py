@@ -11,6 +11,7 @@ from primetime.core.plurals import plural
 from primetime.core.program import command
 from primetime.project.project_checks import declarations, drills, role_checks, templates
 from primetime.project.scaffolds import pipelines
+from primetime.rolespec import role_folders
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -18,6 +19,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    role_folders.require_sizes()
     if INSTALLED and project() == REPO:  # a pass would say nothing about the user's files
         raise UsageError("this folder is not in a project", hint=f"change to one, or run {command('init', 'my-show')}")
     findings = declarations.read()

@@ -9,7 +9,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from primetime.core import project_modules
+from primetime.core import inputs, project_modules
 from primetime.core.paths import REPO, project
 from primetime.rolespec import project_packages
 
@@ -70,6 +70,7 @@ def _read_in(top: Path) -> set[str]:
         is_foreign = "pyvenv.cfg" in files or Path(parent) == REPO
         folders[:] = [name for name in folders if not (is_foreign or name.startswith(".") or name == "node_modules")]
         for file in (Path(parent, name) for name in files):
-            if (file.suffix in (".py", ".j2") or "templates" in file.relative_to(top).parts) and file.is_file():
+            is_code = file.suffix in (".py", ".j2") or "templates" in file.relative_to(top).parts
+            if is_code and file.is_file() and file.stat().st_size <= inputs.MAX_BYTES:
                 names.update(_READ.findall(file.read_text(errors="replace")))
     return names

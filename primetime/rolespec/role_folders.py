@@ -6,10 +6,18 @@ import ast
 import re
 from pathlib import Path
 
+from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO, project
 
 RESERVED = ("all", "controller", "public")  # a group of pyinfra, and sources of Endpoint.open_to
+_READ_WHOLE = ("roles/*/*.py", "roles/requirements.txt", "templates/**/*.j2", "roles/*/templates/**/*.j2")
+
+
+def require_sizes() -> None:
+    """UsageError if a role's code or template is too large to be read."""
+    for file in (file for pattern in _READ_WHOLE for file in project().glob(pattern) if file.is_file()):
+        inputs.require_size(file.stat().st_size, str(file), "a smaller file, and upload large data with files.put")
 
 
 def deploy_file(role: str) -> Path:

@@ -56,6 +56,8 @@ def _load_classes(folders: tuple[Path, ...]) -> Mapping[str, type[RoleSettings]]
     for mine in (folders[-1] / "roles").glob("*/settings.py") if folders[1:] else ():
         if (folders[0] / "roles" / mine.parent.name).is_dir():
             raise UsageError(f"{mine.parent}: there is a built-in role {mine.parent.name}", hint="choose another name")
+    if folders[1:]:
+        role_folders.require_sizes()
     classes: dict[str, type[RoleSettings]] = {}
     of_project: dict[str, Path] = {}  # group → file
     files = role_files("settings.py")

@@ -46,6 +46,10 @@ CASES = {
     "project file": ("primetime.toml", HUGE, "secret list", "10 MB"),
     "group data": ("group_data/all.py", HUGE, "secret list", "10 MB"),
     "deploy": ("deploy.py", HUGE, "check", "10 MB"),
+    "role": ("roles/web/settings.py", HUGE, "secret list", "10 MB"),
+    "checks": ("roles/web/verify.py", HUGE, "check", "10 MB"),
+    "template": ("templates/web/site.j2", HUGE, "check", "10 MB"),
+    "requirements": ("roles/requirements.txt", HUGE, "check", "10 MB"),
     "secret": ("big", HUGE, "secret set warehouse_app <big", "10 MB"),
     "viewers": ("big", HUGE, "forget --file - <big", "10 MB"),
     "drill": ("big", HUGE, "drill --dry-run big", "10 MB"),
@@ -61,7 +65,7 @@ CASES = {
 
 
 def refusal(folder, name, write, command):
-    (folder / "group_data").mkdir()
+    (folder / name).parent.mkdir(parents=True, exist_ok=True)
     (folder / "primetime.toml").touch()
     (folder / "t.yml").write_text(TOPOLOGY)
     write(folder / name)
