@@ -102,7 +102,7 @@ def test_the_room_votes_and_sees_the_final_result_after_a_kill(cluster, tmp_path
         act("e", "Every collector has delivered")
         wait_for(lambda: browser.find_element(By.ID, "board-state").text == "Final result · 1 vote", "the screen")
         open_phone("Final result")
-        assert "The fast one✓ 100 %" in text(browser, "choices")
+        assert "The fast oneWinner · Your vote100 %" in text(browser, "choices")
 
 
 def test_a_poll_closes_while_its_collector_and_redis_are_down(cluster, tmp_path):
