@@ -33,7 +33,7 @@ def problem_of(chain: Sequence[x509.Certificate]) -> Problem | None:
     if path[-1].issuer == path[-1].subject:
         return Problem(
             f"the chain leads to no known root, because its issuer {issuer} is no public authority",
-            "use a certificate of a public authority, unless all phones have this root",
+            "use a certificate of a public authority or, if all phones have this root, name its file in SSL_CERT_FILE",
         )
     return Problem(
         f"the chain leads to no known root, because it lacks the issuer {issuer}",

@@ -79,11 +79,11 @@ def _rotate(topology: Topology, arguments: argparse.Namespace, console: Console)
 
 
 def _print_next_steps(topology: Topology, names: list[str], console: Console, done: str) -> dict[str, Any]:
-    """Print the changes, and the converge that installs them on the hosts."""
-    wanted = secrets.declared(topology)
-    following = provider_for(topology).applying_command() if names else None
+    """Print the changes, and the command that installs them on the hosts."""
+    wanted, provider = secrets.declared(topology), provider_for(topology)
+    following = provider.applying_command() if names else None
     for name in names:
-        console.print(f"{done} {name}; at the next converge: {wanted[name][1].rotation}")
+        console.print(f"{done} {name}; at the next {provider.applied_by}: {wanted[name][1].rotation}")
     if following:
         console.print(f"nothing changes on the hosts until you run {following}")
     return {done: names, "next": following}

@@ -181,7 +181,7 @@ class Provider(ABC):
 
     def applying_command(self) -> str:
         """The command that gives the services a changed setting, show or secret."""
-        return self.topology.command("converge")
+        return self.topology.command(self.applied_by)
 
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         """Look for leftovers of `down`. This runs after the lock is released, which would count as one."""

@@ -100,7 +100,7 @@ def require_old(topology: Topology, show: str) -> None:
 
 
 def _apply_command(topology: Topology) -> str:
-    return topology.command(provider_for(topology).applied_by)
+    return provider_for(topology).applying_command()
 
 
 def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:

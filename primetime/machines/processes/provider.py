@@ -87,9 +87,6 @@ class ProcessesProvider(ThisMachineProvider):
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         raise self.topology.needs_hosts("down --node")
 
-    def applying_command(self) -> str:
-        return self.topology.command("up")
-
     def obstacles(self) -> Obstacles:
         return super().obstacles()._replace(converge="needs hosts: run the demo as root")
 

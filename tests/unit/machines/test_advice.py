@@ -1,6 +1,7 @@
 """Messages and runbooks advise only what works on the cluster's provider, with its protections on."""
 
 import json
+import os
 import re
 import shlex
 from dataclasses import asdict
@@ -137,4 +138,16 @@ def test_a_new_secret_names_a_command_that_the_provider_has(tmp_path, capsys, no
     topology["groups"] = {"cache": {"roles": ["redis"], "count": 1, "memory_mb": 256}}
     (file := tmp_path / "t.yml").write_text(json.dumps(topology))
     assert _run(["secret", "rotate", "redis_controller", "-t", str(file)], Console()) == 0
-    assert f"primetime {action} -t {file}\n" in capsys.readouterr().out
+    printed = capsys.readouterr().out
+    assert f"at the next {action}:" in printed and f"primetime {action} -t {file}\n" in printed
+
+
+def test_a_policy_without_credentials_names_the_option_that_needs_none(tmp_path, monkeypatch, capsys):
+    for name in [name for name in os.environ if name.startswith("AWS_")]:
+        monkeypatch.delenv(name)
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    monkeypatch.setenv("AWS_REGION", "eu-west-1")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    assert _run(["export", "iam-policy", "--demo"], Console()) == 1
+    assert "--account" in capsys.readouterr().err
+    assert _run(["export", "iam-policy", "--demo", "--account", "123456789012"], Console()) == 0

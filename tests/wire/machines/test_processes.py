@@ -9,10 +9,12 @@ import subprocess
 import pytest
 
 from primetime.core import files
+from primetime.core.console import Console
 from primetime.drivers.processes.node import SESSION, ProcessNode
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
 from primetime.topology import load
+from primetime.workflows.secrets import set_secret
 from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.waiting import wait_for
 
@@ -47,6 +49,20 @@ def test_up_restarts_a_node_only_for_a_new_configuration(cluster):
     assert (len(cluster.json("plan")["steps"]), cluster.json("up")["changed"]) == (1, 1)
     assert serving_endpoint(cluster)[1] == 16379
     assert cluster.run("history").stdout.count(" up") == 3
+
+
+def test_up_gives_a_service_its_new_secret(cluster, monkeypatch):
+    def is_accepted(password):
+        with socket.create_connection(serving_endpoint(cluster), 60) as connection:
+            connection.sendall(f"AUTH controller {password}\r\n".encode())
+            return connection.recv(100).startswith(b"+OK")
+
+    monkeypatch.setenv("PRIMETIME_HOME", str(cluster.home))
+    password = "0123456789abcdef" * 2
+    set_secret(load(str(cluster.file)), "redis_controller", password, Console())
+    assert not is_accepted(password)
+    cluster.run("up")
+    assert is_accepted(password)
 
 
 def test_two_users_run_the_same_topology_at_once(cluster, tmp_path):
