@@ -74,6 +74,7 @@ KEPT_BY_TOPOLOGY = (
     "questions",
     "unchanged",
     "history",
+    "erasures",
 )
 # These start servers on this machine; the others only create hosts.
 LOCAL = ("wire", "unit")  # the short files come last, so that all workers end together

@@ -12,6 +12,7 @@ import pytest
 
 from primetime.core import http_client
 from primetime.core.event import ulid
+from primetime.core.paths import home
 from primetime.inventory import phones
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
@@ -48,6 +49,8 @@ settings: {{hdfs_replication: 1, collector_tokens: required}}
 def cli(tmp_path_factory):
     path = tmp_path_factory.mktemp("topology") / "test-series.yml"
     path.write_text(TOPOLOGY)
+    # A restore would erase the viewers that an earlier run with plain pytest has forgotten.
+    (home() / "erasures" / "test-series.json").unlink(missing_ok=True)
     with Cli(path).converged() as converged:
         yield converged
 

@@ -56,12 +56,13 @@ def test_only_keys_secrets_and_records_of_tests_are_removed(tmp_path: Path, monk
         tmp_path / "keys" / "test-a.key",
         tmp_path / "secrets" / "test-a.secrets",
         tmp_path / "runs" / "test-a" / "r",
+        tmp_path / "erasures" / "test-a.json",
     ]
     for path in kept + gone:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("")
     suite.forget("test-")
-    assert [path.exists() for path in kept + gone] == [True] * 3 + [False] * 3
+    assert [path.exists() for path in kept + gone] == [True] * 3 + [False] * 4
     assert not (tmp_path / "runs" / "test-a").exists()
 
 
