@@ -125,7 +125,8 @@ def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     run_job(team, "store-1", "backup")  # the monitoring learns of the restore test from its next run
     team.type("show calendar")
     result = team.first.json(ready)
-    [launch] = [line for line in result["checks"] if line["state"] != "passed"]
+    assert [line["check"] for line in result["checks"] if not line["applies"]] == ["web", "app"]
+    [launch] = [line for line in result["checks"] if line["applies"] and line["state"] != "passed"]
     assert result["go"] and launch["check"] == "launch" and "scale collector 2" in launch["next_step"]
     assert team.channels.texts("pagerduty", "This is a trial by first@")
 
@@ -149,7 +150,7 @@ def test_a_new_member_equals_the_changed_one(team: Team) -> None:
     [new] = team.aws.members().keys() - {old}
     assert team.aws.shell(new, "cat /etc/agent.conf").strip() == "studio = 7"
     checks = team.first.json(f"primetime show ready {SHOW} --no-trial")["checks"]  # with drift and launch
-    assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert"]
+    assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert", "web", "app"]
 
 
 def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:

@@ -198,18 +198,23 @@ def test_a_new_laptop_never_replaces_secrets_that_it_cannot_read(team: Team) -> 
 def test_nobody_can_remove_the_key_that_they_are_using(team: Team) -> None:
     before = team.company.console(SECOND, f"cat {KEYS}; ls -l ~ops/.ssh")
     team.declare(team.second, stranger=new_key(team.second.folder / "other"))
+    commit(team.second.project)  # a script can take back only a committed revocation
     assert "so the earlier ones stay" in team.second.run("converge", "--node", "cache-1", code=1)
     assert team.company.console(SECOND, f"cat {KEYS}; ls -l ~ops/.ssh") == before
     team.declare_both(team.second)
+    commit(team.second.project)
 
 
 def test_a_key_that_the_company_has_also_authorized_is_reported(team: Team) -> None:
     team.declare(team.second, second=team.second.key)
+    commit(team.second.project)
     for _ in range(2):
         assert "first can still log in" in team.second.run("converge", "--node", "cache-1", code=1)
     assert "would admit the revoked key of first" in team.first.run("converge", code=3)
     team.declare_both(team.second)
+    commit(team.second.project)
     assert "the revoked key of first is admitted" in team.second.run("converge", "--node", "cache-1")
+    git(team.first.project, "pull", "--ff-only", str(team.second.project))
 
 
 def test_removing_a_line_revokes_the_key(team: Team) -> None:

@@ -130,7 +130,7 @@ def test_planted_defects_leave_nothing_and_end_with_3(defective: tuple[int, dict
 
 def test_a_leaked_secret_is_reported_and_its_host_can_be_kept(tmp_path: Path) -> None:
     repository = copy_of_the_repository(tmp_path / "primetime")
-    deploy, put = "roles/redis/deploy.py", '    config = files.template(\n        name="Write redis.conf"'
+    deploy, put = "roles/redis/deploy.py", "    config = tested.template("
     leak = 'src=StringIO(this_host.secret("redis_controller").text), dest="/etc/leak", mode="644"'
     plant(repository, deploy, put, f'    files.put(name="Leak", {leak})\n{put}')
     plant(repository, deploy, "\nDATA =", "\nfrom io import StringIO\nDATA =")
