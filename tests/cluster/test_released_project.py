@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.files import source_files
 from primetime.core.paths import REPO
-from tests.support.checkouts import RELEASES, checkout, git
+from tests.support.checkouts import RELEASES, checkout, git, upgrades_since
 from tests.support.installed import install, outside
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("history")]
@@ -19,7 +19,7 @@ def run(installation, *words):
     return done.stdout
 
 
-@pytest.mark.parametrize("release", ["0.3.0", "0.4.0", "0.5.0", "0.6.0"])
+@pytest.mark.parametrize("release", upgrades_since("0.3.0"))
 def test_its_topology_role_and_drills_work(tmp_path, monkeypatch, release):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     then = checkout(tmp_path / "release", RELEASES[release])

@@ -23,6 +23,11 @@ RELEASES = {
 UPGRADES = [*_OLDER, pytest.param(_LAST, marks=pytest.mark.gate)]
 
 
+def upgrades_since(version: str) -> list[object]:
+    """The cases of UPGRADES for this release and the later ones."""
+    return list(UPGRADES[list(RELEASES).index(version) :])
+
+
 def checkout(folder: Path, revision: str = "HEAD") -> Path:
     """A clone of the repository at that revision."""
     require("repository")

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from roles.collector.settings import Collector
-from tests.support.checkouts import checkout
+from tests.support.checkouts import RELEASES, checkout
 from tests.support.first_show.steps import PROJECT, SHOW, editing
 from tests.support.hosts.company_servers import FIRST, PORT, SECOND, Company, company
 from tests.support.servers import seaweedfs
@@ -23,7 +23,7 @@ from tests.support.servers.collector_server import event
 from tests.support.viewers import viewer
 from tests.support.workstation import Workstation
 
-NAME, PREFIX, CREATED_BY = "test-ageing", "10.47.171", "7d84633a"
+NAME, PREFIX, CREATED_BY = "test-ageing", "10.47.171", RELEASES["0.6.0"]
 STORE, EDGE = "store-1", "collector-1"
 VIEWERS, EVERY_S = 10, 0.5
 RACKS = {STORE: FIRST, EDGE: SECOND}
