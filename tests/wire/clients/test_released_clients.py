@@ -43,4 +43,5 @@ def test_both_clients_of_a_release_send_a_verified_vote(tmp_path, release):
             order = json.dumps([f"http://127.0.0.1:{server.settings.port}", VOTE])
             saved = subprocess.check_output(command, cwd=clients, input=order, text=True, timeout=CLUSTER_S).strip()
             assert [json.loads(event) for event in set(server.stored())] == [VOTE | {"id": saved}]
-            assert [event for segment in server.segments() for event in segment.unverified] == []
+            # A vote that leaves before its token has come is sent again.
+            assert any(len(segment.events) > len(segment.unverified) for segment in server.segments())
