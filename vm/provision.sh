@@ -37,6 +37,7 @@ write_command() { # the command `primetime` of this machine
     echo "exec sh $top/primetime/bin/primetime \"\$@\""
 }
 
+# A slow rehearsal exits 0. Any other exit code of `demo` is a failure, which must reach Vagrant or the cloud demo.
 write_service() { # OPTIONS OF stage. The log has the live page's token.
     echo "umask 077 && exec >$log 2>&1 && umask 022 && set -e"
     echo "$top/command demo --no-stage ${PRIMETIME_DEMO_OPTIONS:-}"

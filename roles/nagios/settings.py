@@ -10,7 +10,7 @@ ROTATION_EFFECT = "the page restarts with the new hash; the old password stops w
 
 @dataclass(frozen=True)
 class Nagios(RoleSettings):
-    """Checks every endpoint that it may reach, and shows the results. It changes nothing and notifies nobody."""
+    """Checks every endpoint that it may reach, and shows the results. It changes nothing and sends no alerts."""
 
     group: ClassVar[str] = "nagios"
     services: ClassVar[tuple[str, ...]] = ("primetime-nagios", "primetime-nagios-web")
