@@ -117,6 +117,7 @@ def test_a_suggestion_has_its_reason(postgres: psycopg.Connection[Any], capsys: 
     assert suggest.print_suggestions(postgres, "dora", Console()) == 0
     assert capsys.readouterr().out.splitlines() == ["audiences: none", "1. y: viewers who used x also used it"]
     assert suggest.print_suggestions(postgres, "nobody", Console()) == 3
+    assert "no answer for this viewer" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("content", [b"viewer,friend\na,b\nb,a\na,b\n", "\ufeffa;b\r\nb;a\r\n".encode()])

@@ -235,7 +235,7 @@ def test_what_a_page_with_the_released_client_left_is_delivered(browser: Any, or
     visit(browser, origin, server)
     wait_for(lambda: waits(browser) == 0, "an acknowledgement")
     assert stored_ids(server) == [kept["id"]]
-    assert "400 event 0 has no show" in browser.execute_script("return client.trouble")
+    assert "1 event was refused with 400 event 0 has no show" in browser.execute_script("return client.trouble")
     assert browser.execute_script("return client.takeParked()") == [refusal]
     assert browser.execute_script("return [client.parked().length, client.trouble]") == [0, None]
 

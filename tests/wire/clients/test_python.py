@@ -142,6 +142,7 @@ def test_an_outbox_of_the_released_client_is_delivered(server: Server, tmp_path:
     outbox.close()
     with client_of(server, tmp_path / "outbox.db") as client:
         assert client.flush(60), client.trouble
+        assert client.trouble == "1 event was refused with 400 event 0 has no show"
         assert client.take_parked() == [(refused, b"{}", "400 event 0 has no show")]
         assert (client.parked(), client.trouble) == ([], None)
     assert identities(server) == {json.dumps(kept).encode()}
