@@ -128,7 +128,8 @@ def text_lines(report: Report) -> Iterator[str]:
         if run.run in report.sampled:
             yield f"run {run.run}: {found} were found at its end, and {SALTS} drawn ones now; --every-id reads all"
         else:
-            yield f"run {run.run}: {found} acknowledged events are stored or a dead letter"
+            events = "event is" if run.acked == 1 else "events are"
+            yield f"run {run.run}: {found} acknowledged {events} stored or a dead letter"
     yield f"compared: {'; '.join(report.verdict.compared)}"
     in_last_line = () if report.problems else report.unknowns[:1]
     yield from (note for note in report.notes if note not in in_last_line)

@@ -157,7 +157,9 @@ class Certificate:
             lines.append(f"they may still be stored later; to check again, run {again}")
         if self.unopened:
             lines.append(f"for the connections, check `ulimit -Hn` on this machine, and {program.command('status')}")
-        stored = f"all {plural(self.acked, 'acknowledged update is', 'acknowledged updates are')} stored"
+        stored = f"all {self.acked:,} acknowledged updates are stored"
+        if self.acked == 1:
+            stored = "the acknowledged update is stored"
         if not self.passed:
             lines.append(f"FAILED: {', '.join(self.verdict.reasons)}")
         else:

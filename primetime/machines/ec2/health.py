@@ -164,7 +164,7 @@ def _too_few(services: Aws, topology: Topology, thing: ExistingResource, good: i
     recent = launch_failures.list_activities(services, thing.id)
     failed = tuple(launch_failures.failed_launches(thing.name, recent))
     details = launch_failures.member_problems(services, topology, thing.name, thing.extra, recent)
-    few = f"group {thing.name} has {good} of {thing.extra.desired} healthy members"
+    few = f"group {thing.name} has {good} of {plural(thing.extra.desired, 'healthy member')}"
     return Symptom("; ".join([few, *details]) if details else few + _describe_last_activity(recent), failed)
 
 

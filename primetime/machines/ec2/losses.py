@@ -35,7 +35,8 @@ def find_losses(topology: Topology, found: Mapping[Key, ExistingResource]) -> Lo
         not in ("disk", "spool", "spread", "client-ip", "drain-delay", "hook", "action", "policy", "metrics", "alarm")
     )
     members = sum(len(each.sizes) for each in things if each.kind == "group")
-    others = [f"{number} {kind}" for kind, number in kinds.items()] + ([plural(members, "member")] if members else [])
+    others = [plural(number, kind.replace("routes", "route-table")) for kind, number in kinds.items()]
+    others += [plural(members, "member")] if members else []
     others += [
         f"dns {name}" for each in things if each.kind == "balancer" for name in each.values.get("dns", "").split()
     ]

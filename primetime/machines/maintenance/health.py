@@ -129,7 +129,7 @@ def _check_regions(inventory: Inventory) -> Iterator[str]:
         yield f"{len(active)} of {len(masters)} HBase masters are active"
     for found in active:
         if found.regionservers != len(servers):
-            yield f"HBase has {found.regionservers} of {len(servers)} RegionServers"
+            yield f"HBase has {found.regionservers} of {plural(len(servers), 'RegionServer')}"
         elif found.in_transition:
             yield (
                 f"{plural(found.in_transition, 'region is', 'regions are')} in transition: no RegionServer serves them"

@@ -47,7 +47,8 @@ def verdict(evening: ReportData, texts: Texts = ENGLISH) -> Summary:
     summary = _of_failed_rehearsals(evening, texts) or _of_ledger(evening, texts)
     sentences, runs = [summary.sentence], [rehearsal.certificate for rehearsal in evening.rehearsals]
     if runs and summary.good:
-        sentences.append(texts("report.all_found", acked=sum(run.acked for run in runs), count=len(runs)))
+        acked = sum(run.acked for run in runs)
+        sentences.append(texts("report.one_found" if acked == 1 else "report.all_found", acked=acked, count=len(runs)))
     if evening.uncounted:
         sentences.append(texts("report.uncounted", count=evening.uncounted))
     if urgent := sorted({alert.name for alert in evening.fired or () if alert.severity == "page"}):

@@ -219,10 +219,11 @@ def test_down_names_each_place_with_data_before_the_other_resources() -> None:
         ExistingResource("node", "cache-1", "i-1"),
         ExistingResource("disk", "cache-1", "vol-3", {"gb": 20}),
         ExistingResource("node", "cache-2", "i-2"),
+        ExistingResource("routes", "public", "rtb-1"),
         ExistingResource("spool", "vol-1", "vol-1", extra=FREE),
         ExistingResource("spool", "vol-2", "vol-2", extra=replace(FREE, tags={SHIPPED: "yes"})),
     ]
     *places, others = find_losses(EVENING, {thing.key: thing for thing in things}).text_lines()
-    assert len(places) == 4 and "1 app-bucket" in others and "2 node" in others
+    assert len(places) == 4 and others == "removes 1 app-bucket, 2 nodes, 1 route-table"
     for parts in (("b-1", "pictures"), ("vol-3", "cache-1", "redis"), ("i-2", "redis"), ("vol-1", "--leave-spools")):
         assert has_line(places, "destroys", *parts)

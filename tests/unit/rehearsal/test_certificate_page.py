@@ -85,3 +85,12 @@ def test_what_was_stored_is_a_line_from_nothing_to_all() -> None:
 
 def test_without_a_measurement_there_is_no_line() -> None:
     assert drawn(page(PASSED, [1000, 1000], WHERE)).findall("polyline") == []
+
+
+@pytest.mark.parametrize(
+    ("acked", "subject"), [(1, "The acknowledged update "), (2000, "All 2,000 acknowledged updates ")]
+)
+def test_the_verdict_has_a_singular(acked: int, subject: str) -> None:
+    certificate = replace(PASSED, acked=acked)
+    assert subject in page(certificate, [], WHERE)
+    assert subject.lower() in certificate.text_lines()[-1]

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from markupsafe import escape
 
+from primetime.core import notices
 from primetime.core.brand import Brand
 from primetime.core.errors import UsageError
 from primetime.core.verdict import Verdict
@@ -19,6 +20,7 @@ from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.certificate_page import curve
 from primetime.shows.report import time_range
 from primetime.shows.report.chart import HEIGHT, LEFT, TOP, WIDTH, chart, rounded_up
+from primetime.shows.report.collect import _arrivals
 from primetime.shows.report.page import page, verdict
 from primetime.shows.report.prometheus import POINTS, Series, step_s
 from primetime.shows.report.stored import Totals
@@ -234,3 +236,15 @@ def test_missing_information_is_german_on_the_page_and_english_for_the_operator(
     shown = re.sub("<[^>]*>", "", page(evening, NOW, "r"))
     assert "kein Publikum" in shown and "Stimmen ließen sich nicht lesen" in shown
     assert not any(sentence in shown for sentence in evening.unknown)
+
+
+def test_one_rehearsed_update_is_named_in_the_singular() -> None:
+    evening = ReportData("quiz", "demo", WINDOW, [rehearsal(replace(PASSED, acked=1))])
+    assert "The one update acknowledged in a rehearsal was found" in verdict(evening).sentence
+
+
+@pytest.mark.usefixtures("no_local_hosts")
+def test_without_hbase_a_warning_says_that_only_rehearsals_are_covered(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(notices, "send", (warnings := list[str]()).append)
+    assert _arrivals(load("demo"), "quiz", is_rehearsed=True) == []
+    assert "the report covers only rehearsals" in warnings[-1]

@@ -115,7 +115,7 @@ def test_down_first_names_stored_data(aws: Proxy) -> None:
     found = find(services(), EVENING.name)
     told = find_losses(EVENING, found)
     assert [each.rpartition(": ")[2] for each in told.stored] == ["everything that redis stored"] * 2
-    assert "2 node" in told.others and "2 members" in told.others
+    assert "2 nodes" in told.others and "2 members" in told.others
     without = parse(QUIET.replace(", disk_gb: 20", ""), "t.yml")
     bare = {key: thing for key, thing in found.items() if thing.kind not in ("disk", "attachment")}
     assert "on its root disk" in find_losses(without, bare).stored[0]
