@@ -24,7 +24,7 @@ FIGURES = {
     "accept_batch_5": Figure(103_000, RATE, "2026-12-30", "interpolated", ACCEPT),
     "accept_batch_10": Figure(180_000, RATE, "2026-12-30", MACHINE, ACCEPT),
     "accept_batch_20": Figure(180_000, RATE, "2026-12-30", MACHINE, ACCEPT),
-    "connection_bytes": Figure(45_000, "bytes while all phones vote", "2026-12-31", BUSY, HOLD),
+    "connection_bytes": Figure(45_000, "bytes while all phones vote", "2027-01-01", MACHINE, HOLD),
     "tls_handshakes": Figure(1_525, "handshakes a CPU second", "2026-12-30", MACHINE, "bench/handshakes"),
     "connections_each": Figure(20_000, "connections of a collector", "2026-12-31", "-", "collector_connections"),
     # wide rows with a salt of 64, one RegionServer
@@ -36,7 +36,7 @@ FIGURES = {
 TOKEN_COST = 1.45  # CPU of a browser's vote with its own token, to that of a bare vote: bench/tokens
 CHEAPEST_KEY = "ECDSA P-256"
 # CPU of a full handshake by the certificate's key, to that with the cheapest; bench/crowd compares them
-KEY_COSTS = {"RSA 2,048": 1.9, "ECDSA P-384": 2.2, "RSA 3,072": 3.6, "RSA 4,096": 6.3}
+KEY_COSTS = {"RSA 2,048": 1.9, "ECDSA P-384": 2.8, "RSA 3,072": 3.7, "RSA 4,096": 7.6}
 
 # The rates of versions up to 0.6.0. They are too high, and stay so that no calendar changes by itself.
 _RELEASED_RATES = {
