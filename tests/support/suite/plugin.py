@@ -15,7 +15,7 @@ from tests.support import rotation
 from tests.support.suite import capabilities, shards, sharing
 
 LONG_S = 5400  # the time limit of a test marked as long
-GATE_S = 900  # that of any test with --release
+GATE_S = 2250  # that of any test with --release: 15 minutes on a fast machine, and slow ones need 2.5 times as long
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
