@@ -27,7 +27,7 @@ LOCK = REPO / "requirements" / "ansible.lock"
 PLAYBOOK = Path(__file__).with_name("collector_playbook.yml")
 WRITTEN = (
     *("/etc/hosts", "/etc/apt/apt.conf.d/60primetime", "/etc/sysctl.d/60-primetime.conf", "/etc/primetime"),
-    *("/etc/systemd/journald.conf.d", "/etc/systemd/system/primetime-*.service"),
+    *("/etc/systemd/journald.conf.d", "/etc/systemd/system/primetime-*.service", "/etc/apt/primetime-keep-packages"),
 )
 
 

@@ -84,9 +84,8 @@ class Side:
                 stuck.cancel()
                 process.kill()
         if process.returncode:
-            raise PrimetimeError(
-                f"{self.name}: {' '.join(words)}: exit {process.returncode}: {''.join(line for _, line in lines[-20:])}"
-            )
+            printed = "".join(line for _, line in lines[-20:]) + output.result().decode()[-2000:]
+            raise PrimetimeError(f"{self.name}: {' '.join(words)}: exit {process.returncode}: {printed}")
         self.progress = [(ended - when, line) for when, line in lines]
         return ended - began, self.cpu_s() - before, output.result().decode()
 
