@@ -128,13 +128,15 @@ def test_every_verb_is_in_the_reference() -> None:
     assert {verb for row in rows for verb in re.findall(r"`(\w+)`", row)} >= set(COMMANDS)
 
 
-def test_the_headline_figures_are_those_of_the_measurement() -> None:
-    readme = " ".join((REPO / "README.md").read_text().split())
-    [headline] = re.findall(r"over HTTPS are accepted in (\S+) to (\S+) s and readable (\S+) to (\S+) s", readme)
-    rows = re.findall(r"^10 +\d+ +([\d.]+) .* ([\d.]+) +0$", (REPO / "docs/performance.md").read_text(), re.M)
+@pytest.mark.parametrize("batch", [1, 10, 25, 100])
+def test_the_headline_figures_are_those_of_the_measurement(batch: int) -> None:
+    rows = re.findall(rf"^{batch} +\d+ +([\d.]+) .* ([\d.]+) +0$", (REPO / "docs/performance.md").read_text(), re.M)
     assert len(rows) >= 5
-    columns = zip(*rows, strict=True)
-    assert headline == tuple(f"{end(map(float, column)):.1f}" for column in columns for end in (min, max))
+    accepted, stored = (sorted(map(float, column)) for column in zip(*rows, strict=True))
+    headline = f"| {batch} | {accepted[0]:.1f} to {accepted[-1]:.1f} s | {stored[0]:.1f} to {stored[-1]:.1f} s |"
+    if batch == 1:
+        headline = f"{round(1e5 / accepted[-1], -2):,.0f} to {round(1e5 / accepted[0], -2):,.0f} single votes a second"
+    assert headline in (REPO / "README.md").read_text()
 
 
 def test_no_change_is_listed_twice() -> None:
