@@ -290,9 +290,14 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
         console.print(f"warning: the steps above ignore open connections: add --phones {viewers.phones}")
     needs, each = crowds.compare(crowd, sizing), int(figures["connections_each"].value)
     console.print("\n".join(needs.text_lines()))
+    reserve = ", and include a reserve for the loss of a zone" if crowd.zones > 1 else ""
+    console.print(f"these numbers assume a certificate with a key of {CHEAPEST_KEY}{reserve}")
     console.print(f"a collector with {each:,} connections needs {connection_limits.needed_memory_mb(each)} MiB")
+    for warning in connection_limits.untested(each):
+        console.print(warning)
     if needs.at_slower_rate:
-        console.print(crowds.rate_warning(crowd, needs.at_slower_rate, sizing))
+        more = " before open connections are counted" if viewers.is_short else ""
+        console.print(crowds.rate_warning(crowd, needs.at_slower_rate, sizing) + more)
     console.print(f"\nbased on these figures for HTTPS, {'with' if sizing.has_tokens else 'without'} viewer tokens:")
     rows = [(name, f"{f.value:,.0f} {f.unit}", f.date, f.machine, f.command) for name, f in figures.items()]
     console.print(table(rows, ("figure", "value", "date", "machine", "command")))

@@ -20,7 +20,8 @@ def deletion_refusal(topology: Topology, action: str) -> DataProtected:
     if not topology.file:
         return DataProtected(problem, hint="restore its topology file without the key, and apply it with up")
     edit = f"remove the key from {topology.given}, and " if topology.protect_data else ""
-    return DataProtected(problem, hint=f"to allow that, {edit}run {topology.command('up', '--yes')}")
+    if_behind = "" if edit else " (if this checkout is behind, first pull, and remove the key)"
+    return DataProtected(problem, hint=f"to allow that, {edit}run {topology.command('up', '--yes')}{if_behind}")
 
 
 def warn_if_protected(topology: Topology, action: str) -> None:

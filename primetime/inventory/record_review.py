@@ -133,17 +133,21 @@ class Review:
     @property
     def remedy(self) -> str:
         """The steps that bring all that is `lacking`."""
-
-        def step(origin: Origin) -> str:
+        commits, steps = set[str](), set[str]()
+        for origin in self.lacking.values():
             if origin.is_forced or (not origin.trail and self.checkout.contains(origin.commit)):
-                return "run git pull or repeat the change in your files"
-            if not origin.is_edit:
-                return f"pull or merge commit {origin.commit[:SHOWN_DIGITS]}"
-            is_own = self.checkout.is_own(origin)
-            return "bring back your own edit" if is_own else f"pull or merge it once {origin.by} has pushed it"
-
+                steps.add("run git pull or repeat the change in your files")
+            elif not origin.is_edit:
+                commits.add(origin.commit[:SHOWN_DIGITS])
+            elif self.checkout.is_own(origin):
+                steps.add("bring back your own edit")
+            else:
+                steps.add(f"pull the uncommitted edit once {origin.by} has pushed it")
+        if commits:  # the commit of a squashed branch may never have been pushed
+            noun, squash = ("commits", "their squashes") if len(commits) > 1 else ("commit", "its squash")
+            steps.add(f"pull or merge {noun} {', '.join(sorted(commits))} (or {squash})")
         first = ["run git fetch --unshallow"] if self.checkout.is_shallow else []
-        return " and ".join([*first, *sorted(set(map(step, self.lacking.values())))])
+        return " and ".join([*first, *sorted(steps)])
 
     def describe(self, names: Iterable[str]) -> str:
         """The effects of applying these values, the keys and protections first."""

@@ -10,7 +10,7 @@ from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import value
 from primetime.topology import Topology, inventory_groups
 from primetime.topology.abilities import Ability
-from primetime.topology.capacity_data import FIGURES
+from primetime.topology.capacity_data import FIGURES, HELD_CONNECTIONS
 
 SERVICES_MB = 384  # the system, nginx without connections, the shipper and the guard
 # From a network load balancer to one target that does not see the clients' addresses: "Target groups" in its guide.
@@ -27,6 +27,12 @@ def warnings(topology: Topology) -> list[str]:
     stated = topology.sizing.connections
     reasons = (*_check_memory(topology, stated), *_check_balancer(topology, stated)) if stated else ()
     return [f"warning: collector_connections is {stated:,}, but {reason}" for reason in reasons]
+
+
+def untested(connections: int) -> Iterator[str]:
+    """A warning for more connections than a collector has been shown to hold."""
+    if connections > HELD_CONNECTIONS:
+        yield f"warning: a collector has been tested with {HELD_CONNECTIONS:,} connections, not with {connections:,}"
 
 
 def _check_memory(topology: Topology, connections: int) -> Iterator[str]:

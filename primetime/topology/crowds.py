@@ -33,7 +33,7 @@ class Need:
     reserved_units: int | None
 
     def __str__(self) -> str:
-        units = f" ({self.reserved_units:,} units to reserve)" if self.reserved_units else ""
+        units = f" ({self.reserved_units:,} units to reserve on AWS)" if self.reserved_units else ""
         return f"{plural(self.collectors, 'collector')}, about {self.mbit_per_s:,} Mbit/s at the balancer{units}"
 
 

@@ -44,7 +44,19 @@ class Key:
     read: Callable[[Source], Any] | bool = False  # True: the converted value
 
 
-KEYS = (
+def _hint_to_nest(name: str) -> str:
+    """Where a key belongs that is valid further down. A single word, such as `names`, is more likely a typo."""
+    places = {"settings": validate_values.setting_names(), "a poll in polls": list(polls.KEYS), "app": list(app.KEYS)}
+    return next((f"move it under {place}" for place, names in places.items() if name in names and "_" in name), "")
+
+
+def _hint_for_setting(name: str) -> str:
+    if any(key.name == name for key in KEYS):
+        return "it is a key of the topology, so move it out of settings"
+    return _hint_to_nest(name)
+
+
+KEYS: tuple[Key, ...] = (
     Key("name", validate_values.name_like("demo").required(), read=True),
     Key("provider", one_of(PROVIDERS).required(), read=True),
     Key("region", text("write for example region: eu-central-1", REGION).required(), (EC2,)),
@@ -86,7 +98,7 @@ KEYS = (
         (EC2,),
     ),
     Key("groups", validate_values.groups(servers.GROUP_KEYS, "roles, memory_mb and hosts"), (SSH,)),
-    Key("settings", validate_values.SETTINGS),
+    Key("settings", validate_values.settings(_hint_for_setting)),
     Key("extends", text("write the name of a topology in the same folder")),
 )
 
@@ -111,7 +123,7 @@ def check(source: Source, groups: list[Declared], fresh: bool) -> Iterator[Probl
     elif not any(values.meant(key, keys) for key in data):  # its content may be secret, so it is not quoted
         yield Problem(f"{start}: this is not a topology: a topology has the keys {', '.join(keys)}")
     else:
-        yield from values.record(keys, "").problems(top)
+        yield from values.record(keys, "", misplaced=_hint_to_nest).problems(top)
         for name, group in data["groups"].items() if isinstance(data.get("groups"), dict) else ():
             if isinstance(group, dict):
                 yield from _check_group(top.child("groups").child(name, f"group {name}"), family, groups, fresh)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Iterator, Mapping
+from reprlib import repr as quoted
 from typing import Any
 
 from primetime.core import notices
@@ -41,32 +42,33 @@ def validate(source: Source, value: Any) -> Iterator[Problem]:
 def _validate_mapping(source: Source, name: str, poll: dict[str, Any]) -> Iterator[Problem]:
     if not is_line(name, MAX_LETTERS):  # lists of version 0.3.0 may have any name
         yield Problem(
-            f"{source.key('polls', name)}: no vote can name poll {kind(name)}", f"write 1 to {MAX_LETTERS} characters"
+            f"{source.key('polls', name)}: no vote can name poll {quoted(name)}", f"write 1 to {MAX_LETTERS} characters"
         )
     for key in poll:
         if key not in KEYS:
             yield Problem(
-                f"{source.key('polls', name, key)}: unknown key {kind(key)} in poll {kind(name)}",
+                f"{source.key('polls', name, key)}: unknown key {quoted(key)} in poll {quoted(name)}",
                 f"its keys are {', '.join(KEYS)}; write labels as in choices: {{a: Anna, b: Ben}}",
             )
     if "question" in poll and not is_line(source.written("polls", name, "question"), MAX_QUESTION):
         yield Problem(
-            f"{source.at('polls', name, 'question')}: the question of poll {kind(name)} is {kind(poll['question'])}",
+            f"{source.at('polls', name, 'question')}: the question of poll {quoted(name)} "
+            + _describe(poll["question"], MAX_QUESTION),
             f"write one line of 1 to {MAX_QUESTION} characters",
         )
     if poll.get("counts", SECRET) not in VISIBILITIES:
         yield Problem(
-            f"{source.at('polls', name, 'counts')}: counts of poll {kind(name)} is {kind(poll['counts'])}",
+            f"{source.at('polls', name, 'counts')}: counts of poll {quoted(name)} is {kind(poll['counts'])}",
             f"write one of {', '.join(VISIBILITIES)}",
         )
     if not isinstance(poll.get("preview", False), bool):
         yield Problem(
-            f"{source.at('polls', name, 'preview')}: preview of poll {kind(name)} is {kind(poll['preview'])}",
+            f"{source.at('polls', name, 'preview')}: preview of poll {quoted(name)} is {kind(poll['preview'])}",
             "write true or false",
         )
     if type(votes := poll.get("votes_per_viewer", 1)) is not int or not 1 <= votes <= MAX_VOTES_PER_VIEWER:
         yield Problem(
-            f"{source.at('polls', name, 'votes_per_viewer')}: votes_per_viewer of poll {kind(name)} is {kind(votes)}",
+            f"{source.at('polls', name, 'votes_per_viewer')}: votes_per_viewer of poll {quoted(name)} is {kind(votes)}",
             f"write a whole number from 1 to {MAX_VOTES_PER_VIEWER}",
         )
     yield from _validate_choices(source, poll.get("choices"), name, "choices")
@@ -76,33 +78,41 @@ def _validate_choices(source: Source, choices: Any, name: str, *keys: str) -> It
     path = ("polls", name, *keys)
     hint = f"list 2 to {MAX_CHOICES} choices, as in [a, b]"
     if not isinstance(choices, list | dict):
-        yield Problem(f"{source.at(*path)}: {'choices of ' if keys else ''}poll {kind(name)} is {kind(choices)}", hint)
+        yield Problem(
+            f"{source.at(*path)}: {'choices of ' if keys else ''}poll {quoted(name)} is {kind(choices)}", hint
+        )
         return
     if not 2 <= len(choices) <= MAX_CHOICES:
-        yield Problem(f"{source.at(*path)}: poll {kind(name)} has {plural(len(choices), 'choice')}", hint)
+        yield Problem(f"{source.at(*path)}: poll {quoted(name)} has {plural(len(choices), 'choice')}", hint)
         return
     for step, choice, label in _entries(source, choices, *path):
         if not is_line(choice, MAX_LETTERS) or "\n" in choice:
-            problem = f"a choice of poll {kind(name)} is {kind(choices[step] if isinstance(step, int) else step)}"
+            given = choices[step] if isinstance(step, int) else step
+            problem = f"a choice of poll {quoted(name)} {_describe(given, MAX_LETTERS)}"
         elif not is_line(label, MAX_LETTERS):
-            problem = f"the label of {kind(choice)} in poll {kind(name)} is {kind(choices[step])}"
+            problem = f"the label of {quoted(choice)} in poll {quoted(name)} {_describe(choices[step], MAX_LETTERS)}"
         else:
             continue
         yield Problem(f"{source.at(*path, step)}: {problem}", f"write 1 to {MAX_LETTERS} characters")
+
+
+def _describe(value: Any, most: int) -> str:
+    length = len(value.removesuffix("\n")) if isinstance(value, str) else 0
+    return f"has {length} characters" if length > most else f"is {kind(value)}"
 
 
 def _warn_of_choices(source: Source, choices: Any, *path: str) -> None:
     """No refusal, since version 0.4.0 accepted these choices."""
     labels = set()
     for step, choice, label in _entries(source, choices, *path):
-        warning = f"warning: {source.at(*path, step)}: poll {kind(path[1])}"
+        warning = f"warning: {source.at(*path, step)}: poll {quoted(path[1])}"
         displayed = " ".join(unicodedata.normalize("NFC", label).split())
         if displayed in labels:
-            notices.send(f"{warning} has {kind(displayed)} twice: give each choice a label of its own")
+            notices.send(f"{warning} has {quoted(displayed)} twice: give each choice a label of its own")
         labels.add(displayed)
         if _FORMULA.match(choice):
             notices.send(
-                f"{warning} has the choice {kind(choice)}, which a spreadsheet reads as a formula in ballots.csv: "
+                f"{warning} has the choice {quoted(choice)}, which a spreadsheet reads as a formula in ballots.csv: "
                 "make it the label of a plain key, as in choices: {a: LABEL}"
             )
 

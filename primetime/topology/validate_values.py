@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, fields, replace
 from ipaddress import AddressValueError, IPv4Address, IPv4Network, NetmaskValueError
 from typing import Any
@@ -77,7 +77,20 @@ def network_of(value: Any) -> IPv4Network | None:
     return network if network and private and network.prefixlen in PREFIXES else None
 
 
-def _settings(source: Source, value: Any) -> Iterator[Problem]:
+def setting_names() -> list[str]:
+    return [f"{group}_{field.name}" for group, cls in settings_classes().items() for field in fields(cls)]
+
+
+def settings(misplaced: Callable[[str], str]) -> Value:
+    """The key `settings`. `misplaced` says where a key belongs that is no setting, or returns nothing."""
+    return values.custom(
+        lambda source, value: _settings(source, value, misplaced),
+        "write <role>_<setting>: value",
+        allOf=[{"$ref": "#/definitions/settings"}],
+    )
+
+
+def _settings(source: Source, value: Any, misplaced: Callable[[str], str]) -> Iterator[Problem]:
     if value is None:
         return
     if not isinstance(value, dict):
@@ -85,13 +98,12 @@ def _settings(source: Source, value: Any) -> Iterator[Problem]:
             f"{source.at('settings')}: settings is {kind(value)}", "write flat keys, for example redis_maxmemory_mb: 64"
         )
         return
-    every = [f"{group}_{field.name}" for group, cls in settings_classes().items() for field in fields(cls)]
     for key, given in value.items():
         if not any(key.startswith(f"{group}_") for group in settings_classes()):
-            meant = values.meant(key, every)
+            meant = values.meant(key, setting_names())
             example = "settings begin with the name of a role, as in redis_maxmemory_mb"
             hint = f"did you mean {meant}?" if meant else example
-            yield Problem(f"{source.key('settings', key)}: {key}: no role has such a setting", hint)
+            yield Problem(f"{source.key('settings', key)}: {key}: no role has such a setting", misplaced(key) or hint)
         elif not accepts_any(key):
             found = problems({key: given}, source.at("settings", key))
             yield from found
@@ -167,7 +179,6 @@ def check_addresses(group: Place, declared: Declared) -> Iterator[Problem]:
 NETWORK = values.text(
     f"write a private network from /{PREFIXES[0]} to /{PREFIXES[-1]}, for example 10.20.30.0/24"
 ).where(network_of)
-SETTINGS = values.custom(_settings, "write <role>_<setting>: value", allOf=[{"$ref": "#/definitions/settings"}])
 _ROLES = values.list_of(Value("", {"$ref": "#/definitions/role"}), "list at least one, for example [redis]")
 ROLES = replace(_ROLES.where(bool).then(_roles).required(), convert=_known_roles)
 ADDRESSES = (

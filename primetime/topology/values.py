@@ -135,12 +135,14 @@ def mapping(hint: str, **schema: Any) -> Value:
     return Value(hint, {"type": "object", **schema}, lambda value: isinstance(value, dict))
 
 
-def record(keys: Mapping[str, Value], hint: str, label: str = "") -> Value:
-    """A mapping with fixed keys. `label` names it in the messages about them."""
+def record(
+    keys: Mapping[str, Value], hint: str, label: str = "", misplaced: Callable[[str], str] | None = None
+) -> Value:
+    """A mapping with fixed keys. `label` names it in messages. `misplaced` says where another key belongs."""
 
     def fields(place: Place) -> Iterator[Problem]:
         place = replace(place, label=label or place.label)
-        yield from unknown_keys(place.source, tuple(keys), place.label, *place.path)
+        yield from unknown_keys(place.source, tuple(keys), place.label, *place.path, misplaced=misplaced)
         for key, value in keys.items():
             child = place.child(key)
             if key in place.value:
@@ -192,7 +194,9 @@ def _property(value: Value) -> dict[str, Any]:
     return {"description": value.hint[:1].upper() + value.hint[1:], "anyOf": [value.schema, {"type": "null"}]}
 
 
-def unknown_keys(source: Source, keys: tuple[str, ...], what: str, *path: str | int) -> Iterator[Problem]:
+def unknown_keys(
+    source: Source, keys: tuple[str, ...], what: str, *path: str | int, misplaced: Callable[[str], str] | None = None
+) -> Iterator[Problem]:
     """Unknown keys of a mapping in the file, with the most similar valid key."""
     data = source.data
     for step in path:
@@ -201,7 +205,7 @@ def unknown_keys(source: Source, keys: tuple[str, ...], what: str, *path: str | 
         if key not in keys:
             similar = meant(key, keys)
             hint = f"did you mean {similar}?" if similar else f"the keys of {what} are {', '.join(keys)}"
-            yield Problem(f"{source.key(*path, key)}: unknown key {key}", hint)
+            yield Problem(f"{source.key(*path, key)}: unknown key {key}", (misplaced(key) if misplaced else "") or hint)
 
 
 def meant(word: str, choices: Iterable[str]) -> str | None:

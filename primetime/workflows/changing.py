@@ -28,7 +28,7 @@ from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
 from primetime.workflows import record_update
-from primetime.workflows.commands import NEEDS_HOSTS, POLICIES, READ
+from primetime.workflows.commands import NEEDS_HOSTS, POLICIES
 from primetime.workflows.history_entry import recording
 from primetime.workflows.policy import NO_OVERRIDES, Effect, Lock, OnAir, Overrides, Policy, Trace
 
@@ -64,7 +64,14 @@ class Change:
         """Refuse, ask or warn if another topology file has created the local cluster of this name."""
         if conflict := self.provider.owner_conflict():
             self._is_foreign_file = True
-            _handle_ambiguous_cluster(conflict, READ if dry else self.policy, lambda: self._topology)
+            if not dry:
+                _handle_ambiguous_cluster(conflict, self.policy, lambda: self._topology)
+            elif self.policy.effect is Effect.DESTROYS or (
+                self.policy.lock is not Lock.NONE and protection.is_data_protected(self._topology)
+            ):
+                notices.send(f"warning: without --dry-run, this is refused: {conflict}")
+            else:
+                notices.send(f"warning: {conflict}")
 
     def read_record(self) -> None:
         """Add the protections of the cluster's guard record. If it is unreadable, refuse to destroy, or else warn."""
@@ -156,6 +163,8 @@ class Change:
 
     def preview(self) -> tuple[list[str], list[PrimetimeError]]:
         """For a plan: sentences about all that applying the checkout would take back, and the guards' refusals."""
+        if conflict := self.provider.owner_conflict():
+            notices.send(f"warning: without --take-over, up is refused: {conflict}")
         self.read_record()
         review, refusals = self._review, list[PrimetimeError]()
         try:

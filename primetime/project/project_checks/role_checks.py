@@ -1,4 +1,4 @@
-"""Finds checks that would not run, and files beside a built-in role that nothing reads."""
+"""Finds checks that would not run, tuples without their comma, and files beside a built-in role that nothing reads."""
 
 from __future__ import annotations
 
@@ -6,12 +6,16 @@ import importlib
 import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import fields
 from pathlib import Path
 
-from primetime.core.errors import Problem
+from primetime.core.errors import Problem, UsageError
 from primetime.core.paths import REPO, project
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import role_folders
+from primetime.rolespec.role_settings import RoleSettings
+from primetime.rolespec.settings import settings_classes
 from primetime.verify import check_files, collect, pytest_runner
 from primetime.verify.check_files import BUILT_IN, TEST_FOLDERS, VERIFY
 
@@ -35,6 +39,9 @@ def problems() -> Iterator[str]:
 
 
 def warnings() -> Iterator[str]:
+    with suppress(UsageError):  # settings that cannot be loaded are a problem already
+        for cls in settings_classes().values():
+            yield from _missing_commas(cls)
     for folder in check_files.for_pytest():
         if role_folders.is_library(folder.name):
             yield f"{folder}: its checks run only on hosts that list {folder.name} in their roles"
@@ -48,6 +55,18 @@ def warnings() -> Iterator[str]:
         for name, hint in (("templates", f"use templates/{role}/"), ("alerts.py", "move it to a role of your own")):
             if (folder / name).exists():
                 yield str(Problem(f"{folder / name}: the built-in role {role} does not read it", hint))
+
+
+def _missing_commas(cls: type[RoleSettings]) -> Iterator[str]:
+    """`("nginx")` is a string, whose letters would be taken for names."""
+    tuples = [name for name, default in vars(RoleSettings).items() if default == () and name != "keeps"]  # an alias
+    settings = {field.name for field in fields(cls)}
+    declared = {name: getattr(cls, name) for name in tuples if name not in settings}
+    if isinstance(cls.packages_on, dict):
+        declared |= {f"packages_on[{release!r}]": names for release, names in cls.packages_on.items()}
+    for name, value in declared.items():
+        if isinstance(value, str) and value:
+            yield f'role {cls.group}: {name} is a string instead of a tuple: write ("{value}",) with the comma'
 
 
 def _is_plain(role: str) -> bool:

@@ -44,6 +44,11 @@ def test_texts_are_read_as_they_are_written(text, spec):
         ("{a: Anna, b: Ben}", "write labels as in choices"),
         ("{question: Who}", "list 2 to 40 choices"),
         ("{choices: {a: Anna, b: }}", "the label of 'b'"),
+        (
+            f"{{choices: {{a: A, '2': {'x' * 67}}}}}",
+            "the label of '2' in poll 'final' has 67 characters: write 1 to 64",
+        ),
+        (f"{{choices: [a, b], question: {'x' * 201}}}", "the question of poll 'final' has 201 characters"),
         ("{choices: [a, b], counts: [public]}", "secret, live, after_close"),
         ("{choices: [a, b], question: [x]}", "one line"),
         *((f"{{choices: [a, b], votes_per_viewer: {votes}}}", "from 1 to 100") for votes in ("yes", 2.5, "", "all")),

@@ -143,3 +143,17 @@ def test_anything_but_a_whole_number_is_refused_with_an_example(written):
 def test_the_limits_of_nginx_are_raised_and_never_lowered(settings, limits):
     collector = Collector(**settings)
     assert (collector.worker_connections, collector.open_files) == limits
+
+
+@pytest.mark.parametrize("connections", [HELD_CONNECTIONS, HELD_CONNECTIONS + 1])
+def test_plan_and_show_capacity_warn_of_an_untested_number(connections, capsys):
+    assert _run(["show", "capacity", "--collector-connections", str(connections)], Console()) == 0
+    for text in (capsys.readouterr().out, "\n".join(plan_warnings(production(connections)))):
+        assert ("has been tested with 36,000" in text) == (connections > HELD_CONNECTIONS)
+
+
+def test_show_capacity_says_what_its_numbers_include(capsys):
+    assert _run(["show", "capacity"], Console()) == 0
+    text = capsys.readouterr().out
+    assert "P-256, and include a reserve" in text and "units to reserve on AWS" in text
+    assert "needs 12 collectors before open connections are counted" in text

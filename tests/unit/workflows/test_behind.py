@@ -9,10 +9,10 @@ import pytest
 import yaml
 
 from primetime import cli
-from primetime.core import confirmation
+from primetime.core import confirmation, notices
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared
-from primetime.core.refusals import CheckoutBehind, NotConfirmed
+from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed
 from primetime.inventory import cluster_record, guard_record, history
 from primetime.inventory.cluster_state import state_of
 from primetime.machines.provider import Plan
@@ -242,3 +242,26 @@ def test_a_plan_says_that_it_would_be_refused(own, unchanged_hosts, tmp_path, ca
     assert json.loads(capsys.readouterr().out)["checkout_behind"] is True
     heading, _, text = (tmp_path / "plan.md").read_text().partition("\n")
     assert heading.endswith("would be refused") and READMITS in text
+
+
+def test_several_lacking_commits_are_one_step_and_down_advises_to_pull(own):
+    colleague = own.clone()
+    own.declare(BOTH, protect_data=True)
+    for name in ("a.conf", "b.conf"):
+        commit_file(own, "new", name)
+        own.apply()
+    with pytest.raises(CheckoutBehind, match=r": pull or merge commits \w+, \w+ \(or their squashes\), or add"):
+        colleague.apply()
+    with pytest.raises(DataProtected, match="is behind, first pull"):
+        colleague.apply("down")
+
+
+@pytest.mark.parametrize("protect_data", [False, True])
+def test_previews_say_that_a_second_file_is_refused(own, unchanged_hosts, tmp_path, protect_data):
+    own.declare(BOTH, protect_data=protect_data)
+    (tmp_path / "made-from.json").write_text(json.dumps({"file": __file__}))
+    notices.listen((warnings := []).append)
+    with changing(own.topology, "converge", dry=True):
+        cluster.plan(own.topology)
+    dry_run, plan = (warning for warning in warnings if "which has the same name" in warning)
+    assert ("is refused" in dry_run) == protect_data and "up is refused" in plan
