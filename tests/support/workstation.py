@@ -87,7 +87,10 @@ class Workstation:
         """
         script, began = "\n".join(lines), time.monotonic()
         process = self.start(script)
-        out, error = process.communicate(given)
+        try:
+            out, error = process.communicate(given)
+        finally:  # after a test's time limit, the command would keep the cluster's lock
+            process.terminate()
         ending = f"exit {process.returncode} after {time.monotonic() - began:.0f} s"
         print(report := f"{self.home.name}$ {script}  # {ending}\n{error[-3000:]}{out[-4000:]}", flush=True)
         assert code in (None, process.returncode), report
