@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import takewhile
 
 from primetime.archive.places import Destination
 from primetime.backup import erasure_log, manifest
@@ -29,11 +30,19 @@ def open_vault(place: Destination, topology: str, keys: Sequence[str]) -> Vault:
 
 def require_newest(vault: Vault, topology: str) -> None:
     """Raise PrimetimeError if the place has a later key. Its backups would be taken for damaged ones, and pruned."""
-    if not all(vault.open_name(_PURPOSE, topology, link) for link in _links(vault.place, topology)):
+    if not _has_newest(vault, topology):
         raise PrimetimeError(
             f"the key of the backups of {topology} was replaced, and this machine lacks the new one",
             hint="run `converge` for scheduled backups; otherwise copy the key file from the machine that replaced it",
         )
+
+
+def locked(vault: Vault, topology: str) -> list[str]:
+    """The backups after the last readable one, if the place has a later key. They may well be whole."""
+    if _has_newest(vault, topology):
+        return []
+    newest_first = reversed(manifest.names(vault, topology))
+    return list(takewhile(lambda name: not manifest.is_readable(vault, topology, name), newest_first))
 
 
 def extend(vault: Vault, topology: str) -> None:
@@ -48,6 +57,10 @@ def extend(vault: Vault, topology: str) -> None:
             or manifest.newest_readable(earlier, topology)
         ):
             vault.place.write(f"{erasure_log.folder(topology)}key-{link}", b"\n")
+
+
+def _has_newest(vault: Vault, topology: str) -> bool:
+    return all(vault.open_name(_PURPOSE, topology, link) for link in _links(vault.place, topology))
 
 
 def _links(place: Destination, topology: str) -> list[str]:

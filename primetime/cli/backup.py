@@ -13,9 +13,11 @@ from primetime.cli.place_options import add_destination, place_of
 from primetime.core.console import Console, table
 from primetime.core.plurals import plural
 from primetime.core.quantities import count
-from primetime.topology import Topology, load
+from primetime.topology import load
 from primetime.workflows import backup
 
+LOCKED = "needs the new key"
+LOCKED_HINT = "the key was replaced, and this machine lacks the new one: copy the key file from the one that has it"
 ACTIONS = {
     "list": "show the existing backups",
     "check": "read every file of every backup",
@@ -62,9 +64,14 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return 0
     address, region = place_of(topology, arguments, "--to")
     if arguments.what == "list":
-        return _print_list(backup.list_backups(topology, address, region), console)
+        listed = backup.list_backups(topology, address, region)
+        locked = [] if all(listed.values()) else backup.locked_backups(topology, address, region)
+        return _print_list(listed, locked, console)
     if arguments.what == "check":
-        return _print_check(topology, backup.check_backups(topology, address, region, console), console)
+        options_of_place = ["--to", address] if arguments.place else []
+        options_of_place += ["--region", region] if arguments.region else []
+        repair = topology.command("backup", "--full", *options_of_place)
+        return _print_check(backup.check_backups(topology, address, region, console), repair, console)
     if arguments.what == "retire":
         backup.retire(topology, address)
         console.print(f"erasures are no longer recorded in {address}: delete the backups there, if any are left")
@@ -95,23 +102,30 @@ def _print(result: snapshot.Result, seconds: float, console: Console) -> None:
     console.result({"name": backup.name, **numbers, "repaired": taken.repaired, "warnings": taken.warnings})
 
 
-def _print_list(backups: dict[str, manifest.Backup | None], console: Console) -> int:
+def _print_list(backups: dict[str, manifest.Backup | None], locked: list[str], console: Console) -> int:
     rows = [
-        (name, f"{backup.events:,}", str(len(backup.shows))) if backup else (name, "damaged", "")
+        (name, f"{backup.events:,}", str(len(backup.shows)))
+        if backup
+        else (name, LOCKED if name in locked else "damaged", "")
         for name, backup in backups.items()
     ]
     console.print(table(rows, ("backup", "events", "shows")) if rows else "no backups")
+    if locked:
+        console.print(LOCKED_HINT)
     listed = [{"name": name, "events": backup.events} for name, backup in backups.items() if backup]
     console.result({"backups": listed, "damaged": [name for name, backup in backups.items() if not backup]})
     return 0 if backups and all(backups.values()) else 3
 
 
-def _print_check(topology: Topology, checked: backup.BackupCheck, console: Console) -> int:
+def _print_check(checked: backup.BackupCheck, repair: str, console: Console) -> int:
     damaged, verdict = checked.damaged, checked.verdict
     for name, files in damaged.items():
-        console.print(f"{name}: {'damaged: ' + ', '.join(files) if files else 'whole'}")
-    if any(damaged.values()):
-        console.print(f"to write again what the store still has, run {topology.command('backup', '--full')}")
+        state = f"damaged: {', '.join(files)}" if files else "whole"
+        console.print(f"{name}: {LOCKED if name in checked.locked else state}")
+    if checked.locked:  # a repair needs that key too
+        console.print(LOCKED_HINT)
+    elif any(damaged.values()):
+        console.print(f"to write again what the store still has, run {repair}")
     console.print(verdict.sentence(f"all backups can be read: compared {', and '.join(verdict.compared)}"))
     backups = [{"name": name, "damaged": files} for name, files in damaged.items()]
     console.result({"backups": backups, "verdict": verdict.to_json()})

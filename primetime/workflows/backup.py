@@ -45,6 +45,7 @@ class BackupCheck:
 
     damaged: dict[str, list[str]]
     verdict: Verdict
+    locked: tuple[str, ...] = ()  # those of `damaged` that need a later key
 
 
 def back_up(
@@ -93,6 +94,11 @@ def list_backups(topology: Topology, address: str, region: str = "") -> dict[str
     return dict(reversed(list(manifest.newest_first(vault, topology.name))))
 
 
+def locked_backups(topology: Topology, address: str, region: str = "") -> list[str]:
+    """The backups that need a later key than this machine has."""
+    return key_chain.locked(backup_places.vault_of(topology, address, region), topology.name)
+
+
 def check_backups(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> BackupCheck:
     """Read every file of every backup, and compare the newest backup with its ledger."""
     vault = backup_places.vault_of(topology, address, region)
@@ -100,11 +106,16 @@ def check_backups(topology: Topology, address: str, region: str = "", reporter: 
         damaged = snapshot.check(vault, topology.name, reporter.progress)
         if not damaged:
             return BackupCheck(damaged, Verdict.not_proved("no backups"))
-        failures = tuple(f"{name} has {plural(len(files), 'damaged file')}" for name, files in damaged.items() if files)
+        locked = tuple(key_chain.locked(vault, topology.name))
+        failures = tuple(
+            f"{name} needs the new key" if name in locked else f"{name} has {plural(len(files), 'damaged file')}"
+            for name, files in damaged.items()
+            if files
+        )
         verdicts = [Verdict((f"every file of {plural(len(damaged), 'backup')} with its checksum",), failures)]
         if not damaged[newest := max(damaged)]:
             verdicts.append(has_every_show(vault, snapshot.read(vault, topology.name, newest)))
-    return BackupCheck(damaged, Verdict.combine(verdicts))
+    return BackupCheck(damaged, Verdict.combine(verdicts), locked)
 
 
 def set_key(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> tuple[Path, int]:

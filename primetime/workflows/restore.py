@@ -15,6 +15,7 @@ from primetime.backup import (
     given_up_events,
     given_up_spools,
     imported,
+    key_chain,
     known_places,
     lifecycle,
     manifest,
@@ -167,6 +168,8 @@ def _open_backup(
 ) -> tuple[Vault, snapshot.Backup]:
     vault = backup_places.vault_of(topology, address, region)
     snapshot.require_key(vault, topology.name)
+    if (locked := key_chain.locked(vault, topology.name)) and (not at or at in locked):
+        key_chain.require_newest(vault, topology.name)
     backup = snapshot.read(vault, topology.name, at)
     if not at:
         _check_newest(vault, backup, reporter)

@@ -13,7 +13,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.inventory import backup_keys, backup_places
 from primetime.topology import load
 from primetime.topology.secrets import keys
-from primetime.workflows import secrets
+from primetime.workflows import restore, secrets
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, back_up, restored
 
@@ -92,6 +92,30 @@ def topology(tmp_path, monkeypatch, place, no_local_hosts):
     (tmp_path / "t.yml").write_text(f"{STORE_TOPOLOGY}backup: {{to: '{BUCKET}', every: 1d}}\n")
     secrets.set_secret(topology := load(str(tmp_path / "t.yml")), "backup_key", KEY)
     return topology
+
+
+def complaint_of(topology, capsys, action):
+    line = ["backup", action, "--to", BUCKET, "-t", topology.file]
+    assert backup.run(_parser(line).parse_args(line), Console()) == 3
+    return capsys.readouterr().out
+
+
+def test_a_backup_with_a_later_key_is_not_called_damaged(topology, store, place, capsys):
+    back_up(store, opened(place, SECOND, KEY))
+    for action in ("list", "check"):
+        text = complaint_of(topology, capsys, action)
+        assert "needs the new key" in text and "damaged" not in text and "--full" not in text
+    old, new = manifest.names_in(place, TOPOLOGY)
+    assert restore._open_backup(topology, BUCKET, "", old, Console())[1].name == old
+    for name in ("", new):
+        with pytest.raises(PrimetimeError, match="lacks the new one"):
+            restore._open_backup(topology, BUCKET, "", name, Console())
+
+
+def test_a_damaged_manifest_is_not_blamed_on_the_key(topology, place, capsys):
+    place.write(manifest.folder(TOPOLOGY) + manifest.names_in(place, TOPOLOGY)[0], bytes(100))
+    text = complaint_of(topology, capsys, "check")
+    assert ": damaged" in text and f"--full --to {BUCKET}" in text and "new key" not in text
 
 
 def backup_key(topology, *options):
