@@ -31,7 +31,8 @@ export function openQuiz({ collector, show, name, ballot, posMs, now }) {
     if (element("note").textContent !== note) element("note").textContent = note // a screen reader announces each change
     const total = Object.values(poll.votes ?? {}).reduce((sum, votes) => sum + votes, 0)
     element("question").textContent = poll.question
-    element("state").textContent = STATES[poll.state] + (total && !poll.final ? " · provisional" : "")
+    const state = isOpen && hasSeveral && !left ? "All votes used" : STATES[poll.state]
+    element("state").textContent = state + (total && !poll.final ? " · provisional" : "")
     if (list.dataset.choices !== JSON.stringify(poll.choices)) {
       list.dataset.choices = JSON.stringify(poll.choices)
       list.replaceChildren(...poll.choices.map((choice) => button(choice.label, "", () => vote(choice))))

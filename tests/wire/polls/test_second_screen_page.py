@@ -98,6 +98,13 @@ def test_a_viewer_votes_while_the_warehouse_is_down(load, server, tmp_path, requ
         assert later["id"] != vote["id"] and later["pos_ms"] == vote["pos_ms"] == 20_000
         assert (later["data"].get("place"), phone.text("note")) == {1: (None, ""), 3: (2, "1 of 3 votes left")}[votes]
 
+        assert len({each.size["height"] for each in browser.find_elements("css selector", "#choices button")}) == 1
+        row, note = (browser.find_element("css selector", f"#choices {tag}").size for tag in ("button", "b"))
+        assert note["width"] > 0.8 * row["width"]  # it has its own line, and takes no room from the label
+        if votes > 1:
+            phone.vote("Anna <b>")
+            phone.wait_for_text("state", "All votes used")
+
         browser.delete_all_cookies()
         browser.execute_script("const later = Date.now() + 3600000; Date.now = () => later")  # the token has ended too
         phone.wait_for_text("login", "Log in")
