@@ -91,7 +91,7 @@ def _print_result(topology: Topology, version: str, down: list[str], console: Co
     if url:
         console.print(f"address: {url}")
     if down:
-        catch_up = topology.command("converge", "--limit", ",".join(down))
+        catch_up = topology.command("converge", "--node", ",".join(down))
         console.print_error(f"primetime: not switched: {', '.join(down)}: when back, run {catch_up}")
     console.result({"topology": topology.name, "version": version, "before": before, "down": down, "url": url})
     return 3 if down else 0

@@ -53,7 +53,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     report, undeclared, lacks = converged.report, converged.undeclared, converged.lacks_commit
     print_changes(console, report, dry=arguments.dry)
     for data in report.left:
-        purge = topology.command("converge", "--limit", data["node"], "--purge")
+        purge = topology.command("converge", "--node", data["node"], "--purge")
         delete = advice.deleting(topology, f"delete it with {purge}")
         console.print(f"{data['node']}: {data['path']} of the removed role {data['role']} stays: {delete}")
     if undeclared:

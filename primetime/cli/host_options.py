@@ -56,5 +56,5 @@ def selection_of(arguments: argparse.Namespace, *, empty_is_all: bool = False) -
 
 def as_options(selection: Selection) -> list[str]:
     """The selection as words of a command line."""
-    options = {"--limit": selection.hosts, "--role": selection.roles, "--except": selection.excepted}
+    options = {"--node": selection.hosts, "--role": selection.roles, "--except": selection.excepted}
     return [word for option, words in options.items() if words for word in (option, ",".join(words))]

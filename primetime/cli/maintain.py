@@ -76,8 +76,8 @@ def _end(topology: Topology, host: str, console: Console) -> str:
     was_in_maintenance, problem = maintain.end(topology, host, console)
     console.print(f"{host}: its maintenance has ended" if was_in_maintenance else f"{host} is not in maintenance")
     if was_in_maintenance:
-        converge = topology.command("converge", "--limit", host)
-        console.print(f"if anything was changed or deployed meanwhile, run {converge}")
+        converge = topology.command("converge", "--node", host)
+        console.print(f"if anything was changed or deployed since its last converge, run {converge}")
     return problem and f"its alerts may stay silenced: {problem}"
 
 

@@ -133,6 +133,7 @@ def _result(topology: Topology, control: polls.PollControl, arguments: argparse.
     _print_votes(standing, control.zone, console)
     _print_clocks(standing.clocks, console)
     page, poll = None, standing.poll
+    which = occasion(topology, poll, with_round=bool(arguments.round))
     _print_conditions(poll, control.zone, console)
     if standing.unverified_could_decide:
         console.print(unverified_warning(standing.unverified_voters))
@@ -146,12 +147,12 @@ def _result(topology: Topology, control: polls.PollControl, arguments: argparse.
         if arguments.output:
             page = control.export(standing, arguments.output)
             console.print(f"wrote {page}, and the ballots beside it")
-        console.print(f"final: {_outcome(standing)} ({occasion(topology, poll)})")
+        console.print(f"final: {_outcome(standing)} ({which})")
     else:
         if arguments.output:
             console.print(f"nothing was written to {arguments.output}")
         for reason in standing.verdict.reasons:
-            console.print(f"provisional: {reason} ({occasion(topology, poll)})")
+            console.print(f"provisional: {reason} ({which})")
     console.result({**standing.to_json(), "output": page and str(page)})
     return standing.verdict.exit_code()
 
@@ -166,8 +167,9 @@ def _print_votes(standing: Standing, zone: tzinfo | None, console: Console) -> N
     ]
     console.print("\n".join(filter(None, (_period(standing.poll, zone), spec.question))))
     console.print(table(rows, ("votes".rjust(width), "  share", "choice")))
-    for place, tie in tally.shared_places.items():
-        console.print(f"tie with {plural(tally.votes[tie[0]], 'vote')} each: {', '.join(tie)} (place {place})")
+    for rank, tie in tally.shared_places.items():
+        names = ", ".join(_named(standing.poll, choice) for choice in tie)
+        console.print(f"tie for rank {rank} with {plural(tally.votes[tie[0]], 'vote')} each: {names}")
     if standing.source == HBASE:
         console.print(f"not counted: {', '.join(f'{number:,} {name}' for name, number in tally.uncounted.items())}")
     else:

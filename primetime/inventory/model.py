@@ -211,8 +211,8 @@ class Inventory:
 
     def _lacks(self, group: str) -> UsageError:
         if group.partition("_")[0] not in PROCESS_ROLES:
-            self.topology.require_hosts(f"the role {group}")
-        return UsageError(f"topology {self.topology.name} has no {group}", hint="add it to a group's roles")
+            self.topology.require_hosts(f"the role {label(group)}")
+        return UsageError(f"topology {self.topology.name} has no {label(group)}", hint="add it to a group's roles")
 
     @property
     def fixed(self) -> list[NodeSpec]:

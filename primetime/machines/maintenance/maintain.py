@@ -90,7 +90,7 @@ def end(inventory: Inventory, node: NodeSpec, progress: Progress) -> str:
         raise HostsDown(inventory.topology, down, "its services cannot be started")
     try:
         if not down:
-            progress(f"{node.name}: taking its work back")
+            progress(f"{node.name}: {'taking its work back' if window else 'looking for paused services'}")
             _run(inventory, node, pause.END)
     finally:
         maintenance.record(inventory.topology, node.name, None)

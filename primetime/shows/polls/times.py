@@ -86,16 +86,16 @@ def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | No
     if not named or named.since <= now < named.until:
         return None
     if upcoming and upcoming.name == show:
-        hint = "after a rehearsal, open the poll with --again"
+        hint = "if this is a rehearsal, the opening on air needs --again"
     start = named.begins.astimezone(zone_of(topology, show))
     return Problem(
         f"{show} is not on air ({'it begins' if now < start else 'it began'} {start:%a %Y-%m-%d %H:%M %Z})", hint
     )
 
 
-def occasion(topology: Topology, poll: Poll) -> str:
+def occasion(topology: Topology, poll: Poll, *, with_round: bool = False) -> str:
     """The broadcast with its date, and the round. A show without a declared time has the date of the vote."""
     broadcast, at_ms = series.broadcast_named(topology, poll.show), poll.opened_ms or poll.closed_ms
     day = broadcast.begins if broadcast else datetime.fromtimestamp(at_ms / 1000, UTC) if at_ms else None
     date = f" of {day.astimezone(zone_of(topology, poll.show)):%a %Y-%m-%d}" if day else ""
-    return f"{poll.show}{date}{f', round {poll.round}' if poll.round > 1 else ''}"
+    return f"{poll.show}{date}{f', round {poll.round}' if with_round or poll.round > 1 else ''}"

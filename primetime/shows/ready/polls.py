@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from contextlib import closing
 
-from primetime.core import notices
 from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
@@ -13,7 +12,7 @@ from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.lifecycle import describe
 from primetime.shows.polls.stores import NoStore, Stores
 from primetime.shows.polls.times import zone_of
-from primetime.shows.ready.result import NotApplicable, NotChecked
+from primetime.shows.ready.result import NotApplicable, NotChecked, Warned
 from primetime.shows.ready.services import RESPONSE_TIMEOUT_S
 from primetime.storage.polls.records import AUTHENTICATING
 
@@ -29,16 +28,24 @@ def list_polls(inventory: Inventory, show: str) -> str:
         except NoStore as error:
             raise NotChecked(error.message) from error
     states, zone = [], zone_of(topology, show)
+    used: list[str] = []
     for name, spec in topology.poll_specs.items():
         poll = stores.poll(name, spec)
         states.append(
             f"{name} is {describe(poll, Clocks().now_ms(), zone)}{'' if poll.spec == spec else ', not as declared'}"
         )
         if poll.marks:
-            again = topology.command("poll", "open", show, name, "--again")
-            notices.send(f"warning: poll {states[-1]}: after a rehearsal, open it with {again}")
+            used.append(name)
     if phones.settings(topology).tokens not in AUTHENTICATING:
         states.append("voters are not authenticated")
     if stores.failures:
-        raise NotChecked("; ".join([f"{', '.join(stores.failures)} was not read", *states]))
-    return "; ".join(states)
+        states.insert(0, f"{', '.join(stores.failures)} was not read")
+    detail = "; ".join(states)
+    if used:
+        doubt = f"{', '.join(used)} {'has' if len(used) == 1 else 'have'} already been opened or closed"
+        again = " and ".join(topology.command("poll", "open", show, name, "--again") for name in used)
+        next_step = f"after a rehearsal, start the vote on air with {again}"
+        raise Warned("", f"{doubt}; {detail}", next_step) if stores.failures else Warned(detail, doubt, next_step)
+    if stores.failures:
+        raise NotChecked(detail)
+    return detail

@@ -5,6 +5,7 @@ import pytest
 from primetime.core.console import Console
 from primetime.shows.polls.times import utc
 from primetime.shows.ready.polls import list_polls
+from primetime.shows.ready.result import NOT_CHECKED, PASSED, Warned
 from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 
@@ -37,11 +38,36 @@ def test_the_start_of_a_command_is_its_time_and_can_be_moved(studio, tmp_path):
     assert "were not authenticated" in page and "Without a valid token" not in page
 
 
+def warning_of_ready(studio):
+    with pytest.raises(Warned, match="warning: final has already been opened or closed") as raised:
+        list_polls(studio.inventory(studio.topology), studio.show)
+    assert f"poll open {studio.show} final" in raised.value.next_step and raised.value.next_step.endswith("--again")
+    return raised.value
+
+
+def test_a_rehearsed_poll_is_a_warning_of_show_ready(studio):
+    assert "warning" not in list_polls(studio.inventory(studio.topology), studio.show)
+    for action in ("open", "close", "result"):
+        studio.poll(action)
+        assert warning_of_ready(studio).state == PASSED
+    studio.hbase.down = True
+    assert warning_of_ready(studio).state == NOT_CHECKED
+
+
+def test_a_result_names_the_labels_of_a_tie_and_the_chosen_round(studio):
+    studio.declare("{choices: {a: Anna, b: Ben}}")
+    studio.poll("open")
+    studio.vote(ann="a", bob="b")
+    studio.poll("close")
+    text = studio.poll("result", "--round", 1).text
+    assert "tie for rank 1 with 1 vote each: Anna (a), Ben (b)" in text and text.endswith("round 1)\n")
+
+
 def test_a_new_round_has_todays_choices_and_leaves_the_rehearsal_its_result(studio):
     studio.poll("open")
     studio.vote(ann="a", bob="a")
     studio.declare("[a, b, c]")
-    states = list_polls(studio.inventory(studio.topology), studio.show)
+    states = str(warning_of_ready(studio))
     assert states.startswith("final is open since") and "not as declared; semi is not opened; voters are not" in states
     repeated = studio.poll("open")
     assert repeated.code == 0 and "already open since" in repeated.text and "another declaration" in repeated.text
