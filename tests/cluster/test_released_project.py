@@ -34,7 +34,7 @@ def test_its_topology_role_and_drills_work(tmp_path, monkeypatch, release):
         files = {path: path.read_bytes() for path in source_files(project)}
         try:
             run(now, "check")
-            assert "passed: all 100,000 acknowledged" in run(now, "demo")
+            assert "all 100,000 acknowledged updates are stored" in run(now, "demo")
             assert run(now, "ssh", "redis-1", "--", "systemctl", "is-active", "primetime-counter") == "active\n"
             assert run(now, "events", "quiz-20261114", "--from", "0:10", "--to", "0:20")
             run(now, "drill", "drills")
