@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -14,9 +15,11 @@ from typing import Any
 
 import pytest
 import redis
+import yaml
 
-from primetime.core import paths, program
+from primetime.core import paths, program, ssh
 from primetime.core.paths import REPO
+from primetime.drivers.nspawn.state import Network
 from primetime.inventory.live import live
 from primetime.inventory.redis_client import client_of
 from primetime.topology import load
@@ -90,8 +93,14 @@ class Cli:
             assert self.json("down", "--yes")["left"] == []
 
     def ssh(self, node: str, *command: str) -> str:
-        """Standard output of a command on a node."""
-        return self.run("ssh", node, "--", *command).stdout
+        """Standard output of a command on a node. A local host is asked directly, which saves primetime's start."""
+        declared = yaml.safe_load(self.topology.read_text()) if self.topology.is_file() else {}
+        if declared.get("provider") != "nspawn" or self.repository != REPO:
+            return self.run("ssh", node, "--", *command).stdout
+        line = command[0] if len(command) == 1 else shlex.join(command)
+        done = self.execute(ssh.plain_command(str(Network(declared["name"]).ssh_config), node, line), REPO)
+        assert done.returncode == 0, f"{line} exited {done.returncode}:\n{done.stdout[-3000:]}\n{done.stderr[-6000:]}"
+        return done.stdout
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,6 @@ import json
 import re
 import shlex
 import shutil
-import ssl
 from collections import Counter
 from collections.abc import Iterator
 from datetime import timedelta
@@ -20,9 +19,11 @@ import pytest
 from primetime.drivers.ssh.on_server import STATE
 from tests.support.docs.documented import block_with, typed
 from tests.support.docs.first_show_page import APPLY, PAGE
-from tests.support.first_show.data_centre import BALANCER
+from tests.support.first_show.data_centre import BALANCER, PREFIX
 from tests.support.first_show.servers_team import (
     ADDRESSES,
+    MASTERS,
+    MEMORY_MB,
     NAME,
     Team,
     can_log_in,
@@ -32,9 +33,9 @@ from tests.support.first_show.servers_team import (
     workstation,
 )
 from tests.support.first_show.steps import CLOSE, OPEN, POLL, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
-from tests.support.monitoring.incidents import SILENT
-from tests.support.monitoring.on_call import Incident, Phones, Site, handle
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.monitoring.incidents import SILENT, primary
+from tests.support.monitoring.on_call import Incident, handle, require_every_vote
+from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
 from tests.support.workstation import Workstation
 
 pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)]
@@ -61,6 +62,16 @@ def stored_voters(operator: Workstation) -> list[str]:
 def wait_until_stored(team: Team) -> None:
     voters = sorted(vote["user"] for vote in team.votes)
     wait_for(lambda: stored_voters(team.second) == voters, "every acknowledged vote is stored", 2 * CLUSTER_S)
+
+
+def wait_until_exact(team: Team) -> None:
+    """The ledger finds each id, and Redis has counted each event once."""
+    for line, key in (("ledger --every-id", "problems"), ("ledger reconcile", "different")):
+
+        def is_clean(line: str = line, key: str = key) -> bool:
+            return not team.second.json(f"primetime {line}", code=None).get(key, True)
+
+        wait_for(is_clean, f"{line} finds nothing", CLUSTER_S)
 
 
 def run_job(team: Team, node: str, job: str) -> str:
@@ -133,15 +144,8 @@ def test_the_timer_sends_a_go_through_the_public_address(team: Team) -> None:
 
 @pytest.mark.parametrize("incident", SILENT, ids=lambda incident: incident.name)
 def test_the_message_and_the_manual_end_an_incident_on_air(team: Team, incident: Incident) -> None:
-    """These phones vote in the other show, so that the result of SHOW stays known."""
-    tls = ssl.create_default_context(cafile=team.centre.folder / "root.pem")
-    tls.check_hostname = False  # only the operators' machines know the site's name
-    phones = Phones([(BALANCER, 443)], "drill", tls)
-    with phones.voting():
-        handle(
-            Site(NAME, team.second.start, team.console, team.centre.channels, phones, ("master-1", "master-2")),
-            incident,
-        )
+    with team.voting() as site:
+        handle(site, incident)
 
 
 def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
@@ -206,6 +210,50 @@ def test_the_advised_command_abandons_the_collector_with_the_protection_on(team:
     team.second.run("primetime up --during-show")
 
 
+def test_other_regionservers_take_over_from_one_that_is_killed_in_a_burst(team: Team) -> None:
+    with team.burst():
+        team.console("store-2", "systemctl kill --kill-whom=all -s KILL primetime-hbase-regionserver")
+    wait_until_exact(team)
+
+
+def test_the_standby_takes_over_from_an_active_namenode_that_is_cut_off_in_a_burst(team: Team) -> None:
+    roles = {state: node for node, state in team.namenodes(*MASTERS).items()}
+    cut, other = roles["active"], roles["standby"]
+    with team.voting() as site, team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
+        wait_for_recovery(lambda: team.namenodes(other)[other] == "active", "the other NameNode is active", 60)
+        require_every_vote(site)
+    wait_for(lambda: team.namenodes(*MASTERS) == {other: "active", cut: "standby"}, "one active NameNode", CLUSTER_S)
+    wait_until_exact(team)
+
+
+def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(team: Team) -> None:
+    with team.voting() as site:
+        [other] = set(MASTERS) - {cut := primary(site)}
+        with team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
+            follows = "grep ^replicaof /etc/primetime/redis/redis.conf || true"
+            wait_for_recovery(lambda: not team.console(other, follows), "the replica is the primary", 120)
+        assert primary(site) == other
+    wait_until_exact(team)
+
+
+def test_a_fourth_server_joins_the_store_and_leaves_while_phones_vote(team: Team) -> None:
+    team.centre.add(address := f"{PREFIX}.44", 1536)
+    team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
+    team.trust(team.second, address)
+    with team.voting():
+        with editing(team.second) as topology:
+            roles = ["hdfs/datanode", "hbase/regionserver"]
+            topology["groups"]["extra"] = {"roles": roles, "memory_mb": 1536, "hosts": [{"address": address}]}
+        team.second.run("primetime up", "primetime converge")
+        with team.burst():
+            with editing(team.second) as topology:
+                del topology["groups"]["extra"]
+            assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
+        team.centre.destroy(address)
+        team.second.run("primetime converge")
+    wait_until_exact(team)
+
+
 def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
     assert can_log_in(team.first, REPLACED)
     with editing(team.second) as topology:
@@ -216,12 +264,15 @@ def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
     rotate, converge = block_with(REPAIR, "secret rotate --all")
     team.second.run(rotate, "primetime secret rotate --key")
     assert team.second.json("primetime ledger reconcile")["different"] == 0
-    team.second.run(converge)
+    with team.voting():
+        team.second.run(converge)
     assert [node for node in REMAINING if can_log_in(team.first, node)] == []
 
 
 def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Team) -> None:
-    team.centre.replace(ADDRESSES[REPLACED])
+    with team.burst():
+        team.centre.destroy(ADDRESSES[REPLACED])
+    team.centre.add(ADDRESSES[REPLACED], MEMORY_MB["store"])
     team.bare[REPLACED] = team.centre.state(ADDRESSES[REPLACED])
     team.console(REPLACED, f"echo '{team.second.key}' >>{KEYS}")
     for operator in (team.first, team.second):
@@ -232,8 +283,9 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
     team.console(REPLACED, f"test ! -e {STATE}/secrets")
 
     team.console(REPLACED, f"sed -i '\\|^{team.first.key}$|d' {KEYS}")
-    for line in (up, *others):
-        team.second.run(line)
+    with team.voting():
+        for line in (up, *others):
+            team.second.run(line)
     assert [node for node in REMAINING if can_log_in(team.first, node)] == []
     wait_until_stored(team)
 

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 
 from tests.fault.cluster import COLLECTOR, Cluster
 from tests.fault.disk import MB, SPOOL, configured, segments, ship, stop_shipping
-from tests.fault.faults import Fault, Step
+from tests.fault.faults import MANY_SEGMENTS, Fault, Step
 
 KEPT = "/root/segment.kept"
 FLIP = "data[len(data) // 2] ^= 1"
@@ -66,6 +66,7 @@ def damaged(name: str, how: str) -> Fault:
         undo=bring_back,
         lasts_s=1,
         around=small_segments,
+        updates=MANY_SEGMENTS,
     )
 
 

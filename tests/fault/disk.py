@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from tests.fault.cluster import COLLECTOR, Answer, Cluster
-from tests.fault.faults import Fault
+from tests.fault.faults import MANY_SEGMENTS, Fault
 from tests.fault.volume import held, volume
 from tests.support.waiting import stretch
 
@@ -135,6 +135,7 @@ def standing_still(when: str, segment_age_s: int) -> Fault:
         undo=thaw,
         lasts_s=FROZEN_S,
         around=lambda cluster: spool(cluster, segment_age_s=segment_age_s),
+        updates=MANY_SEGMENTS,
     )
 
 
@@ -149,6 +150,7 @@ FAULTS = [
         undo=empty,
         lasts_s=1,
         around=lambda cluster: spool(cluster, size_mb=128, segment_bytes=MB),
+        updates=MANY_SEGMENTS,
     ),
     Fault(
         "spool at its budget, until it is shipped",
@@ -158,5 +160,6 @@ FAULTS = [
         undo=ship,
         lasts_s=1,
         around=lambda cluster: configured(cluster, segment_bytes=MB, budget_bytes=8 * MB),
+        updates=MANY_SEGMENTS,
     ),
 ]

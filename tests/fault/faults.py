@@ -11,6 +11,7 @@ from primetime.rehearsal.certificate import Certificate
 from tests.fault.cluster import Cluster
 
 Step = Callable[[Cluster], object]
+MANY_SEGMENTS = 100_000  # updates for a fault of a disk, which must meet segments in each state
 
 
 def nothing(_: Cluster) -> None:
@@ -41,7 +42,7 @@ class Fault:
     around: Callable[[Cluster], AbstractContextManager[object]] = nullcontext
     certified: Callable[[Certificate], None] = whatever
     quick: bool = False  # cheap enough for `test`, when its turn comes
-    updates: int = 100_000
+    updates: int = 20_000
     batch: int = 10
     recovers_within_s: float = 180
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from primetime.storage.hbase import admin
 from tests.fault.cluster import STORE, Cluster
 from tests.fault.disk import MB, spool
-from tests.fault.faults import Fault
+from tests.fault.faults import MANY_SEGMENTS, Fault
 from tests.fault.killed import booted
 from tests.fault.volume import held, volume
 from tests.support.waiting import wait_for
@@ -82,6 +82,7 @@ FAULTS = [
         look=boot,
         undo=power_on,
         around=lambda cluster: spool(cluster, segment_bytes=MB),  # so that segments come and go at that moment
+        updates=MANY_SEGMENTS,
     ),
     Fault(
         "power of the store's host and disk lost after a flush",
@@ -91,6 +92,7 @@ FAULTS = [
         look=boot,
         undo=power_on,
         around=store_volume,
+        updates=MANY_SEGMENTS,
         recovers_within_s=STORE_STARTS_S,
     ),
 ]

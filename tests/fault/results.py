@@ -23,8 +23,8 @@ HA = "inventories/ha.yml: "  # what faults on that topology are called by begins
 HEAD = """\
 # Faults during a burst
 
-Each fault happens in the middle of a burst of 100,000 updates over 8 s, on {cores} cores. After each run, every update
-was acknowledged and stored, and `ledger` found no problem.
+Each fault happens in the middle of a burst of 8 s, on {cores} cores. After each run, every update was acknowledged
+and stored, and `ledger` found no problem.
 
 ```console
 {command}

@@ -1,6 +1,6 @@
 """A store that survives the loss of any host: killed, cut off or deleted during a burst. No event is missing.
 
-Three of these faults run in `bin/primetime test --group fault`, all of them with `--all`.
+The gate has four of these faults in tests/cluster/test_first_show_on_servers.py. Here they hit other layouts of roles.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store
 from tests.support.waiting import wait_for, wait_for_recovery
 
-pytestmark = pytest.mark.independent
+pytestmark = [pytest.mark.long, pytest.mark.independent]
 
 HOST_LOST_S = 60  # until every region answers again
 PROCESS_KILLED_S = 20
@@ -43,8 +43,7 @@ def regions_back_s(cluster: Store, within_s: float) -> float:
     return wait_for_recovery(cluster.serves, "every region answers", within_s)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("lost", [pytest.param("store-1", marks=pytest.mark.gate), "store-2", "third-1"])
+@pytest.mark.parametrize("lost", ["store-1", "store-2", "third-1"])
 def test_a_deleted_host_of_the_store_is_replaced(ha: Store, lost: str) -> None:
     cluster = ha.besides(lost)
     rehearsal = Rehearsal(cluster, cluster.burst(REPLACED_S))
@@ -58,7 +57,6 @@ def test_a_deleted_host_of_the_store_is_replaced(ha: Store, lost: str) -> None:
     wait_for(ha.is_ready, "a whole store with the new host", 600)
 
 
-@pytest.mark.gate
 def test_other_regionservers_take_over_from_a_killed_one(ha: Store) -> None:
     cluster = ha.besides("third-1")
     rehearsal = Rehearsal(cluster, cluster.burst(600))
@@ -68,7 +66,6 @@ def test_other_regionservers_take_over_from_a_killed_one(ha: Store) -> None:
     nothing_is_missing(rehearsal, cluster, "a RegionServer killed -9", back_s)
 
 
-@pytest.mark.gate
 def test_the_standby_takes_over_from_an_active_namenode_that_is_cut_off(ha: Store) -> None:
     cut = ha.active()
     cluster = ha.besides(cut)
@@ -100,7 +97,6 @@ def counts_are_those_of_hbase(cluster: Store) -> bool:
     return cluster.demo.run("ledger", "reconcile", check=False).returncode == 0
 
 
-@pytest.mark.long
 def test_a_standby_leaves_safe_mode_although_files_were_replaced_before_its_start(ha: Store) -> None:
     """In safe mode it would be of no use as the active one."""
     active = ha.active()
@@ -119,9 +115,7 @@ def test_a_standby_leaves_safe_mode_although_files_were_replaced_before_its_star
     ha.ssh(active, f"{shell} -rm -r -skipTrash /many; rm -r /tmp/few /tmp/many")
 
 
-@pytest.mark.parametrize(
-    "how", [pytest.param("cut off", marks=pytest.mark.gate), pytest.param("gone for good", marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("how", ["cut off", "gone for good"])
 def test_a_replica_takes_over_from_the_primary_redis_and_counts_each_event_once(ha: Store, how: str) -> None:
     client = ha.demo.redis()
     lost = counting_host(ha, client)

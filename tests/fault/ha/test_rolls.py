@@ -73,7 +73,6 @@ def test_a_converge_restarts_all_datanodes_without_leaving_a_block_with_one_copy
     assert ha.demo.json("converge")["failed"] == []
 
 
-@pytest.mark.gate
 def test_a_fourth_host_joins_and_leaves_while_phones_send(ha: Store, tmp_path: Path) -> None:
     wait_for(ha.is_ready, "a whole store before", 600)
     path = tmp_path / "four.yml"

@@ -81,13 +81,23 @@ class DataCentre:
     def switch_on(self, address: str) -> None:
         (node := _node(address)).driver.start_node(node)
 
-    def replace(self, address: str) -> None:
-        """Put a blank server from the company's image in the place of this one."""
-        driver = (old := _node(address)).driver
-        driver.destroy_node(old)
-        image, size = driver.ex_ensure_image("trixie"), driver.ex_size(old.extra["memory_mb"])
-        driver.ex_wait_for_ssh([driver.create_node(old.name, size, image, ex_address=address)])
+    @contextmanager
+    def cut_cable(self, address: str) -> Iterator[None]:
+        (node := _node(address)).driver.ex_link_down(node)
+        try:
+            yield
+        finally:
+            node.driver.ex_heal()
+
+    def add(self, address: str, memory_mb: int) -> None:
+        """Start a blank server from the company's image."""
+        driver = NspawnNodeDriver(NAME)
+        image, size = driver.ex_ensure_image("trixie"), driver.ex_size(memory_mb)
+        driver.ex_wait_for_ssh([driver.create_node(host_name(address), size, image, ex_address=address)])
         self.install(address)
+
+    def destroy(self, address: str) -> None:
+        (node := _node(address)).driver.destroy_node(node)
 
 
 def host_name(address: str) -> str:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import re
+import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -9,11 +12,14 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
+from roles.hdfs.settings import HdfsNamenode
 from tests.support.docs import first_show_page as page
 from tests.support.docs.documented import block_with
 from tests.support.first_show import steps
-from tests.support.first_show.data_centre import HERE, NAMES, PREFIX, DataCentre, data_centre
+from tests.support.first_show.data_centre import BALANCER, HERE, NAMES, PREFIX, DataCentre, data_centre
+from tests.support.monitoring.on_call import Phones, Site, require_every_vote
 from tests.support.servers import seaweedfs
+from tests.support.waiting import CLUSTER_S, stretch
 from tests.support.workstation import Workstation
 
 NAME = "test-first-show"
@@ -25,6 +31,8 @@ ADDRESSES = {
     for name, group in page.filled_in(page.SERVERS, _OWN)["groups"].items()
     for number, host in enumerate(group["hosts"], 1)
 }
+MASTERS = ("master-1", "master-2")
+BURST = 20_000
 
 
 @dataclass
@@ -61,12 +69,44 @@ class Team:
         return self.centre.console(ADDRESSES[node], script)
 
     def trust(self, operator: Workstation, *nodes: str) -> None:
-        """Add the present keys of these servers to an operator's known_hosts."""
+        """Add the present keys of these servers, given by name or address, to an operator's known_hosts."""
         with (operator.home / ".ssh" / "known_hosts").open("a") as file:
-            file.writelines(self.centre.known_host(ADDRESSES[node]) for node in nodes)
+            file.writelines(self.centre.known_host(ADDRESSES.get(node, node)) for node in nodes)
 
     def vote(self, count: int) -> None:
         steps.vote(self.first, self.centre.folder, self.votes, count)
+
+    @contextmanager
+    def voting(self) -> Iterator[Site]:
+        """Phones vote during the block, and none is lost. They use the other show, so that the result stays known."""
+        tls = ssl.create_default_context(cafile=self.centre.folder / "root.pem")
+        tls.check_hostname = False  # only the operators' machines know the site's name
+        phones = Phones([(BALANCER, 443)], "drill", tls)
+        with phones.voting():
+            yield (site := Site(NAME, self.second.start, self.console, self.centre.channels, phones, MASTERS))
+            require_every_vote(site)
+
+    @contextmanager
+    def burst(self) -> Iterator[None]:
+        """The block begins in the middle of a rehearsal, which must store each of its events."""
+        line = f"exec primetime rehearse --updates {BURST} --in 8s --wait {stretch(3 * CLUSTER_S):.0f}s --json"
+        with self.second.start(line) as rehearsal:
+            try:
+                assert any("answered" in progress for progress in rehearsal.stderr), rehearsal.stdout.read()
+                yield
+                out, error = rehearsal.communicate()
+            finally:
+                rehearsal.terminate()
+        assert rehearsal.returncode == 0, error[-3000:] + out
+        result = json.loads(out.splitlines()[-1])
+        assert (result["acked"], result["stored"], result["missing"]) == (BURST, BURST, 0)
+
+    def namenodes(self, *nodes: str) -> dict[str, str]:
+        """Host → `active` or `standby`, or nothing if its NameNode does not answer."""
+        ask = "python3 -c 'import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=5).read().decode())'"
+        bean = f"{HdfsNamenode().http_port}/jmx?qry=Hadoop:service=NameNode,name=NameNodeStatus"
+        answers = {node: self.console(node, f"{ask} 'http://{ADDRESSES[node]}:{bean}' || true") for node in nodes}
+        return {node: "".join(re.findall(r'"State" : "(\w+)"', text)) for node, text in answers.items()}
 
 
 def own_commands(path: str, part: str) -> list[str]:

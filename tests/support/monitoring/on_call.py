@@ -125,7 +125,7 @@ def handle(site: Site, incident: Incident) -> None:
                 assert not runbook or "../repair/services.md" in page(runbook)
                 _type(site, incident, lines_under(REPAIRS, heading, "sh example"))
         _type(site, incident, lines_under(runbook, "On air", "sh") if runbook else [])
-        _require_every_vote(site)
+        require_every_vote(site)
         wait_for(lambda: _is_calm(site) and set(site.firing()) <= set(before), "the alerts end", 2 * CLUSTER_S)
 
         def events() -> list[Any]:
@@ -171,7 +171,8 @@ def _type(site: Site, incident: Incident, lines: Sequence[str]) -> None:
         site.run(re.sub(r"\b(NAME|HOST|UNIT|FOLDER)\b", lambda found: words[found[0]], line))
 
 
-def _require_every_vote(site: Site) -> None:
+def require_every_vote(site: Site) -> None:
+    """Wait until one more vote is acknowledged, and until the store has the ids of all."""
     known = len(site.phones.acknowledged)
     wait_for(lambda: len(site.phones.acknowledged) > known, "a vote is accepted", CLUSTER_S)
     acknowledged = set(site.phones.acknowledged)
