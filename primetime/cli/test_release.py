@@ -39,8 +39,7 @@ def run_in_clone(repository: Path, arguments: argparse.Namespace, console: Conso
         tempfile.TemporaryDirectory(prefix="primetime-gate-") as folder,
     ):
         if last_clone.is_symlink():
-            shutil.rmtree(last_clone.readlink(), ignore_errors=True)
-            last_clone.unlink()
+            _remove_clone(last_clone)
         last_clone.symlink_to(clone := Path(folder).resolve())
         try:
             clone.chmod(0o755)  # some tests read it as other users
@@ -48,7 +47,15 @@ def run_in_clone(repository: Path, arguments: argparse.Namespace, console: Conso
             _git(clone, "checkout", "--quiet", "--detach", commit)
             return _run(clone, _options(arguments))
         finally:
-            last_clone.unlink()
+            _remove_clone(last_clone)
+
+
+def _remove_clone(link: Path) -> None:
+    """Also its compiled modules, which bin/primetime keeps in the cache."""
+    clone = link.readlink()
+    for folder in (clone, cache() / "pycache" / clone.relative_to("/")):
+        shutil.rmtree(folder, ignore_errors=True)
+    link.unlink()
 
 
 def _options(arguments: argparse.Namespace) -> list[str]:

@@ -192,10 +192,11 @@ def test_the_gate_tests_the_last_commit_in_a_clone_and_removes_it(run, tmp_path)
     command.write_text("an edit")
     (of_killed_run := tmp_path / "cache/old").mkdir(parents=True)
     (tmp_path / "cache/gate-clone").symlink_to(of_killed_run)
+    (compiled := tmp_path / "cache/pycache" / of_killed_run.relative_to("/")).mkdir(parents=True)
     code, line = run("--release --resume --seed 5")
     clone, words = line.split(" ", 1)
     assert (code, words) == (7, "test --release --resume --time-factor=1.0 --seed=5 -- tests/unit")
-    assert not os.path.lexists(clone) and not of_killed_run.exists()
+    assert not os.path.lexists(clone) and not of_killed_run.exists() and not compiled.exists()
 
 
 def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run, tmp_path):
