@@ -74,7 +74,9 @@ def read(client: redis.Redis | None) -> RedisProgress:
         positions = read_positions(client)
         gaps = [
             Discrepancy(
-                COUNT_GAP, source, f"Redis was down too long to count {start!s} to {end!s}: run {_repair_command()}"
+                COUNT_GAP,
+                source,
+                f"Redis lacks {start!s} to {end!s}, which has left the spool: run {_repair_command()}",
             )
             for source in (str(key).removeprefix("gap:") for key in client.scan_iter("gap:*", count=SCAN_COUNT))
             for start, end in client.hgetall(f"gap:{source}").items()

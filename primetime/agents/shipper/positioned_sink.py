@@ -11,6 +11,7 @@ import logging
 import time
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, Generic, NamedTuple, TypeVar
 
@@ -41,6 +42,7 @@ class PositionedSink(Generic[Batch]):
     repair_hint = ""  # tells the operator how to repair a gap or an invalid position
     unsplit = False  # read records without splitting them into events (see SourceReader)
     may_start_late = False  # segments removed before the sink first ran are not reported as a gap
+    watches_ended_sources = False  # records a gap as soon as the store has lost what is no longer in the spool
     forgotten: ForgottenCache | None = None  # viewers whose events are dropped
     borders_ms: Sequence[int] = ()  # ascending times of receipt at which a batch ends
     clients: ClientReports | None = None  # only one sink of a shipper sums the client reports
@@ -86,6 +88,9 @@ class PositionedSink(Generic[Batch]):
         for segment, kind in self._spool.scan().items():
             if self._owns(segment):
                 kinds.setdefault(segment.source, {})[segment.number] = kind
+        for source in self._readers.keys() - kinds.keys() if self.watches_ended_sources else ():
+            with suppress(*self.retryable, InvalidPosition):  # no event waits, so the sink is not failing
+                self._record_loss(source)
         return sum(self._attempt(source, segments) for source, segments in kinds.items())
 
     def discard_batches(self) -> None:
@@ -133,13 +138,29 @@ class PositionedSink(Generic[Batch]):
 
     def _reload_position(self, source: str, reader: SourceReader) -> None:
         """Reload the position of an idle source: it may have been repaired, or the store created again."""
-        now = time.monotonic()
-        if now < self._reloaded_s.get(source, 0.0) + POLL_S:
-            return
-        self._reloaded_s[source] = now
-        position = self.position(source)
-        if position != reader.position:
+        if self._is_reload_due(source) and (position := self.position(source)) != reader.position:
             reader.seek(position)
+
+    def _is_reload_due(self, source: str) -> bool:
+        if is_due := (now := time.monotonic()) >= self._reloaded_s.get(source, 0.0) + POLL_S:
+            self._reloaded_s[source] = now
+        return is_due
+
+    def _record_loss(self, source: str) -> None:
+        """For a source without segments. Its next event would show the gap too, but a closed poll may get none."""
+        if not self._is_reload_due(source):
+            return
+        stored, reached = SourceReader(self._spool, source, self.position(source)), self._readers[source].number
+        if stored.number < reached and not self._spool.exists(SegmentId(source, reached - 1)):
+            move = Move(stored.position, f"{reached}:0", gap=True)
+            if isinstance(self.apply(source, self.prepared(source, move)), Applied):
+                self._log_gap(source, move)
+
+    def _log_gap(self, source: str, move: Move) -> None:
+        start = move.start or "the start"
+        log.error(
+            "%s: not in %s: %s to %s was removed before: %s", source, self.store, start, move.end, self.repair_hint
+        )
 
     def _step(self, source: str, kinds: dict[int, Kind]) -> int:
         if source not in self._readers:
@@ -169,10 +190,7 @@ class PositionedSink(Generic[Batch]):
             reader.seek(result)
             return 0
         if move.gap and (move.start or not self.may_start_late):
-            log.error(
-                "%s: not in %s: %s to %s was removed before: %s",
-                *(source, self.store, move.start, move.end, self.repair_hint),
-            )
+            self._log_gap(source, move)
         reader.advance(move)
         self._batches += 1
         self._events += result.events

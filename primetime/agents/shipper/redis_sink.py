@@ -70,6 +70,7 @@ class RedisSink(PositionedSink[bytes]):
 
     retryable: tuple[type[Exception], ...] = (redis.RedisError,)
     store = "Redis"
+    watches_ended_sources = True
     repair_hint = "`primetime ledger reconcile --apply` makes its counts anew"
 
     def __init__(

@@ -340,6 +340,18 @@ def test_a_redis_added_after_the_first_segment_has_a_gap(tmp_path: Path, client:
     assert client.hgetall(f"gap:{SOURCE}") == {"1:0": "3:0"}
 
 
+def test_an_emptied_redis_gets_its_gap_without_another_event(tmp_path: Path, client: redis.Redis) -> None:
+    Writer(tmp_path, 1).write(event(1)).seal()
+    sink = count(tmp_path, client)
+    for segment in tmp_path.glob("*.sealed"):
+        segment.unlink()
+    sink.step()
+    assert client.exists(f"gap:{SOURCE}") == 0
+    client.flushall()
+    go_on(sink, client)
+    assert client.hgetall(f"gap:{SOURCE}") == {"1:0": "2:0"}
+
+
 def test_nothing_missing_is_no_gap(tmp_path: Path, client: redis.Redis) -> None:
     scene(tmp_path)
     count(tmp_path, client)
