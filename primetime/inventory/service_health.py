@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import stretch
+from primetime.drivers.processes.node import ProcessNode
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 from primetime.inventory import service_probe
 from primetime.inventory.model import SILENT, Inventory
@@ -79,13 +80,7 @@ def examine(inventory: Inventory, node: NodeSpec, pages: tuple[Page, ...] = ()) 
         if local.is_paused:
             return Health(node, SILENT)
         answers, units = service_probe.exchange_all(requests), {}
-        stopped = [service.name for service in local.services() if not local.pid_of(service.name)]
-        faults = [
-            Fault(group, f"{name} does not run")
-            for name in stopped
-            for group in node.groups
-            if group.startswith(name.replace("-", "_"))
-        ]
+        faults = list(_process_faults(local, node))
     else:
         classes = [(group, cls) for group, cls in settings_classes().items() if group in node.groups]
         # ssh answers, and a server's owner may start it by a socket
@@ -127,6 +122,17 @@ def _look(host: ssh.Host, units: list[str], requests: dict[str, Any]) -> Any:
     within_s = (ssh.login_limit() + ssh.login_limit(RESPONSE_S)) / stretch(1)  # `run` stretches it
     source = source_of_call(service_probe, "look", units=units, requests=requests)
     return json.loads(host.run(PYTHON, within_s, source).rpartition("\n")[2])
+
+
+def _process_faults(local: ProcessNode, node: NodeSpec) -> Iterator[Fault]:
+    for name in (service.name for service in local.services()):
+        if not local.pid_of(name):
+            text = f"{name} does not run"
+        elif suspended := local.find_suspended(name):
+            text = f"{name} is hung (process {suspended[0]} is suspended)"
+        else:
+            continue
+        yield from (Fault(group, text) for group in node.groups if group.startswith(name.replace("-", "_")))
 
 
 def _unit_faults(units: Mapping[str, str], endpoints: list[tuple[str, Endpoint]], seen: Any) -> Iterator[Fault]:

@@ -158,6 +158,8 @@ class Topology:
         """The refusal of a command or an option by the provider `processes`. `options` are for the new demo."""
         start = self.command("demo", "--provider", "nspawn", *options)
         hint = f"run {self.command('down')}, then {start} as root or in a container with --privileged"
+        if what in ("exec", "ssh"):
+            hint = f"read the logs with {self.command('logs')}, or give up the data and {hint}"
         if what == "converge":
             hint = f"apply changes with {self.command('up')}, or {hint}"
         return UsageError(f"{what} needs hosts, but {self.name} runs as processes", hint)

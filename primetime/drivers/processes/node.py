@@ -72,6 +72,11 @@ class ProcessNode:
         pid = self._last_start(service).get("pid")
         return pid if pid in self.pids() else None
 
+    def find_suspended(self, service: str) -> list[int]:
+        """Return the service's main process and its children, as far as a signal has suspended them."""
+        main, stats = str(self._last_start(service).get("pid")), {pid: _stat(str(pid)) for pid in self.pids()}
+        return [pid for pid, stat in stats.items() if stat[:1] == ["T"] and main in (str(pid), stat[1])]
+
     def starts_of(self, service: str) -> int:
         """Return how often the supervisor has started a service."""
         return self._last_start(service).get("starts", 0)

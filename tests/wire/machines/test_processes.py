@@ -89,6 +89,14 @@ def test_a_dead_service_restarts_and_down_finds_one_without_its_supervisor(clust
     wait_for(lambda: len(cluster.pids()) == 1)
 
 
+def test_status_names_a_suspended_process(cluster):
+    os.kill(pid := cluster.node("redis-1").pid_of("redis"), signal.SIGSTOP)
+    try:
+        assert cluster.json("status")["services"] == {"redis-1": f"redis is hung (process {pid} is suspended)"}
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
 def test_a_service_that_cannot_start_is_reported_and_stopped(cluster):
     cluster.node("redis-1").kill()
     next(cluster.node("redis-1").folder.glob("appendonlydir/*.manifest")).write_text("damaged\n")
@@ -127,6 +135,7 @@ def test_commands_that_need_hosts_say_how_to_get_them(cluster, tmp_path):
     for line in ("converge", "verify", f"ssh redis-1 -- touch {trace}", f"exec -- touch {trace}", "patch --yes"):
         assert "--privileged" in cluster.run(*line.split(), code=2).stderr
     assert not trace.exists()
+    assert "give up the data" in cluster.run("exec", "--", "true", code=2).stderr
 
 
 def test_extra_lines_reach_redis(cluster):
