@@ -71,11 +71,12 @@ class Costs:
         after, state = (self.parked, "parked") if self.is_parked else (self.idle, "groups at their minimum")
         state += "; some prices are missing" if sums["unknown"] else ""
         yield f"cost: {self._per_hour(self.now):.2f}/h → {self._per_hour(after):.2f}/h (US dollars; {state})"
-        yield f"  a month awake, with {plural(self.broadcasts, 'show')}: {sums['month']:,.2f}"
+        at_least = "at least " if sums["unknown"] else ""
+        yield f"  a month awake, with {plural(self.broadcasts, 'show')}: {at_least}{sums['month']:,.2f}"
         for show in self.shows:
             groups = ", ".join(f"{count} in group {name}" for name, count in show.members.items()) or "no group grows"
             rate = f"{self._per_hour(show.bill):.2f}/h for {show.hours:.3g} h"
-            yield f"  show {show.name}: {sums['shows'][show.name]:,.2f} more ({rate}; {groups})"
+            yield f"  show {show.name}: {at_least}{sums['shows'][show.name]:,.2f} more ({rate}; {groups})"
         if self.has_queues:
             yield f"  with full queues, which these sums leave out: at most {self._per_hour(self.peak):.2f}/h"
         left = f"{self.parked.disks_gb:,} GB of disks, {plural(self.parked.balancers, 'balancer')}"

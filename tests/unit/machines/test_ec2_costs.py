@@ -59,6 +59,7 @@ def test_an_unknown_price_is_named(monkeypatch):
     monkeypatch.delitem(PRICES, "gp3 disk")
     text = "\n".join(estimate(topology(), {}, NOW).text_lines())
     assert "a month parked: unknown" in text and "unknown for gp3 disk" in text and "not included: traffic" in text
+    assert text.count(": at least ") == 2  # the month and the show
 
 
 def test_the_cost_of_a_show_has_its_web_hosts():
