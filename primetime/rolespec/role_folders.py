@@ -53,6 +53,12 @@ def misnamed_folders() -> list[str]:
     return list(filter(refusal, names)) if project() != REPO else []
 
 
+def lacks_deploy(name: str) -> bool:
+    """Whether the project has a folder for such a role, but without its deploy.py."""
+    folder = project() / "roles" / name
+    return not refusal(name) and folder.is_dir() and not (folder / "deploy.py").exists()
+
+
 def refusal(name: str) -> str:
     """Why a project's role cannot have this name; empty if it can."""
     if not re.fullmatch(r"[a-z][a-z0-9]*", name):

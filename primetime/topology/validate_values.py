@@ -141,6 +141,8 @@ def _roles(roles: Place) -> Iterator[Problem]:
             hint = many if len(parts) > 1 else values.choose(role, known)
             if role in role_folders.misnamed_folders():
                 hint = f"rename roles/{role}, since {role_folders.refusal(role)}"
+            elif role_folders.lacks_deploy(role):
+                hint = f"write roles/{role}/deploy.py"
             yield place.problem(f"role {role} of {group} is unknown", hint)
         elif role in roles.value[:index]:
             yield place.problem(f"role {role} of {group} is listed twice", "keep one of them")

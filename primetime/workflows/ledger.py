@@ -134,7 +134,8 @@ def ship_again(topology: Topology, segment: SegmentId) -> str:
     with changing(topology, "ledger again"), _connect_hbase(inventory := _probe_hosts(topology, "shipper")) as hbase:
         nodes = [spool.node for spool in spool_survey.survey(inventory, {}) if str(segment) in spool.segments]
         if not nodes:
-            raise PrimetimeError(f"{segment} is in no collector's spool", hint="restore its file or volume first")
+            hint = f"if {topology.command('ledger')} still names it, restore its file or volume first"
+            raise PrimetimeError(f"{segment} is in no collector's spool", hint)
         ledger = Ledger(hbase)
         ledger.load(segment.source, segment.number, segment.number)  # so that the new row gets a later timestamp
         ledger.write({segment: Row().with_notes(reason="shipped again")})

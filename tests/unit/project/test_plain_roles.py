@@ -68,6 +68,12 @@ def test_they_pass_the_check_with_any_data(project):
     assert findings.roles == ["function", "included", "script"]
 
 
+def test_a_folder_without_deploy_py_is_not_taken_for_a_misspelt_role(project):
+    project.write("roles/banner/main.py", "")
+    with pytest.raises(UsageError, match=r"write roles/banner/deploy\.py"):
+        parse(TOPOLOGY % "banner", "t.yml")
+
+
 def test_a_name_that_no_role_can_have_is_explained(project):
     project.write("roles/ssh_keys/deploy.py", "")
     project.write("roles/base/deploy.py", "")
