@@ -180,7 +180,9 @@ def test_the_job_api_runs_a_job_that_validates_a_role_on_an_agent(server: Server
     assert (found["result"], found["builtOn"]) == ("SUCCESS", hudson.AGENT), console
     assert "ok (" in console
     report = server.json_of("/job/validate/1/testReport")
-    assert (report["failCount"], report["passCount"]) == (0, 6)
+    passed = {case["name"] for suite in report["suites"] for case in suite["cases"] if case["status"] == "PASSED"}
+    assert report["failCount"] == 0
+    assert passed >= {"create", "converge", "idempotence", "verify", "secrets", "destroy", "ssh is running"}
 
 
 @pytest.mark.gate
