@@ -12,6 +12,7 @@ import shlex
 import shutil
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from datetime import timedelta
 
 import pytest
@@ -230,8 +231,7 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
     with team.voting() as site:
         [other] = set(MASTERS) - {cut := primary(site)}
         with team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
-            follows = "grep ^replicaof /etc/primetime/redis/redis.conf || true"
-            wait_for_recovery(lambda: not team.console(other, follows), "the replica is the primary", 120)
+            primary(replace(site, redis_hosts=[other]))  # waits until it has taken over
         assert primary(site) == other
     wait_until_exact(team)
 
