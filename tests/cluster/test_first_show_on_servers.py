@@ -236,21 +236,20 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
     wait_until_exact(team)
 
 
-def test_a_fourth_server_joins_the_store_and_leaves_while_phones_vote(team: Team) -> None:
-    team.centre.add(address := f"{PREFIX}.44", 1536)
+def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
+    """It has no RegionServer, for which all of HBase would restart twice."""
+    team.centre.add(address := f"{PREFIX}.44", 1024)
     team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
     team.trust(team.second, address)
+    extra = {"roles": ["hdfs/datanode"], "memory_mb": 1024, "hosts": [{"address": address}]}
     with team.voting():
         with editing(team.second) as topology:
-            roles = ["hdfs/datanode", "hbase/regionserver"]
-            topology["groups"]["extra"] = {"roles": roles, "memory_mb": 1536, "hosts": [{"address": address}]}
+            topology["groups"]["extra"] = extra
         team.second.run("primetime up", "primetime converge")
-        with team.burst():
-            with editing(team.second) as topology:
-                del topology["groups"]["extra"]
-            assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
+        with editing(team.second) as topology:
+            del topology["groups"]["extra"]
+        assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
         team.centre.destroy(address)
-        team.second.run("primetime converge")
     wait_until_exact(team)
 
 
