@@ -6,6 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from primetime.core.paths import REPO
 from tests.support.hbase.namenodes import rendered
 
 THREE = ["store-1", "store-2", "store-3"]
@@ -49,3 +50,7 @@ def test_only_a_lone_namenode_waits_for_a_share_of_the_blocks() -> None:
     """A standby counts wrongly what it learns from the journal, and would wait for ever."""
     key = "dfs.namenode.safemode.threshold-pct"
     assert (told(THREE[:1]).get(key), told(THREE[:2])[key]) == (None, "0")
+
+
+def test_java_tool_leaves_no_folder_in_tmp_that_a_purge_would_miss():
+    assert "-XX:-UsePerfData" in (REPO / "templates/java/java-tool").read_text().split()
