@@ -34,7 +34,7 @@ from tests.support.first_show.servers_team import (
     workstation,
 )
 from tests.support.first_show.steps import CLOSE, OPEN, POLL, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
-from tests.support.monitoring.incidents import SILENT, primary
+from tests.support.monitoring.incidents import SILENT, has_replica, primary
 from tests.support.monitoring.on_call import Incident, handle, require_every_vote
 from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
 from tests.support.workstation import Workstation
@@ -67,12 +67,12 @@ def wait_until_stored(team: Team) -> None:
 
 def wait_until_exact(team: Team) -> None:
     """The ledger finds each id, and Redis has counted each event once."""
-    for line, key in (("ledger --every-id", "problems"), ("ledger reconcile", "different")):
+    for line in ("ledger --every-id", "ledger reconcile"):
 
-        def is_clean(line: str = line, key: str = key) -> bool:
-            return not team.second.json(f"primetime {line}", code=None).get(key, True)
+        def is_proved(line: str = line) -> bool:
+            return team.second.json(f"primetime {line}", code=None).get("verdict", {}).get("outcome") == "proved"
 
-        wait_for(is_clean, f"{line} finds nothing", CLUSTER_S)
+        wait_for(is_proved, f"the verdict of {line} is proved", CLUSTER_S)
 
 
 def run_job(team: Team, node: str, job: str) -> str:
@@ -212,8 +212,10 @@ def test_the_advised_command_abandons_the_collector_with_the_protection_on(team:
 
 
 def test_other_regionservers_take_over_from_one_that_is_killed_in_a_burst(team: Team) -> None:
+    regions, node = max((team.count_regions(node), node) for node in ADDRESSES if node.startswith("store-"))
+    assert regions
     with team.burst():
-        team.console("store-2", "systemctl kill --kill-whom=all -s KILL primetime-hbase-regionserver")
+        team.console(node, "systemctl kill --kill-whom=all -s KILL primetime-hbase-regionserver")
     wait_until_exact(team)
 
 
@@ -233,11 +235,12 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
         with team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
             primary(replace(site, redis_hosts=[other]))  # waits until it has taken over
         assert primary(site) == other
+        wait_for(lambda: has_replica(site), "the old primary follows the new one", CLUSTER_S)
     wait_until_exact(team)
 
 
 def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
-    """It has no RegionServer, for which all of HBase would restart twice."""
+    """A whole converge would restart the store twice, because some of its limits follow the number of DataNodes."""
     team.centre.add(address := f"{PREFIX}.44", 1024)
     team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
     team.trust(team.second, address)
@@ -245,7 +248,8 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
     with team.voting():
         with editing(team.second) as topology:
             topology["groups"]["extra"] = extra
-        team.second.run("primetime up", "primetime converge")
+        team.second.run("primetime up", "primetime converge --role base", "primetime converge --node extra-1")
+        wait_for(lambda: team.count_datanodes() == 4, "the new DataNode serves", CLUSTER_S)
         with editing(team.second) as topology:
             del topology["groups"]["extra"]
         assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]

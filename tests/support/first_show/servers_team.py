@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import ssl
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -12,6 +11,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
+from roles.hbase.settings import HbaseRegionserver
 from roles.hdfs.settings import HdfsNamenode
 from tests.support.docs import first_show_page as page
 from tests.support.docs.documented import block_with
@@ -103,10 +103,21 @@ class Team:
 
     def namenodes(self, *nodes: str) -> dict[str, str]:
         """Host → `active` or `standby`, or nothing if its NameNode does not answer."""
-        ask = "python3 -c 'import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=5).read().decode())'"
-        bean = f"{HdfsNamenode().http_port}/jmx?qry=Hadoop:service=NameNode,name=NameNodeStatus"
-        answers = {node: self.console(node, f"{ask} 'http://{ADDRESSES[node]}:{bean}' || true") for node in nodes}
-        return {node: "".join(re.findall(r'"State" : "(\w+)"', text)) for node, text in answers.items()}
+        name = "NameNode,name=NameNodeStatus"
+        return {node: self._read_bean(node, HdfsNamenode.http_port, name).get("State", "") for node in nodes}
+
+    def count_datanodes(self) -> int:
+        state = self._read_bean(MASTERS[0], HdfsNamenode.http_port, "NameNode,name=FSNamesystemState")
+        return state.get("NumLiveDataNodes", 0)
+
+    def count_regions(self, node: str) -> int:
+        return self._read_bean(node, HbaseRegionserver.http_port, "HBase,name=RegionServer,sub=Server")["regionCount"]
+
+    def _read_bean(self, node: str, port: int, name: str) -> dict[str, Any]:
+        """It is empty if the daemon does not answer."""
+        ask = "python3 -c 'import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=9).read().decode())'"
+        text = self.console(node, f"{ask} 'http://{ADDRESSES[node]}:{port}/jmx?qry=Hadoop:service={name}' || true")
+        return next(iter(json.loads(text)["beans"]), {}) if text else {}
 
 
 def own_commands(path: str, part: str) -> list[str]:

@@ -117,11 +117,11 @@ def primary(site: Site) -> str:
 def small_redis_disks(site: Site) -> Iterator[None]:
     first, second = (small_disk(node, REDIS, "primetime-redis", site) for node in site.redis_hosts)
     with first, second:
-        wait_for(partial(_has_replica, site), "the replica follows again", CLUSTER_S)
+        wait_for(partial(has_replica, site), "the replica follows again", CLUSTER_S)
         yield
 
 
-def _has_replica(site: Site) -> bool:
+def has_replica(site: Site) -> bool:
     address = "$(grep -o 'http://[0-9.]*' /etc/prometheus/amtool.yml)"
     linked = "min_over_time(redis_master_link_up[15s]) == 1 and redis_master_link_up offset 15s"
     return "=> 1" in site.console(WATCH, f"promtool query instant {address}:{Monitoring.prometheus_port} '{linked}'")
