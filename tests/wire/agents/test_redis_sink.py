@@ -340,7 +340,8 @@ def test_a_redis_added_after_the_first_segment_has_a_gap(tmp_path: Path, client:
     assert client.hgetall(f"gap:{SOURCE}") == {"1:0": "3:0"}
 
 
-def test_an_emptied_redis_gets_its_gap_without_another_event(tmp_path: Path, client: redis.Redis) -> None:
+def test_an_emptied_redis_gets_its_gap_without_another_event(tmp_path: Path, client: redis.Redis, monkeypatch):
+    monkeypatch.setattr("primetime.agents.shipper.positioned_sink.POLL_S", 0)  # so that each step asks Redis
     Writer(tmp_path, 1).write(event(1)).seal()
     sink = count(tmp_path, client)
     for segment in tmp_path.glob("*.sealed"):
