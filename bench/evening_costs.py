@@ -64,7 +64,7 @@ class Cluster:
         with closing(hbase_of(self._inventory)) as hbase:
             wait_until(lambda: sum(events_read(hbase, SHOW).values()) == sent, TIMEOUT_S, lambda: "HBase lacks events")
         stored_s = time.monotonic() - began_s
-        wait_until(lambda: not self._uncounted(), TIMEOUT_S, lambda: "Redis lacks events")
+        wait_until(lambda: not self._count_backlog(), TIMEOUT_S, lambda: "Redis lacks events")
         if self._redis.hgetall(f"tally:{SHOW}:final") != {"a": str(len(votes))}:
             raise PrimetimeError("the tally in Redis differs from the votes")
         return {REDIS_CPU: (self._redis_cpu_s() - before_s) / len(votes) * 1e6, READABLE: stored_s}
@@ -88,12 +88,12 @@ class Cluster:
                             raise PrimetimeError(f"the collector answers {response.status}: use an idle machine")
                     self._sent[number] += len(part)
                     if number == 0 and batch == 1:
-                        behind.append(self._uncounted())
+                        behind.append(self._count_backlog())
 
         in_parallel(post, range(CONNECTIONS), CONNECTIONS)
         return behind
 
-    def _uncounted(self) -> int:
+    def _count_backlog(self) -> int:
         return sum(self._sent) - int(self._redis.get(f"total:{SHOW}") or 0)
 
     def _redis_cpu_s(self) -> float:

@@ -37,24 +37,24 @@ def _shipper(progress: Progress, image: str, groups: Collection[str], architectu
     return shipper.ensure(progress, distributions.python(image), architecture)
 
 
-def _of(made: bundle.Bundle) -> Make:
+def _bundle_builder(made: bundle.Bundle) -> Make:
     return lambda progress, image, _, architecture: made.ensure(progress, distributions.python(image), architecture)
 
 
 # kind → (roles that need it, function that makes it for an image, the groups of its hosts and their architecture)
 KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
     "jars": (("zookeeper", "hdfs", "hbase"), lambda progress, *_: jars.ensure(progress)),
-    "collector": (("collector",), _of(bundle.COLLECTOR)),
+    "collector": (("collector",), _bundle_builder(bundle.COLLECTOR)),
     "shipper": (("shipper",), _shipper),
-    "warehouse": (("warehouse",), _of(bundle.WAREHOUSE)),
-    "spark": (("warehouse_spark",), _of(bundle.SPARK)),
-    "stream": (("stream",), _of(bundle.STREAM)),
-    "guard": (("guard",), _of(bundle.GUARD)),
-    "worker": (("app_worker",), _of(bundle.WORKER)),
-    "moto": (("moto",), _of(bundle.MOTO)),
+    "warehouse": (("warehouse",), _bundle_builder(bundle.WAREHOUSE)),
+    "spark": (("warehouse_spark",), _bundle_builder(bundle.SPARK)),
+    "stream": (("stream",), _bundle_builder(bundle.STREAM)),
+    "guard": (("guard",), _bundle_builder(bundle.GUARD)),
+    "worker": (("app_worker",), _bundle_builder(bundle.WORKER)),
+    "moto": (("moto",), _bundle_builder(bundle.MOTO)),
     "jobs": (
         ("backup", "hbase_jobs", "collector_renewer", "collector_installer", "monitoring_ready", "monitoring_ages"),
-        _of(JOBS),
+        _bundle_builder(JOBS),
     ),
 }
 

@@ -49,7 +49,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         if result.details:
             console.print(masked(f"{result.node}: {result.role}: {result.check}:\n{result.details}"))
     print_checks(console, report)
-    if undeclared := provider_for(topology).undeclared():
+    if undeclared := provider_for(topology).list_undeclared():
         console.print(changes.undeclared_sentence(topology, undeclared))
     console.result(
         {

@@ -46,7 +46,7 @@ def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[
     last_numbers = sorted(
         last for kind in (records, counts.spools) for record in kind.values() for last in record.last.items()
     )
-    accounts = reconcile_segments(rows, spools, counts.counted, dict(last_numbers), on_other_hosts.keys())
+    accounts = reconcile_segments(rows, spools, counts.last_segments, dict(last_numbers), on_other_hosts.keys())
     vanished = {name: absent[name] for name in absent.keys() - changed}
     vanished |= _newer_in_redis(vanished_spools.find_absent(counts.spools, spools, {}), vanished, records, accounts)
     accounts.problems.extend(vanished_spools.problem(name, vanished[name]) for name in sorted(vanished))
@@ -75,7 +75,7 @@ def _absent_spools(records: _Records, spools: list[SurveyedSpool], rows: _Rows, 
     """The undrained spools that no host has."""
     if any(spool.trouble for spool in spools):  # a host that was not read may have any spool
         return {}
-    highest = dict(counts.counted)
+    highest = dict(counts.last_segments)
     for source, number in rows:
         highest[source] = max(number, highest.get(source, 0))
     return vanished_spools.find_absent(records, spools, highest)
@@ -97,6 +97,6 @@ def _backup_without_witness(records: _Records, spools: list[SurveyedSpool], rows
     backups = (
         row.notes[RESTORED]
         for (source, _), row in rows.items()
-        if RESTORED in row.notes and source not in counts.counted and source[:ID_LENGTH] not in witnessed
+        if RESTORED in row.notes and source not in counts.last_segments and source[:ID_LENGTH] not in witnessed
     )
     return max(backups, default="")

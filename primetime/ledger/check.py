@@ -100,7 +100,7 @@ def report(
     if lost:
         notes.append(f"Redis has counted at least {plural(lost, 'event')} that HBase does not have")
     has_counts = client is not None and not counts.error
-    if has_counts and (behind := counts.uncounted(accounts.segments)):
+    if has_counts and (behind := counts.count_backlog(accounts.segments)):
         notes.append(f"Redis has yet to count {plural(behind, 'stored event')} or more")
     witnesses = {
         f"the ledger with {plural(sum(not spool.trouble for spool in spools), 'spool')}": True,

@@ -38,24 +38,24 @@ class RedisProgress:
     spools: dict[str, SpoolRecord] = field(default_factory=dict)  # recorded while HBase was out of reach
 
     @cached_property
-    def counted(self) -> dict[str, int]:
+    def last_segments(self) -> dict[str, int]:
         """The last segment of each source of which Redis has read something."""
         matches = filter(None, map(POSITION.fullmatch, set(self.positions.values())))
         numbers = {match[0]: int(match[1]) - (int(match[2]) == 0) for match in matches}
         return {source: numbers[position] for source, position in self.positions.items() if position in numbers}
 
-    def uncounted(self, accounts: Sequence[Account]) -> int:
+    def count_backlog(self, accounts: Sequence[Account]) -> int:
         """The stored events of the segments in spools that Redis has not begun."""
         return sum(
             account.row.stored
             for account in accounts
-            if account.node and account.segment.number > self.counted.get(account.segment.source, 0)
+            if account.node and account.segment.number > self.last_segments.get(account.segment.source, 0)
         )
 
     def problems(self, spools: Sequence[SurveyedSpool]) -> Iterator[Discrepancy]:
         """Positions that no sink can have written, and gaps in the counts."""
         last = {source: number for spool in spools for source, number in spool.last.items()}
-        for source in sorted(source for source in self.positions if source in last or source not in self.counted):
+        for source in sorted(source for source in self.positions if source in last or source not in self.last_segments):
             position = self.positions[source]
             number, _, offset = position.partition(":")
             if not (number.isdecimal() and offset.isdecimal() and int(number) > 0):

@@ -57,7 +57,7 @@ class Journals:
 
     def lines(self) -> Iterator[Line]:
         """Yield the lines of all hosts by time, or as they arrive if the query follows the logs."""
-        return self._as_they_come() if self._query.follow else heapq.merge(*map(self._of, self._processes))
+        return self._as_they_come() if self._query.follow else heapq.merge(*map(self._read_node, self._processes))
 
     def close(self) -> None:
         """Stop all remaining processes."""
@@ -68,7 +68,7 @@ class Journals:
                 if pipe:
                     pipe.close()
 
-    def _of(self, node: str) -> Iterator[Line]:
+    def _read_node(self, node: str) -> Iterator[Line]:
         for text in self.texts(node):
             if not (line := parse(text, node)):
                 continue
@@ -92,7 +92,7 @@ class Journals:
         came: SimpleQueue[Line | None] = SimpleQueue()
 
         def listen(node: str) -> None:
-            for line in self._of(node):
+            for line in self._read_node(node):
                 came.put(line)
             came.put(None)
 

@@ -58,8 +58,8 @@ class DriverProvider(Provider):
             return {}
         return {name: access.release for name, access in inventory.located.items() if access.release}
 
-    def undeclared(self) -> list[str]:
-        return hosts.undeclared(self.topology, hosts.existing_states(self.topology))
+    def list_undeclared(self) -> list[str]:
+        return hosts.list_undeclared(self.topology, hosts.existing_states(self.topology))
 
     def _describe_state(self, state: str | None) -> str:
         return state or "not created"

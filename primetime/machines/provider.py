@@ -231,7 +231,7 @@ class Provider(ABC):
         """The release of the distribution of each existing host, as far as it can be read."""
         return {}
 
-    def undeclared(self) -> list[str]:
+    def list_undeclared(self) -> list[str]:
         """Hosts that still exist although the topology lacks them, and that a converge must consider."""
         return []
 

@@ -51,7 +51,7 @@ class LiveCounts:
                 "show": show,
                 "done": SUBTRACTED,
                 "hash": f"{show}:{listed.hash(viewer).hex()}",
-                "fields": [f"{fields['pos_ms'] // 1000}:{kind(fields)}" for _, fields in _parsed(own)],
+                "fields": [f"{fields['pos_ms'] // 1000}:{kind(fields)}" for _, fields in _parse_events(own)],
                 "past_choices": _choices(own, windows, past_since[show]) if past_since[show] else [],
             }
             for (show, viewer), own in by_viewer.items()
@@ -102,14 +102,14 @@ def _send(client: redis.Redis, requests: Sequence[dict[str, Any]]) -> None:
             raise PrimetimeError("another command is reconciling the counts", hint="run this one again after it")
 
 
-def _parsed(events: Sequence[StoredEvent]) -> Iterator[tuple[StoredEvent, dict[str, Any]]]:
+def _parse_events(events: Sequence[StoredEvent]) -> Iterator[tuple[StoredEvent, dict[str, Any]]]:
     return ((event, fields) for event in events if not isinstance(fields := select(event.body), Rejected))
 
 
 def _choices(events: Sequence[StoredEvent], windows: Windows, past_since_ms: int | None) -> list[tuple[str, str]]:
     """(tally, choice) for each counted vote of one viewer, in a show whose ballots Redis no longer has."""
     by_place = defaultdict[tuple[str, int], list[tuple[bool, Ballot]]](list)
-    for event, fields in _parsed(events):
+    for event, fields in _parse_events(events):
         vote = vote_of(fields, event.body) if kind(fields) == "vote" else None
         if vote and not is_void(event.show, event.body, event.receipts_ms, windows, past_since_ms):
             place = place_of(stated_place(fields), places_in(windows, event.show, vote[0]))

@@ -128,7 +128,7 @@ def read(source: Source) -> App | None:
         source=str((Path(source.where).absolute().parent / Path(given["source"]).expanduser()).resolve()),
         **values.read(KEYS, given),
         names=app_names.declared_names(source.data),
-        env={name: source.written("app", "env", name) for name in given.get("env") or {}},
+        env={name: source.text_at("app", "env", name) for name in given.get("env") or {}},
         secrets=dict.fromkeys(secrets, MADE) if isinstance(secrets, list) else dict(secrets),
         queues=tuple(queues.read(name, queue or {}) for name, queue in (given.get("queues") or {}).items()),
     )

@@ -22,7 +22,7 @@ _COLOURS = dict.fromkeys(("background", "text", "accent"), values.text('write "#
 
 
 def _title(place: Place) -> Iterator[Problem]:
-    title = place.source.written(*place.path)
+    title = place.source.text_at(*place.path)
     if not is_line(title, MAX_LETTERS):
         yield place.wrong(KEYS["title"].hint)
 
@@ -54,7 +54,7 @@ def read(source: Source) -> Brand:
     """The brand of a valid topology."""
     given = source.data.get("brand", {})
     return Brand(
-        title=source.written("brand", "title") if "title" in given else "",
+        title=source.text_at("brand", "title") if "title" in given else "",
         logo=str(Path(source.where).absolute().parent / given["logo"]) if "logo" in given else "",
         colours=Colours.of(**given["colours"]) if given.get("colours") else None,
         language=given.get("language", "en"),

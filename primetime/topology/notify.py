@@ -50,18 +50,18 @@ def settings(data: dict[str, Any]) -> dict[str, Any]:
     """The setting that follows from a validated file, with a list of channels for each kind of message."""
     if "notify" not in data:
         return {}
-    return {SETTING: {**data["notify"], **{name: _listed(data["notify"], name) for name in CHANNELS}}}
+    return {SETTING: {**data["notify"], **{name: _list_channels(data["notify"], name) for name in CHANNELS}}}
 
 
 def roles(data: dict[str, Any]) -> set[str]:
     """The timer of `show ready` follows from a validated file with a channel and a show that has a start."""
     is_scheduled = any(isinstance(show, dict) for show in data["shows"])
-    return {READY} if is_scheduled and _used(data.get("notify", {})) else set()
+    return {READY} if is_scheduled and _all_channels(data.get("notify", {})) else set()
 
 
 def lacks_teams(declared: dict[str, Any], release: str) -> bool:
     """Whether `notify` uses Teams, which the Alertmanager of this release cannot reach."""
-    return "teams" in _used(declared) and release not in _HAVE_TEAMS
+    return "teams" in _all_channels(declared) and release not in _HAVE_TEAMS
 
 
 def fits(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
@@ -85,23 +85,23 @@ def has_implicit_tls(mail: Mapping[str, Any]) -> bool:
     return str(mail.get("server")).endswith(":465")
 
 
-def _listed(declared: Mapping[str, Any], name: str) -> list[Any]:
+def _list_channels(declared: Mapping[str, Any], name: str) -> list[Any]:
     value = declared.get(name, [])
     return value if isinstance(value, list) else [value]
 
 
-def _used(declared: Mapping[str, Any]) -> list[Any]:
-    return [channel for name in CHANNELS for channel in _listed(declared, name)]
+def _all_channels(declared: Mapping[str, Any]) -> list[Any]:
+    return [channel for name in CHANNELS for channel in _list_channels(declared, name)]
 
 
 def _channels(place: Place) -> Iterator[Problem]:
     for name, allowed in CHANNELS.items():
-        for channel in _listed(place.value, name):
+        for channel in _list_channels(place.value, name):
             if channel not in allowed:
                 hint = suggestion(str(channel), allowed) or f"choose from {', '.join(allowed)}"
                 yield place.child(name).problem(f"{kind(channel)} is no channel for {name}", hint)
     mail = place.child("mail")
-    if "mail" in _used(place.value) and "mail" not in place.value:
+    if "mail" in _all_channels(place.value) and "mail" not in place.value:
         yield mail.problem(f"{mail.label} is missing", "write mail: {to: ADDRESS, from: ADDRESS, server: HOST:PORT}")
     if (
         isinstance(mail.value, dict)
@@ -112,7 +112,7 @@ def _channels(place: Place) -> Iterator[Problem]:
         yield mail.child("tls").problem("the password for mail would be sent without TLS", "remove tls or user")
 
 
-def _unquoted(value: Value, wanted: str) -> Value:
+def _hide_in_messages(value: Value, wanted: str) -> Value:
     """A value that messages do not quote, because a secret may stand in its place."""
 
     def check(place: Place) -> list[Problem]:
@@ -130,9 +130,11 @@ KEYS = {
     )
     for name, allowed in CHANNELS.items()
 }
-KEYS["heartbeat"] = _unquoted(_HEARTBEAT, "true or false")
+KEYS["heartbeat"] = _hide_in_messages(_HEARTBEAT, "true or false")
 KEYS |= {
-    name: _unquoted(values.record(keys, f"its keys are {', '.join(keys)}; keys and passwords are secrets"), "a mapping")
+    name: _hide_in_messages(
+        values.record(keys, f"its keys are {', '.join(keys)}; keys and passwords are secrets"), "a mapping"
+    )
     for name, keys in _OPTIONS.items()
 }
 VALUE = values.record(KEYS, "write {page: pagerduty, ticket: slack}").then(_channels)

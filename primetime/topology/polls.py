@@ -50,7 +50,7 @@ def _validate_mapping(source: Source, name: str, poll: dict[str, Any]) -> Iterat
                 f"{source.key('polls', name, key)}: unknown key {quoted(key)} in poll {quoted(name)}",
                 f"its keys are {', '.join(KEYS)}; write labels as in choices: {{a: Anna, b: Ben}}",
             )
-    if "question" in poll and not is_line(source.written("polls", name, "question"), MAX_QUESTION):
+    if "question" in poll and not is_line(source.text_at("polls", name, "question"), MAX_QUESTION):
         yield Problem(
             f"{source.at('polls', name, 'question')}: the question of poll {quoted(name)} "
             + _describe(poll["question"], MAX_QUESTION),
@@ -126,7 +126,7 @@ def is_line(text: str, most: int) -> bool:
 def _entries(source: Source, choices: Any, *path: str) -> Iterator[tuple[Any, str, str]]:
     """(index or key, choice, label), as written in the file: `yes` stays a word."""
     for step in choices if isinstance(choices, dict) else range(len(choices)):
-        text = source.written(*path, step)
+        text = source.text_at(*path, step)
         yield step, step if isinstance(step, str) else text, text
 
 
@@ -137,8 +137,8 @@ def read_specs(source: Source) -> Mapping[str, PollSpec]:
         _warn_of_choices(source, choices, "polls", name, *keys)
         specs[name] = PollSpec(
             {choice: label.strip() for _, choice, label in _entries(source, choices, "polls", name, *keys)},
-            source.written("polls", name, "question").strip(),
-            source.written("polls", name, "counts") or SECRET,
+            source.text_at("polls", name, "question").strip(),
+            source.text_at("polls", name, "counts") or SECRET,
             isinstance(poll, dict) and poll.get("preview", False),
             poll.get("votes_per_viewer", 1) if isinstance(poll, dict) else 1,
         )

@@ -210,7 +210,7 @@ def _length_problem(key: str, value: Any, length_s: float) -> Problem | None:
 
 
 def _check_key(place: Place) -> Iterator[Problem]:
-    if problem := _problem(str(place.path[-1]), place.value, place.source.written(*place.path)):
+    if problem := _problem(str(place.path[-1]), place.value, place.source.text_at(*place.path)):
         yield prefixed(f"{place.source.at(*place.path)}: {place.label}", problem)
 
 

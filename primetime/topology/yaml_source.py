@@ -45,7 +45,7 @@ class Source:
             node, mark = value, (value if step == path[-1] else key or value).start_mark
         return self._place(mark)
 
-    def written(self, *path: str | int) -> str:
+    def text_at(self, *path: str | int) -> str:
         """The value at `path` exactly as written: `500.000`, where `data` has 500.0; empty for a list."""
         node = self.root
         for step in path:

@@ -18,7 +18,7 @@ from datetime import date
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from primetime.converge.engine.report import Planned
+from primetime.converge.engine.report import PlannedOperation
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.plurals import plural
 from primetime.core.text_files import read_text
@@ -36,7 +36,7 @@ class AcceptedDrift:
     reason: str
     until: date
 
-    def covers(self, planned: Planned) -> bool:
+    def covers(self, planned: PlannedOperation) -> bool:
         return fnmatchcase(planned.node, self.node) and fnmatchcase(planned.operation, self.operation)
 
     def __str__(self) -> str:
@@ -50,8 +50,8 @@ class Drift:
     `differing` has each difference with its expired exception, if any. `unused` exceptions match nothing.
     """
 
-    differing: tuple[tuple[Planned, AcceptedDrift | None], ...]
-    accepted: tuple[tuple[Planned, AcceptedDrift], ...]
+    differing: tuple[tuple[PlannedOperation, AcceptedDrift | None], ...]
+    accepted: tuple[tuple[PlannedOperation, AcceptedDrift], ...]
     unused: tuple[AcceptedDrift, ...]
 
 
@@ -81,7 +81,7 @@ def _parse_exception(source: yaml_source.Source, index: int) -> AcceptedDrift:
     if missing := [name for name in names if name not in given]:
         raise refuse(Problem("keys are missing", f"add {', '.join(missing)}"))
     # as written, because YAML reads a ticket's number or the owner `no` as something else than text
-    texts = {name: "" if entry[name] is None else " ".join(source.written(index, name).split()) for name in names}
+    texts = {name: "" if entry[name] is None else " ".join(source.text_at(index, name).split()) for name in names}
     for name, text in texts.items():
         if not text:
             raise refuse(f"{name} is empty or not text", name)
@@ -91,14 +91,14 @@ def _parse_exception(source: yaml_source.Source, index: int) -> AcceptedDrift:
     raise refuse(Problem("until is not a date", f"write {until} like 2027-01-15"), "until")
 
 
-def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: date) -> Drift:
+def drift(plan: Sequence[PlannedOperation], exceptions: Sequence[AcceptedDrift], today: date) -> Drift:
     """Split the changes of a dry converge into accepted and other differences, without mere consequences.
 
     An operation that depends on an earlier one is a difference if it has something to do already. Otherwise an accepted
     difference would hide others.
     """
-    differing: list[tuple[Planned, AcceptedDrift | None]] = []
-    accepted: list[tuple[Planned, AcceptedDrift]] = []
+    differing: list[tuple[PlannedOperation, AcceptedDrift | None]] = []
+    accepted: list[tuple[PlannedOperation, AcceptedDrift]] = []
     used = set[AcceptedDrift]()
     written = set[tuple[str, str]]()  # (node, role) with a file that differs
     for planned in plan:
@@ -118,7 +118,7 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: d
     return Drift(tuple(differing), tuple(accepted), tuple(each for each in exceptions if each not in used))
 
 
-def notes(plan: Sequence[Planned]) -> tuple[str, ...]:
+def notes(plan: Sequence[PlannedOperation]) -> tuple[str, ...]:
     """A sentence for each deploy with operations that always run, and are not declared so."""
     by_deploy: dict[str, dict[str, None]] = {}
     for planned in plan:
@@ -130,6 +130,6 @@ def notes(plan: Sequence[Planned]) -> tuple[str, ...]:
     )
 
 
-def _only_restarts(planned: Planned) -> bool:
+def _only_restarts(planned: PlannedOperation) -> bool:
     """Whether it only restarts or reloads services, which follows from an edited file."""
     return bool(planned.services) and all(each.startswith(("restart ", "reload ")) for each in planned.services)

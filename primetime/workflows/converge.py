@@ -68,7 +68,7 @@ def converge(
         nullcontext() if dry else change.applying(has_saved_plan=bool(plan)),
         reporter.stage("converge"),
     ):
-        undeclared = provider.undeclared()
+        undeclared = provider.list_undeclared()
         changes.require_drained(topology, undeclared)
         report = run_deploy(
             topology,

@@ -68,7 +68,7 @@ def planned_deletions(topology: Topology) -> list[str]:
         for group, what in _DATA_BY_GROUP.items()
         if group in node.groups
     ]
-    undeclared = hosts.undeclared(topology, hosts.existing_states(topology))
+    undeclared = hosts.list_undeclared(topology, hosts.existing_states(topology))
     return [*data, *(f"{name}, which is not declared" for name in undeclared)]
 
 
@@ -77,7 +77,7 @@ def end_faults(topology: Topology, progress: Progress) -> list[str]:
     driver = driver_for(topology)
     nodes = {node.name: node for node in driver.list_nodes()}
     done = []
-    for name in hosts.undeclared(topology, {name: "" for name in nodes}):
+    for name in hosts.list_undeclared(topology, {name: "" for name in nodes}):
         progress(f"deleting {name}")
         driver.destroy_node(nodes.pop(name))
         done.append(f"deleted {name}, which is not declared")

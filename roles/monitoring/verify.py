@@ -100,11 +100,11 @@ def test_probes_every_endpoint_open_to_it(node: LiveNode) -> None:
     members = [job for job in node.data["discovery"]["now"] if "group" in job["labels"]]
     wanted = _targets(node.data["probes"]) | _targets(members)
 
-    def unprobed() -> list[str]:
+    def list_unprobed() -> list[str]:
         probed = {each["metric"]["instance"] for each in _query(node, "query", query="probe_success")["result"]}
         return sorted(f"{name} ({target})" for target, name in wanted if target not in probed)
 
-    assert not (wrong := _remaining_problems(node, unprobed)), f"no probes of {', '.join(wrong)}"
+    assert not (wrong := _remaining_problems(node, list_unprobed)), f"no probes of {', '.join(wrong)}"
 
 
 @awaited

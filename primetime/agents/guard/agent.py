@@ -159,7 +159,7 @@ class Agent:
 
     def _load_group(self) -> None:
         """Load the instance's Auto Scaling group, once it is in one."""
-        member = self._member.found()
+        member = self._member.find_membership()
         if member is None:
             return
         tags = self._member.tags()

@@ -44,7 +44,7 @@ class Member:
         """Return whether its group is terminating it, which is final."""
         return (self._metadata.get("autoscaling/target-lifecycle-state") or "").strip() == "Terminated"
 
-    def found(self) -> AutoScaleMember | None:
+    def find_membership(self) -> AutoScaleMember | None:
         """Look up the instance's group, and return its membership. Return None if it is in no group yet."""
         self._id = self._id or (self._metadata.get("instance-id") or "").strip()
         group, member = self._scaling.ex_member(self._id)

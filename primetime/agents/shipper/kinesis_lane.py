@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.selector import Selector
 from primetime.core.errors import PrimetimeError
 from primetime.storage.kinesis.writer import Record, Stream, records
@@ -81,7 +81,7 @@ class KinesisSink(PositionedSink[Batch]):
     def position(self, source: str) -> str:
         return self._positions.read(source)
 
-    def prepared(self, source: str, move: Move) -> Batch:
+    def prepare_batch(self, source: str, move: Move) -> Batch:
         if self._has_receipts:
             events = [
                 Receipt(event, received_ms, verified).wrap()
@@ -93,13 +93,13 @@ class KinesisSink(PositionedSink[Batch]):
             events = self._selector.of(move.events + move.unverified)
         return Batch(list(records(events)), len(events), move.end)
 
-    def apply(self, source: str, batch: Batch) -> Applied | str | None:
+    def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         """Send the remaining records of a batch. Return None if the stream rejected some of them."""
         while batch.waiting:
             if not self._stream.put(batch.waiting):
                 return None
         self._positions.write(source, batch.end)
-        return Applied(batch.events)
+        return AppliedBatch(batch.events)
 
 
 class Positions:

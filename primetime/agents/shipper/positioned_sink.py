@@ -27,7 +27,7 @@ POLL_S = 2.0
 Batch = TypeVar("Batch")
 
 
-class Applied(NamedTuple):
+class AppliedBatch(NamedTuple):
     """The store has accepted a batch and moved its position to the end of it."""
 
     events: int
@@ -68,11 +68,11 @@ class PositionedSink(Generic[Batch]):
         """Return the store's position in a source, or an empty string if it has none."""
 
     @abstractmethod
-    def prepared(self, source: str, move: Move) -> Batch:
+    def prepare_batch(self, source: str, move: Move) -> Batch:
         """Convert a move into a batch for the store. Called once per move, even if `apply` is retried."""
 
     @abstractmethod
-    def apply(self, source: str, batch: Batch) -> Applied | str | None:
+    def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         """Store a batch and advance the position, provided that the position is at the start of the batch.
 
         Otherwise return the store's actual position. Return None if the store accepts nothing at the moment.
@@ -114,7 +114,7 @@ class PositionedSink(Generic[Batch]):
         if self.forgotten and (current := self.forgotten.now()) is not self._dropped:
             is_new, self._dropped = current != self._dropped, current
             for source, (move, _) in self._pending.items() if is_new else ():
-                self._pending[source] = move, self.prepared(source, self._without_forgotten(move))
+                self._pending[source] = move, self.prepare_batch(source, self._without_forgotten(move))
 
     def _without_forgotten(self, move: Move) -> Move:
         """Return the move without the events of forgotten viewers. A sink that reads `receipts` filters those."""
@@ -153,7 +153,7 @@ class PositionedSink(Generic[Batch]):
         stored, reached = SourceReader(self._spool, source, self.position(source)), self._readers[source].number
         if stored.number < reached and not self._spool.exists(SegmentId(source, reached - 1)):
             move = Move(stored.position, f"{reached}:0", gap=True)
-            if isinstance(self.apply(source, self.prepared(source, move)), Applied):
+            if isinstance(self.apply(source, self.prepare_batch(source, move)), AppliedBatch):
                 self._log_gap(source, move)
 
     def _log_gap(self, source: str, move: Move) -> None:
@@ -173,7 +173,7 @@ class PositionedSink(Generic[Batch]):
             if move is None:
                 self._reload_position(source, reader)
                 return 0
-            self._pending[source] = move, self.prepared(source, self._without_forgotten(move))
+            self._pending[source] = move, self.prepare_batch(source, self._without_forgotten(move))
         move, batch = self._pending[source]
         result = self.apply(source, batch)
         if result is None:

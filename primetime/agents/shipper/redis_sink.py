@@ -14,7 +14,7 @@ import redis
 
 from primetime.agents.shipper.client_reports import ClientReports
 from primetime.agents.shipper.poll_windows import PollWindows
-from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.sink import Assignment, SinkSettings
 from primetime.storage.counts.client import (
     FENCED,
@@ -101,12 +101,12 @@ class RedisSink(PositionedSink[bytes]):
     def position(self, source: str) -> str:
         return str(self._client.get(f"position:{source}") or "")
 
-    def prepared(self, source: str, move: Move) -> bytes:
+    def prepare_batch(self, source: str, move: Move) -> bytes:
         return encode(move, source, self._keep_s, self._polls.windows, self._polls.version, self._max_ids)
 
-    def apply(self, source: str, batch: bytes) -> Applied | str | None:
+    def apply(self, source: str, batch: bytes) -> AppliedBatch | str | None:
         code, position, *counts = self._apply(keys=[f"position:{source}"], args=[batch])
         self._polls.is_outdated |= code == POLLS_CHANGED
         if code in (FENCED, POLLS_CHANGED):
             return None
-        return Applied(*counts) if code else str(position)
+        return AppliedBatch(*counts) if code else str(position)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import psycopg
 
-from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.storage.classify import are_utf8
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, Move
@@ -63,10 +63,10 @@ class WarehouseSink(PositionedSink[Batch]):
         self._connection: Connection | None = None
 
     def position(self, source: str) -> str:
-        with self._connected() as connection:
+        with self._use_connection() as connection:
             return str(fetch_row(connection, "SELECT lane.position(%s)", source)[0])
 
-    def prepared(self, source: str, move: Move) -> Batch:
+    def prepare_batch(self, source: str, move: Move) -> Batch:
         lines = [with_receipt(b"\n".join(part), at_ms, verified) for at_ms, verified, part in move.receipts if part]
         try:
             return Batch(move.start, move.end, move.gap, move.count, pieces(lines))
@@ -74,10 +74,10 @@ class WarehouseSink(PositionedSink[Batch]):
             events = [event for event in b"\n".join(lines).split(b"\n") if are_utf8([event])]
             return Batch(move.start, move.end, move.gap, len(events), pieces(events))
 
-    def apply(self, source: str, batch: Batch) -> Applied | str | None:
+    def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         """Store a batch, one call for each piece. Events stored before the position moves are not stored twice."""
         *first, last = batch.pieces or [b""]
-        with self._connected() as connection:
+        with self._use_connection() as connection:
             results = [store(connection, source, piece) for piece in first]
             values = source, batch.start, batch.end, batch.gap, lines_for(connection, last)
             query = "SELECT * FROM lane.take_and_move(%s, %s, %s, %s, %b)"
@@ -91,10 +91,10 @@ class WarehouseSink(PositionedSink[Batch]):
                     previous = fetch_row(connection, "SELECT lane.move(%s, %s, %s, %s)", *values[:4])[0]
                     if previous != batch.start:
                         return str(previous)
-        return Applied(batch.events, batch.events - sum(map(sum, results)))
+        return AppliedBatch(batch.events, batch.events - sum(map(sum, results)))
 
     @contextlib.contextmanager
-    def _connected(self) -> Iterator[Connection]:
+    def _use_connection(self) -> Iterator[Connection]:
         """Yield the connection. After any failure, the next call reconnects."""
         if self._connection is None:
             self._connection = self._login.connect()

@@ -26,7 +26,7 @@ SPARE_EVERY_S = 30.0  # interval of checks whether the group is above its minimu
 class Instance(Protocol):
     """The part of agents.guard.member.Member that a worker uses."""
 
-    def found(self) -> object: ...
+    def find_membership(self) -> object: ...
 
     def is_terminating(self) -> bool: ...
 
@@ -100,7 +100,7 @@ class InstanceLifecycle:
 
     def _load_group(self) -> bool:
         """Look up the instance's group if necessary, and return whether it is known. All other calls need it."""
-        self._has_group = self._has_group or self._instance.found() is not None
+        self._has_group = self._has_group or self._instance.find_membership() is not None
         return self._has_group
 
     def _observe(self) -> InstanceState:

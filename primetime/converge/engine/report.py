@@ -50,7 +50,7 @@ class NotTried:
 
 
 @dataclass(frozen=True)
-class Planned:
+class PlannedOperation:
     """The predicted result of an operation on a node.
 
     `outcome`: `changes`, `same`, or `depends` if the earlier operation `on` decides. An operation that `follows` runs
@@ -97,7 +97,7 @@ class ConvergeReport:
     changes: tuple[tuple[str, str], ...]
     failures: tuple[Failure, ...]
     not_tried: tuple[NotTried, ...] = ()
-    plan: tuple[Planned, ...] = ()
+    plan: tuple[PlannedOperation, ...] = ()
     down: tuple[str, ...] = ()
     left: tuple[Mapping[str, str], ...] = ()
     always_runs: tuple[tuple[str, str], ...] = ()

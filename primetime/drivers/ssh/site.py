@@ -194,12 +194,12 @@ class Site:
             if code and not ssh.is_no_answer(error):  # a shared connection hides the errors of its jump host
                 code, out, error = _attempt(command(options=["-oControlPath=none"]), "", within_s)
             if not code:
-                return self._parsed(server, config, out)
+                return self._parse_answer(server, config, out)
             if "timed out" in error and not urgency.is_urgent():
                 _unreachable[config] = (time.monotonic(), error)
         return ReachedServer(server, config, UNREACHABLE, f"{NO_LOGIN} ({error})")
 
-    def _parsed(self, server: Server, config: str, output: str) -> ReachedServer:
+    def _parse_answer(self, server: Server, config: str, output: str) -> ReachedServer:
         lines = {key: value for key, _, value in (line.partition(" ") for line in output.splitlines())}
         found = ReachedServer(
             server,

@@ -83,7 +83,7 @@ def count_resizes(topology: Topology) -> int:
     return len(resized.keys() & existing_states(topology).keys()) if resized else 0
 
 
-def undeclared(topology: Topology, found: Iterable[str]) -> list[str]:
+def list_undeclared(topology: Topology, found: Iterable[str]) -> list[str]:
     """Hosts that exist but are not declared (any more)."""
     return sorted(set(found) - {node.name for node in topology.nodes})
 
@@ -121,7 +121,7 @@ def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool
             fetched = pool.submit(_fetch_debs, steps, image, progress)
             _apply_steps(driver, steps, image, pool, progress, _ordinary_layers(driver, new, image, progress))
             fetched.result()
-    extra = undeclared(topology, exists)
+    extra = list_undeclared(topology, exists)
     nodes = driver.list_nodes()
     record_addresses(topology, {node.name: str(node.extra["address"]) for node in nodes})
     if wait:

@@ -39,10 +39,10 @@ class LocalProvider(ThisMachineProvider):
     def lock(self, command: str) -> AbstractContextManager[None]:
         return driver_lock.locked(Network(self.topology.name), command)
 
-    def undeclared(self) -> list[str]:
+    def list_undeclared(self) -> list[str]:
         if provider_of(self.topology) != "nspawn":
-            return super().undeclared()
-        return hosts.undeclared(self.topology, [record.name for record in Network(self.topology.name).records()])
+            return super().list_undeclared()
+        return hosts.list_undeclared(self.topology, [record.name for record in Network(self.topology.name).records()])
 
     def plan(self, options: PlanOptions) -> Plan:
         from primetime.machines.local import changes  # imported late, for a quick start
@@ -50,7 +50,7 @@ class LocalProvider(ThisMachineProvider):
         topology = self.topology
         states = hosts.existing_states(topology)
         steps = [str(step) for step in (*hosts.plan(topology, states), *hosts.plan_replacements(topology))]
-        undeclared, roles = hosts.undeclared(topology, states), changes.role_changes(topology, states)
+        undeclared, roles = hosts.list_undeclared(topology, states), changes.role_changes(topology, states)
         refused = [*map(str, host_differences.unchangeable(topology)), *roles.refused]
         lines = [*steps, *roles.steps, *(f"refused: {reason}" for reason in refused)]
         lines += [changes.undeclared_sentence(topology, [name]) for name in undeclared]

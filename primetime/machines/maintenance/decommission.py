@@ -57,7 +57,7 @@ def _require_removable(declared: Topology, existing: Topology, names: Sequence[s
 
 def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
     """The topology with its undeclared hosts and their recorded roles. With `progress`, stopped ones are started."""
-    names = hosts.undeclared(topology, hosts.existing_states(topology))
+    names = hosts.list_undeclared(topology, hosts.existing_states(topology))
     if not names:
         return topology
     driver = driver_for(topology)

@@ -38,7 +38,9 @@ class ProcessesProvider(ThisMachineProvider):
 
     def plan(self, options: PlanOptions) -> Plan:
         steps = process_nodes.plan(self.topology)
-        return Plan(steps=steps, undeclared=self.undeclared(), lines=[*(steps or ["no changes"]), *self._warnings()])
+        return Plan(
+            steps=steps, undeclared=self.list_undeclared(), lines=[*(steps or ["no changes"]), *self._warnings()]
+        )
 
     def require_own_name(self, verb: str, take_over: bool) -> None:
         """The file of hosts with this name would lead to the processes from now on."""
@@ -92,11 +94,11 @@ class ProcessesProvider(ThisMachineProvider):
     def obstacles(self) -> Obstacles:
         return super().obstacles()._replace(converge="needs hosts: run the demo as root")
 
-    def undeclared(self) -> list[str]:
+    def list_undeclared(self) -> list[str]:
         return sorted({node.name for node in self._driver.nodes()} - {node.name for node in self.topology.nodes})
 
     def _warnings(self) -> list[str]:
         return [*unapplied_settings.as_processes(self.topology)] + [
             f"{name} is no longer declared, and stays until {self.topology.command('down')}"
-            for name in self.undeclared()
+            for name in self.list_undeclared()
         ]

@@ -85,7 +85,7 @@ def read(file: Path, folders: Iterable[Path]) -> Original:
     for path in (path for folder in folders for path in source_files(folder, "group_data/*.py")):
         group_data.setdefault(path.stem, {}).update(json.loads(json.dumps(values_in(path), default=str)))
     if declared := source.data.get("app"):
-        variables = {name: source.written("app", "env", name) for name in declared.get("env") or {}}
+        variables = {name: source.text_at("app", "env", name) for name in declared.get("env") or {}}
         declared |= {"env": variables} if variables else {}
     return Original(file, source.data, group_data)
 

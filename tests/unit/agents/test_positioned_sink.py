@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.storage.spool.directory import Spool
 from primetime.storage.spool.segment_stream import Move
 from tests.support.shipping import SPOOL, Writer, event
@@ -24,13 +24,13 @@ class Memory(PositionedSink[Move]):
     def position(self, source: str) -> str:
         return self.positions.get(source, "")
 
-    def prepared(self, source: str, move: Move) -> Move:
+    def prepare_batch(self, source: str, move: Move) -> Move:
         return move
 
-    def apply(self, source: str, batch: Move) -> Applied:
+    def apply(self, source: str, batch: Move) -> AppliedBatch:
         self.stored += batch.events
         self.positions[source] = batch.end
-        return Applied(batch.count)
+        return AppliedBatch(batch.count)
 
 
 @pytest.mark.parametrize("position", ["hello", "1:7"], ids=["no position", "inside a record"])

@@ -17,7 +17,7 @@ from primetime.agents.audience import spark
 from primetime.agents.guard.agent import Agent
 from primetime.agents.shipper import exporter, hbase_sink, sink_kinds
 from primetime.agents.shipper.orphan_segments import OrphanCloser
-from primetime.agents.shipper.positioned_sink import Applied, PositionedSink
+from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.stream_reader import __main__ as stream_reader
 from primetime.core.errors import PrimetimeError
 from primetime.storage.hbase import HbaseUnavailable
@@ -117,14 +117,14 @@ class Repaired(PositionedSink[Move]):
     def position(self, source: str) -> str:
         return self.at
 
-    def prepared(self, source: str, move: Move) -> Move:
+    def prepare_batch(self, source: str, move: Move) -> Move:
         return move
 
-    def apply(self, source: str, batch: Move) -> Applied | str:
+    def apply(self, source: str, batch: Move) -> AppliedBatch | str:
         if batch.start != self.at:
             return self.at
         self.at, self.stored = batch.end, self.stored + batch.events
-        return Applied(batch.count)
+        return AppliedBatch(batch.count)
 
 
 def test_a_sink_continues_at_the_position_of_its_store(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

@@ -86,7 +86,7 @@ def agent(tmp_path: Path, volumes: Any = None, **answers: Any) -> Agent:
     (tmp_path / "draining").touch()
     member: Any = SimpleNamespace(
         **{
-            "found": lambda: SimpleNamespace(id="i-1", zone="a", protected=False),
+            "find_membership": lambda: SimpleNamespace(id="i-1", zone="a", protected=False),
             "tags": lambda: TAGS,
             **dict.fromkeys(("is_terminating", "is_terminated_by_group"), lambda: True),
             **dict.fromkeys(("is_interrupted", "has_balancer", "heartbeat", "complete"), lambda: False),
@@ -106,7 +106,9 @@ def test_a_guard_that_cannot_ask_for_its_balancer_waits_for_late_connections(tmp
 
 def test_a_guard_looks_for_its_group_until_it_is_in_one(tmp_path: Path) -> None:
     looks: list[None] = []
-    agent(tmp_path, found=lambda: looks.append(None), is_terminating=lambda: False, protect=bool).run(stopping_after(3))
+    agent(tmp_path, find_membership=lambda: looks.append(None), is_terminating=lambda: False, protect=bool).run(
+        stopping_after(3)
+    )
     assert len(looks) == 3
 
 

@@ -159,6 +159,6 @@ def test_a_scheduled_message_is_sent_again_soon_after_a_failure(monkeypatch: pyt
 
 def test_a_member_goes_on_after_errors_of_aws_and_logs_them_once(caplog: Any) -> None:
     sqs, stop = Sqs([], {"found": [DOWN] * 2}), stopping_after(3)
-    instance: Any = SimpleNamespace(found=lambda: sqs._call("found"))
+    instance: Any = SimpleNamespace(find_membership=lambda: sqs._call("found"))
     member.InstanceLifecycle(instance, instance, 0).run(stop)
     assert (caplog.messages, stop.waits) == (["retrying: SQS does not answer"], [member.POLL_INTERVAL_S] * 3)

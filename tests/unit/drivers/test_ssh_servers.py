@@ -137,7 +137,7 @@ def test_a_write_that_is_cut_off_changes_nothing(site: Site, tmp_path: Path, mon
 )
 def test_a_server_with_a_claim_under_another_name_is_not_called_released(renamed: dict, problem: str) -> None:
     claim = {"format": 1, "topology": "racks", "node": SERVER.name, "is_released": False} | renamed
-    status = Site("racks", Login(), [SERVER])._parsed(SERVER, "", f"claim {json.dumps(claim)}")
+    status = Site("racks", Login(), [SERVER])._parse_answer(SERVER, "", f"claim {json.dumps(claim)}")
     _, [failure] = claims.release(load("demo"), [status], True, len)
     assert problem in failure
 

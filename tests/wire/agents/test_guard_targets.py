@@ -15,7 +15,7 @@ def test_a_member_leaves_the_present_target_groups(moto, tmp_path, monkeypatch, 
     aws = up_down.services(topology())
     [instance] = aws.scaling.list_auto_scale_group_members("evening-collector")
     member = module.Member({"instance-id": instance.id}, aws.scaling, aws.balancing)
-    assert member.found() and member.is_healthy_target()
+    assert member.find_membership() and member.is_healthy_target()
 
     up(topology(f"settings: {{collector_certificate: given, collector_plain: {plain}}}"))
     assert member.is_healthy_target() and member.is_balanced()

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
-from primetime.agents.shipper.positioned_sink import Applied
+from primetime.agents.shipper.positioned_sink import AppliedBatch
 from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
 from primetime.storage.spool.directory import Spool
@@ -99,12 +99,12 @@ class Truncated(WarehouseSink):
     answer_lost = False
     failure: type[Exception] = ShipperKilled
 
-    def apply(self, source: str, batch: Batch) -> Applied | str | None:
+    def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         self.at -= 1
         if self.at or self.answer_lost:
             answer = super().apply(source, batch)
         else:
-            with self._connected() as connection, connection.transaction():
+            with self._use_connection() as connection, connection.transaction():
                 values = [source, batch.start, batch.end, batch.pieces[0].decode()]
                 connection.execute("SELECT lane.take_and_move(%s, %s, %s, false, %s)", values)
                 raise self.failure("cut short")

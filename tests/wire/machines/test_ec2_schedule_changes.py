@@ -51,7 +51,7 @@ def test_a_freeze_holds_an_overrun_and_reports_its_start(season, tmp_path):
     season.hooks.reclaim(GROUP, season.members().pop())
     assert (season.size_after(60), season.size_after(60), season.size_after(600), season.plan()) == (4, 6, 6, [])
     worker = Member({"instance-id": season.members().pop()}, season.console, season.services.balancing)
-    assert worker.found() and not worker.is_spare()
+    assert worker.find_membership() and not worker.is_spare()
     assert (season.freeze(False), reported()) == (2, 0)
 
 

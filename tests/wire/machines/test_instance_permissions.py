@@ -113,7 +113,7 @@ def test_a_guard_leaves_every_target_group_of_its_group(name: str, account: Stri
         metadata.paths["instance-id"] = instance
         own = Metadata({"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.url})
         member = Member(own, services.scaling, services.balancing)
-        assert member.found()
+        assert member.find_membership()
     member.heartbeat()
     with pytest.raises(NotInService):
         member.protect(True)
