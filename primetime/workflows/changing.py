@@ -225,6 +225,11 @@ class Change:
             self._is_checked = False
             self._review.record_checkout()
 
+    def record_unchecked_commit(self) -> None:
+        """The same for an action that refuses no checkout. One that is behind must not become the applied one."""
+        self._is_checked = self._may_undo()
+        self.record_commit()
+
     def _show_refusal(self) -> PrimetimeError | None:
         for show in shows_within(self._strictest, timedelta(seconds=self.policy.margin_s)):
             name = show.name if show.show in self._topology.timed else f"{show.name}, as last applied,"

@@ -62,6 +62,8 @@ def up(
             created = _up_on_ec2(options, change, reporter)
         else:
             created = provider.up(options, change, reporter)
+            if provider.applied_by == action:
+                change.record_unchecked_commit()
     if created.serving:
         return replace(created, details={**created.details, "probes": _probe(topology, created.serving, reporter)})
     return created

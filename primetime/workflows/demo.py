@@ -138,7 +138,7 @@ def start(
     ):
         with ownership.claim_hosts(topology, "demo", options.take_over), change.applying():
             demo = recipe.start(topology, seed, reporter)
-        if demo.converged:
+        if demo.converged or change.provider.applied_by == "up":
             change.record_commit()
         if demo.planted is not None:
             with reporter.stage("rehearse"), patient_plan(rehearsal_show(topology), options.updates) as plan:

@@ -25,7 +25,7 @@ from primetime.machines.provider import (
     PlanOptions,
     UpOptions,
 )
-from primetime.topology import optional_groups, unapplied_settings
+from primetime.topology import evening, optional_groups, unapplied_settings
 from primetime.topology.processes import PROVIDER, limits
 
 
@@ -38,9 +38,8 @@ class ProcessesProvider(ThisMachineProvider):
 
     def plan(self, options: PlanOptions) -> Plan:
         steps = process_nodes.plan(self.topology)
-        return Plan(
-            steps=steps, undeclared=self.list_undeclared(), lines=[*(steps or ["no changes"]), *self._warnings()]
-        )
+        notes = [*self._warnings(), *self.topology.file_settings.notes, *evening.plan_lines(self.topology)]
+        return Plan(steps=steps, undeclared=self.list_undeclared(), lines=[*(steps or ["no changes"]), *notes])
 
     def require_own_name(self, verb: str, take_over: bool) -> None:
         """The file of hosts with this name would lead to the processes from now on."""

@@ -15,10 +15,12 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.inventory import needed_collectors
 from primetime.machines.plan_warnings import plan_warnings
+from primetime.machines.provider import PlanOptions
+from primetime.machines.providers import provider_for
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.gauges import Gauges
 from primetime.shows.ready.result import Warned
-from primetime.topology import crowds, evening, load, parse, store_limits
+from primetime.topology import as_processes, crowds, evening, load, parse, store_limits
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
 from primetime.topology.schedule import load_of
@@ -110,6 +112,11 @@ def test_plan_and_show_capacity_print_the_sizes_of_the_manual(tmp_path, capsys):
 )
 def test_plan_names_the_limit(keys, text):
     assert text in "\n".join(evening.plan_lines(production(**keys)))
+
+
+def test_the_plan_of_processes_names_the_limits_too():
+    topology = replace(as_processes(load("demo")), timed=production(events="5e8").timed)
+    assert "warning: live counts fall further" in "\n".join(provider_for(topology).plan(PlanOptions()).lines)
 
 
 @pytest.mark.parametrize("events", ["many", -1, [1]])

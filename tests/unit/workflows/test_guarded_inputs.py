@@ -12,9 +12,12 @@ from primetime.core.refusals import CheckoutBehind
 from primetime.inventory import applied_polls, cluster_record, guard_record
 from primetime.inventory.checkout import Checkout
 from primetime.inventory.converge_inputs import list_inputs
+from primetime.machines.processes.provider import ProcessesProvider
+from primetime.machines.provider import Created
 from primetime.topology import load
-from primetime.workflows import backup
+from primetime.workflows import backup, cluster
 from primetime.workflows.app.source_guard import guarding_source
+from primetime.workflows.changing import changing
 from primetime.workflows.polls import PollControl
 from tests.support.clones import BOTH, first_clone
 from tests.support.team import commit, git
@@ -104,6 +107,21 @@ def test_a_plain_pull_leaves_a_submodule_behind(own, tmp_path):
         colleague.apply()
     git(colleague.folder, *LOCAL, "submodule", "update")
     assert colleague.apply() == ""
+
+
+def test_up_of_processes_records_its_polls_unless_its_checkout_is_behind(own, monkeypatch):
+    monkeypatch.setattr(applied_polls, "WAIT_S", 600)
+    monkeypatch.setattr(cluster, "changing", changing)
+    for work in ("check_up", "require_own_name", "up"):
+        monkeypatch.setattr(ProcessesProvider, work, lambda *_: Created())
+    own.declare(BOTH, provider="processes", polls={"final": ["a", "b"]})
+    commit(own.folder)
+    colleague = own.clone()
+    own.declare(BOTH, provider="processes", polls={"final": ["a", "b", "c"]})
+    commit(own.folder)
+    for clone in (own, colleague):
+        cluster.up(clone.topology)
+        assert "c" in applied_polls.find_newer_spec(colleague.topology, "final").choices
 
 
 def test_a_poll_opens_as_it_was_applied_and_no_record_holds_it_up(own, monkeypatch):
