@@ -9,6 +9,7 @@ from pathlib import Path
 from primetime.cli import add_topology
 from primetime.cli.erasure_report import outcome_as_json, print_outcome
 from primetime.cli.host_options import add_dry_run
+from primetime.core import notices
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -63,10 +64,16 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 def read_names(file: str) -> list[str]:
     """UsageError for a table: its rows would be taken for names, and nobody would be erased."""
     text = read_text(Path("/dev/stdin" if file == "-" else file), "a text file with one name a line")
-    lines = [line.strip() for line in re.split(r"\r\n|\r|\n", text)]
+    lines = re.split(r"\r\n|\r|\n", text)
     for number, line in enumerate(lines, start=1):
-        if separator := re.search(r'[,;\t"]', line):
+        if separator := re.search(r'[,;\t"]', line.strip()):
             hint = "write one name a line, and give a name that has this character as an argument"
             raise UsageError(f"{file}:{number}: {separator[0]!r} looks like part of a table", hint)
-    names = (_PADDING.sub("", name) for line in lines for name in line.split("\ufeff"))  # begins an appended file
-    return [name for name in names if name]
+    texts = [text for line in lines for text in line.split("\ufeff")]  # it begins an appended file
+    names = [(name, text) for text in texts if (name := _PADDING.sub("", text))]
+    if padded := [text for name, text in names if name != text]:
+        notices.send(
+            f"warning: {file}: the spaces around {plural(len(padded), 'name')} are ignored, as in {padded[0]!r}: "
+            "if they belong to a name, give that name as an argument instead"
+        )
+    return [name for name, _ in names]

@@ -251,10 +251,12 @@ def test_a_batch_that_waits_for_redis_loses_a_viewer_who_is_forgotten_meanwhile(
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_a_file_has_one_name_a_line_and_a_table_is_refused(tmp_path, encoding):
+def test_a_file_has_one_name_a_line_and_a_table_is_refused(tmp_path, monkeypatch, encoding):
     file = tmp_path / "names.txt"
     file.write_bytes("u-17 \r\n\r\nAnna Ünï".encode(encoding))
+    monkeypatch.setattr("primetime.core.notices.send", (warnings := []).append)
     assert read_names(str(file)) == ["u-17", "Anna Ünï"]
+    assert len(warnings) == 1 and "around 1 name are ignored, as in 'u-17 '" in warnings[0]
     file.write_bytes("u-17;2026-11-28\n".encode(encoding))
     with pytest.raises(UsageError, match="part of a table"):
         read_names(str(file))
