@@ -31,8 +31,8 @@ class Damaged(PrimetimeError):
         super().__init__(
             f"{name} of the backup {how}",
             hint
-            or "check the key; `backup check` names the backups that are whole, and `backup --full` repairs from "
-            "the store",
+            or "check the key; `backup check` names the backups that are whole, `restore --at` takes one of them, and "
+            "`backup --full` writes again what the store still has",
         )
         self.name = name
 

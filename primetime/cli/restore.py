@@ -51,9 +51,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     missing, counts = topology.command("ledger"), topology.command("ledger", "reconcile", "--apply")
     console.print(f"next: {missing} reports missing events, {counts} recomputes the live counts")
     if not restored.is_newest:
-        console.print(
-            f"later backups may have more: to continue without it, run {topology.command('backup', '--accept-loss')}"
-        )
+        accept = topology.command("backup", "--accept-loss")
+        console.print(f"later backups may have more events: to take new backups without those, run {accept}")
     console.result({"name": restored.name, "events": restored.events, "erased": erased, "failures": failures})
     return 3 if failures else 0
 
