@@ -240,7 +240,7 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
 
 
 def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
-    """A whole converge would restart the store twice, because some of its limits follow the number of DataNodes."""
+    """HDFS and HBase restart both times, because some of their limits follow the number of DataNodes."""
     team.centre.add(address := f"{PREFIX}.44", 1024)
     team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
     team.trust(team.second, address)
@@ -248,7 +248,7 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
     with team.voting():
         with editing(team.second) as topology:
             topology["groups"]["extra"] = extra
-        team.second.run("primetime up", "primetime converge --role base", "primetime converge --node extra-1")
+        team.second.run("primetime up", "primetime converge")
         wait_for(lambda: team.count_datanodes() == 4, "the new DataNode serves", CLUSTER_S)
         with editing(team.second) as topology:
             del topology["groups"]["extra"]
