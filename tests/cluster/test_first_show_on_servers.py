@@ -240,7 +240,7 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
 
 
 def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
-    """HDFS and HBase restart both times, because some of their limits follow the number of DataNodes."""
+    """The NameNodes and HBase restart now and at the next converge, because their limits follow the DataNodes."""
     team.centre.add(address := f"{PREFIX}.44", 1024)
     team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
     team.trust(team.second, address)
