@@ -18,7 +18,7 @@ from datetime import date
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from primetime.converge.engine.report import PlannedOperation
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.plurals import plural
 from primetime.core.text_files import read_text
@@ -36,7 +36,7 @@ class AcceptedDrift:
     reason: str
     until: date
 
-    def covers(self, planned: PlannedOperation) -> bool:
+    def covers(self, planned: Planned) -> bool:
         return fnmatchcase(planned.node, self.node) and fnmatchcase(planned.operation, self.operation)
 
     def __str__(self) -> str:
@@ -50,8 +50,8 @@ class Drift:
     `differing` has each difference with its expired exception, if any. `unused` exceptions match nothing.
     """
 
-    differing: tuple[tuple[PlannedOperation, AcceptedDrift | None], ...]
-    accepted: tuple[tuple[PlannedOperation, AcceptedDrift], ...]
+    differing: tuple[tuple[Planned, AcceptedDrift | None], ...]
+    accepted: tuple[tuple[Planned, AcceptedDrift], ...]
     unused: tuple[AcceptedDrift, ...]
 
 
@@ -91,14 +91,14 @@ def _parse_exception(source: yaml_source.Source, index: int) -> AcceptedDrift:
     raise refuse(Problem("until is not a date", f"write {until} like 2027-01-15"), "until")
 
 
-def drift(plan: Sequence[PlannedOperation], exceptions: Sequence[AcceptedDrift], today: date) -> Drift:
+def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: date) -> Drift:
     """Split the changes of a dry converge into accepted and other differences, without mere consequences.
 
     An operation that depends on an earlier one is a difference if it has something to do already. Otherwise an accepted
     difference would hide others.
     """
-    differing: list[tuple[PlannedOperation, AcceptedDrift | None]] = []
-    accepted: list[tuple[PlannedOperation, AcceptedDrift]] = []
+    differing: list[tuple[Planned, AcceptedDrift | None]] = []
+    accepted: list[tuple[Planned, AcceptedDrift]] = []
     used = set[AcceptedDrift]()
     written = set[tuple[str, str]]()  # (node, role) with a file that differs
     for planned in plan:
@@ -118,7 +118,7 @@ def drift(plan: Sequence[PlannedOperation], exceptions: Sequence[AcceptedDrift],
     return Drift(tuple(differing), tuple(accepted), tuple(each for each in exceptions if each not in used))
 
 
-def notes(plan: Sequence[PlannedOperation]) -> tuple[str, ...]:
+def notes(plan: Sequence[Planned]) -> tuple[str, ...]:
     """A sentence for each deploy with operations that always run, and are not declared so."""
     by_deploy: dict[str, dict[str, None]] = {}
     for planned in plan:
@@ -130,6 +130,6 @@ def notes(plan: Sequence[PlannedOperation]) -> tuple[str, ...]:
     )
 
 
-def _only_restarts(planned: PlannedOperation) -> bool:
+def _only_restarts(planned: Planned) -> bool:
     """Whether it only restarts or reloads services, which follows from an edited file."""
     return bool(planned.services) and all(each.startswith(("restart ", "reload ")) for each in planned.services)

@@ -24,7 +24,7 @@ from primetime.backup.vault import Vault
 from primetime.certificates import own_authority, pem
 from primetime.cli import show
 from primetime.converge import ConvergeReport
-from primetime.converge.engine.report import PlannedOperation
+from primetime.converge.engine.report import Planned
 from primetime.core.console import Console
 from primetime.inventory import backup_places
 from primetime.inventory.ec2 import live
@@ -100,7 +100,7 @@ class ReadyCluster:
 
     def __init__(self, account: StrictAccount, server: Server, prometheus: WrittenPrometheus) -> None:
         self.account, self.server, self.prometheus, self.folder = account, server, prometheus, account.folder
-        self.gateway, self.quota, self.differences = DeletingGateway(), 64, list[PlannedOperation]()
+        self.gateway, self.quota, self.differences = DeletingGateway(), 64, list[Planned]()
         self.gateway.start()
         self.begins = (datetime.now(UTC) + timedelta(days=3)).replace(second=0, microsecond=0)
         self.addresses: dict[str, str] = {}

@@ -32,8 +32,7 @@ MAX_BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is
 class Prediction:
     """The predicted outcome of an operation on a host. With `depends`, `on` names the operation that decides.
 
-    An operation that `follows` has nothing to do unless an earlier one changes something.
-    `repeats` is as in PlannedOperation.
+    An operation that `follows` has nothing to do unless an earlier one changes something. `repeats` is as in Planned.
     """
 
     host: str

@@ -50,7 +50,7 @@ class NotTried:
 
 
 @dataclass(frozen=True)
-class PlannedOperation:
+class Planned:
     """The predicted result of an operation on a node.
 
     `outcome`: `changes`, `same`, or `depends` if the earlier operation `on` decides. An operation that `follows` runs
@@ -97,7 +97,7 @@ class ConvergeReport:
     changes: tuple[tuple[str, str], ...]
     failures: tuple[Failure, ...]
     not_tried: tuple[NotTried, ...] = ()
-    plan: tuple[PlannedOperation, ...] = ()
+    plan: tuple[Planned, ...] = ()
     down: tuple[str, ...] = ()
     left: tuple[Mapping[str, str], ...] = ()
     always_runs: tuple[tuple[str, str], ...] = ()

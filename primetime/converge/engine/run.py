@@ -11,15 +11,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
-from primetime.converge.engine.report import (
-    BEGINS,
-    ConvergeReport,
-    Failure,
-    NotTried,
-    PlannedOperation,
-    RoleError,
-    refusal,
-)
+from primetime.converge.engine.report import BEGINS, ConvergeReport, Failure, NotTried, Planned, RoleError, refusal
 from primetime.core import first_change, notices
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.paths import REPO, child_environment
@@ -139,7 +131,7 @@ def converge(
         role_errors=tuple(map(RoleError._make, result["role_errors"])),
         failures=tuple(Failure(**failure) for failure in result["failures"]),
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
-        plan=tuple(PlannedOperation(**planned) for planned in result["plan"]),
+        plan=tuple(Planned(**planned) for planned in result["plan"]),
     )
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from primetime.converge.dry_run.differences import Masks
 from primetime.converge.dry_run.plan import changes, planned_operations
-from primetime.converge.engine.report import ConvergeReport, PlannedOperation
+from primetime.converge.engine.report import ConvergeReport, Planned
 from primetime.converge.engine.skip_dependents import parts_of
 from primetime.converge.project_code import repetition, services
 from primetime.converge.project_code.prediction import ProjectPredictor
@@ -22,7 +22,7 @@ MISSING = 'files.file(name="Missing", path="absent")'
 
 def dry_run(state, **options):
     found = [each for each in ProjectPredictor(state, parts_of(state), **options).predict() if each.host == "a"]
-    plan = tuple(PlannedOperation(**each) for each in planned_operations(state, found, Masks(list)))
+    plan = tuple(Planned(**each) for each in planned_operations(state, found, Masks(list)))
     errors = tuple(error for error in state.role_errors if error.host == "a")
     return ConvergeReport(0, len(plan), tuple(changes(found)), (), plan=plan, role_errors=errors)
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from primetime.converge.dry_run import saved_plan
-from primetime.converge.engine.report import PlannedOperation
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import NotAsDeclared, UsageError
 
-RESTART = PlannedOperation("redis-1", "Redis | Restart", "changes", services=("restart primetime-redis",), digest="ab")
+RESTART = Planned("redis-1", "Redis | Restart", "changes", services=("restart primetime-redis",), digest="ab")
 PLAN = [{"node": "redis-1", "operation": "Redis | Restart", "digest": "ab"}]
 
 
@@ -25,7 +25,7 @@ def topology(tmp_path: Path) -> str:
     ("planned", "text"),
     [
         (RESTART, "would change redis-1: Redis | Restart (restart primetime-redis)"),
-        (PlannedOperation("redis-1", "Redis | Restart", "same"), "no change redis-1: Redis | Restart"),
+        (Planned("redis-1", "Redis | Restart", "same"), "no change redis-1: Redis | Restart"),
         (
             replace(RESTART, outcome="depends", on="Redis | Install", files=("-a\n+b",)),
             "may change redis-1: Redis | Restart (restart primetime-redis; depends on: Redis | Install)"
@@ -33,7 +33,7 @@ def topology(tmp_path: Path) -> str:
         ),
     ],
 )
-def test_each_outcome_is_printed_with_its_services_and_files(planned: PlannedOperation, text: str) -> None:
+def test_each_outcome_is_printed_with_its_services_and_files(planned: Planned, text: str) -> None:
     assert str(planned) == text
 
 

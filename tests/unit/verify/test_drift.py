@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from primetime.converge.engine.report import PlannedOperation
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import UsageError
 from primetime.verify.drift import AcceptedDrift, drift, read
 
 TODAY = date(2027, 1, 10)
-EDITED = PlannedOperation("redis-1", "Redis | Write redis.conf", "changes", files=("-a",))
-RESTART = PlannedOperation("redis-1", "Redis | Restart Redis", "changes", services=("restart primetime-redis",))
+EDITED = Planned("redis-1", "Redis | Write redis.conf", "changes", files=("-a",))
+RESTART = Planned("redis-1", "Redis | Restart Redis", "changes", services=("restart primetime-redis",))
 PLAN = [
     EDITED,
-    PlannedOperation("redis-1", "Redis | Restart Redis on its new configuration", "changes", follows=True),
-    PlannedOperation("redis-1", "Redis | Keep Redis running", "depends", on="Redis | Restart Redis", follows=True),
-    PlannedOperation("redis-1", "Base | Limit the journal", "same"),
+    Planned("redis-1", "Redis | Restart Redis on its new configuration", "changes", follows=True),
+    Planned("redis-1", "Redis | Keep Redis running", "depends", on="Redis | Restart Redis", follows=True),
+    Planned("redis-1", "Base | Limit the journal", "same"),
 ]
 ENTRY = """
 - node: redis-*
@@ -38,7 +38,7 @@ def test_consequences_of_a_difference_are_not_drift() -> None:
 
 
 def test_an_accepted_difference_does_not_hide_one_that_depends_on_it() -> None:
-    disabled = PlannedOperation("redis-1", "Redis | Keep Redis running", "depends", on=RESTART.operation)
+    disabled = Planned("redis-1", "Redis | Keep Redis running", "depends", on=RESTART.operation)
     exception = AcceptedDrift("redis-1", EDITED.operation, "ops@example.com", "tried", TODAY)
     assert drift([EDITED, disabled], [exception], TODAY).differing == ((disabled, None),)
 

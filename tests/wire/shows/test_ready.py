@@ -26,7 +26,7 @@ from bench.ports import free_port
 from primetime import artifacts
 from primetime.backup import drills
 from primetime.backup.scheduled import SUCCESS
-from primetime.converge.engine.report import PlannedOperation
+from primetime.converge.engine.report import Planned
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.live import live
@@ -137,9 +137,7 @@ BREAKS: list[tuple[Break, dict[str, str]]] = [
     (without_name, {"dns": f"{NAME} cannot be resolved"}),
     (certificate(NAME, 3), {"certificate": "before the show's end"}),
     (
-        lambda c: mock.patch.object(
-            c, "differences", [PlannedOperation("store-1", "Redis | Write redis.conf", "changes")]
-        ),
+        lambda c: mock.patch.object(c, "differences", [Planned("store-1", "Redis | Write redis.conf", "changes")]),
         {"drift": "store-1: Redis | Write redis.conf"},
     ),
     (gauge("spool_bytes", 3000 * MB), {"spools": f"the spool of {MEMBER} is 73% full"}),
