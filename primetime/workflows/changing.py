@@ -23,7 +23,7 @@ from primetime.inventory.record_review import Review
 from primetime.machines.local import ownership
 from primetime.machines.provider import Provider
 from primetime.machines.providers import provider_for
-from primetime.topology import Topology, ec2_names, optional_groups
+from primetime.topology import Topology, cloud_of, ec2_names, optional_groups
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
@@ -242,7 +242,7 @@ class Change:
         return None
 
     def _describe_override(self) -> str:
-        if self._action == "up" and self._topology.cloud and self._topology.cloud.is_parked:
+        if self._action == "up" and self._topology.can(Ability.MANAGE_ACCOUNT) and cloud_of(self._topology).is_parked:
             return "because no option allows parking now"
         return "or add --during-show"
 
