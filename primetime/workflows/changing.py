@@ -23,7 +23,7 @@ from primetime.inventory.record_review import Review
 from primetime.machines.local import ownership
 from primetime.machines.provider import Provider
 from primetime.machines.providers import provider_for
-from primetime.topology import Topology, cloud_of, ec2_names, optional_groups
+from primetime.topology import Topology, ec2_names, optional_groups
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
@@ -238,13 +238,8 @@ class Change:
                 return ShowOnAir(f"the show {name} {times}", f"{self._action} after it, or add --during-show")
             harm = self.policy.harm or f"{self._action} would change its machines"
             problem = f"{name} is on air until {show.until:%H:%M} UTC, and {harm}"
-            return ShowOnAir(problem, hint=f"wait, {self._describe_override()}")
+            return ShowOnAir(problem, hint="wait, or add --during-show")
         return None
-
-    def _describe_override(self) -> str:
-        if self._action == "up" and self._topology.can(Ability.MANAGE_ACCOUNT) and cloud_of(self._topology).is_parked:
-            return "because no option allows parking now"
-        return "or add --during-show"
 
     def _freeze_refusal(self, is_refused: bool) -> PrimetimeError | None:
         name, frozen = self._topology.name, self.provider.frozen_groups()
@@ -253,7 +248,7 @@ class Change:
         if not frozen:
             return None
         result = f"so {self._action} changes nothing" if is_refused else f"but {self._action} goes on"
-        hint = f"end the freeze with {self._topology.command('show', 'freeze', '--end')}, {self._describe_override()}"
+        hint = f"end the freeze with {self._topology.command('show', 'freeze', '--end')}, or add --during-show"
         return Frozen(f"{name} is frozen (group {', '.join(frozen)}), {result}", hint=hint)
 
     @contextmanager
