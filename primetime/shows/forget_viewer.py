@@ -58,8 +58,8 @@ def find_events(hbase: Hbase, viewers: Collection[str], progress: Progress) -> l
     progress("searching HBase")
     numbers = count(1)
     for matches in read_slices(hbase, search):
-        if matches is None:
-            progress(f"searching HBase: slice {next(numbers)} of {SALTS}")
+        if matches is None and (number := next(numbers)) % 8 == 0:
+            progress(f"searching HBase: slice {number} of {SALTS}")
         cells += matches or ()
     return [
         StoredEvent(row, qualifier, body, [cell[3] for cell in versions], str(viewer_of(body)))
