@@ -90,6 +90,10 @@ class Review:
         return bool(self.read_error) or any((name + PART).startswith(prefixes) for name in self.lacking)
 
     @property
+    def undoes_guard_record(self) -> bool:
+        return any(map(_is_in_guard_record, self.lacking))
+
+    @property
     def undoes_foreign_edit(self) -> bool:
         return any(origin.is_edit and not self.checkout.is_own(origin) for origin in self.lacking.values())
 

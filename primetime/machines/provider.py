@@ -235,6 +235,10 @@ class Provider(ABC):
         """Hosts that still exist although the topology lacks them, and that a converge must consider."""
         return []
 
+    def describe_override(self, action: str) -> str:
+        """The end of the hint for an action that a show or a freeze forbids."""
+        return "or add --during-show"
+
     def frozen_groups(self) -> list[str]:
         """The provider's names of the groups under `show freeze`."""
         return []

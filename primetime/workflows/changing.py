@@ -147,9 +147,13 @@ class Change:
             return not self._review.outdated_keys
         return self._overrides.allow_behind or not self._review.is_behind
 
+    def _needs_current_checkout(self) -> bool:
+        """Where `up` applies the settings of any checkout, only the guard record is a reason to refuse one."""
+        return self._review.is_strict and (self.provider.applied_by != "up" or self._review.undoes_guard_record)
+
     def _behind_refusal(self, *, is_strict: bool = False) -> CheckoutBehind | None:
         review = self._review
-        if self._may_undo() or not (is_strict or review.is_strict or self._overrides.hotfix):
+        if self._may_undo() or not (is_strict or self._needs_current_checkout() or self._overrides.hotfix):
             return None
         if self._read_error and review.lacking:  # a hotfix could keep nothing
             return CheckoutBehind(review.problem, review.remedy)
@@ -207,7 +211,7 @@ class Change:
             if not dry:
                 raise refusal
             notices.send(f"warning: without --dry-run, this is refused: {refusal}")
-        elif review.is_strict and review.undoes_foreign_edit:
+        elif self._needs_current_checkout() and review.undoes_foreign_edit:
             is_meant = dry or self._overrides.allow_behind or self._overrides.hotfix
             confirmation.confirm(review.problem, review.remedy, is_protected=False, yes=is_meant)
         elif review.lacking:
@@ -238,7 +242,7 @@ class Change:
                 return ShowOnAir(f"the show {name} {times}", f"{self._action} after it, or add --during-show")
             harm = self.policy.harm or f"{self._action} would change its machines"
             problem = f"{name} is on air until {show.until:%H:%M} UTC, and {harm}"
-            return ShowOnAir(problem, hint="wait, or add --during-show")
+            return ShowOnAir(problem, hint=f"wait, {self.provider.describe_override(self._action)}")
         return None
 
     def _freeze_refusal(self, is_refused: bool) -> PrimetimeError | None:
@@ -248,7 +252,8 @@ class Change:
         if not frozen:
             return None
         result = f"so {self._action} changes nothing" if is_refused else f"but {self._action} goes on"
-        hint = f"end the freeze with {self._topology.command('show', 'freeze', '--end')}, or add --during-show"
+        override = self.provider.describe_override(self._action)
+        hint = f"end the freeze with {self._topology.command('show', 'freeze', '--end')}, {override}"
         return Frozen(f"{name} is frozen (group {', '.join(frozen)}), {result}", hint=hint)
 
     @contextmanager

@@ -333,6 +333,11 @@ class Ec2Provider(Provider):
             generators.terminate(self.services, self.topology.name, progress)  # of a rehearsal that was killed
             yield renew
 
+    def describe_override(self, action: str) -> str:
+        if action == "up" and cloud_of(self.topology).is_parked:
+            return "because no option allows parking now"
+        return super().describe_override(action)
+
     def frozen_groups(self) -> list[str]:
         return change_freeze.frozen_groups(self.services, self.topology)
 

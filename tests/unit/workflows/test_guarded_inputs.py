@@ -122,6 +122,14 @@ def test_up_of_processes_records_its_polls_unless_its_checkout_is_behind(own, mo
     for clone in (own, colleague):
         cluster.up(clone.topology)
         assert "c" in applied_polls.find_newer_spec(colleague.topology, "final").choices
+    notices.listen((warnings := []).append)
+    with changing(colleague.topology, "demo"):
+        assert "so it would change polls" in str(warnings)
+    own.declare(provider="processes")
+    commit(own.folder)
+    own.apply("demo")
+    with pytest.raises(CheckoutBehind, match="admit the revoked key"):
+        colleague.apply("demo")
 
 
 def test_a_poll_opens_as_it_was_applied_and_no_record_holds_it_up(own, monkeypatch):

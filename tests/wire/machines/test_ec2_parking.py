@@ -175,6 +175,8 @@ def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
         assert evening.state() == (Phase.AWAKE, 3, 2)
 
     assert_refused(ShowOnAir, "so parking is refused", with_show(timedelta()) + KEY, during_show=True)
+    refusals = str(cluster.plan(evening.declare(with_show(timedelta()) + KEY)).refused)
+    assert "no option allows parking" in refusals and "--during-show" not in refusals
     assert_refused(
         PrimetimeError,
         "differs from its file in master-2",
@@ -188,6 +190,7 @@ def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
     assert_refused(PrimetimeError, "no such bucket")
     change_freeze.freeze(evening.group.services, evening.declare(AWAKE), True)
     assert_refused(Frozen, "so parking is refused", during_show=True)
+    assert_refused(Frozen, "no option allows parking")
     change_freeze.freeze(evening.group.services, evening.declare(AWAKE), False)
     tags = tagged("volume", {OWNER: "evening", NAME: "collector"})
     evening.group.services.ec2.connection.invoke("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **tags)
