@@ -218,6 +218,6 @@ def _configure(daemon: java.Daemon, data: str, web: str) -> list[OperationMeta]:
         jn=this_host.settings(HdfsJournalnode),
         zkfc=this_host.settings(HdfsZkfc),
         dn=this_host.settings(HdfsDatanode),
-        **values(),
+        **values(daemon.group),
     )
     return [*written, site]

@@ -40,10 +40,10 @@ def takes_writes() -> str:
     return "hdfs:" + ",".join(f"{each.name}:{port}" for each in namenodes())
 
 
-def values() -> dict[str, Any]:
-    """Return the values for templates/hdfs/client.xml.j2, which is part of every configuration."""
+def values(group: str = "") -> dict[str, Any]:
+    """Return the values for templates/hdfs/client.xml.j2, which is part of the configuration of every group."""
     nn, datanodes = this_host.settings(HdfsNamenode), len(this_host.peers("hdfs_datanode"))
-    if not nn.handlers:
+    if not nn.handlers and group == HdfsNamenode.group:  # a new DataNode must not restart the other daemons
         nn = replace(nn, handlers=min(20 * datanodes, 200) if datanodes >= 3 else 10)
     alone = f"{namenodes()[0].name}:{nn.rpc_port}"
     return {

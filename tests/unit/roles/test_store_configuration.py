@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from xml.etree import ElementTree
 
 import pytest
 
+from primetime.converge import this_host
 from primetime.core.paths import REPO
+from roles.hdfs import file_system
 from tests.support.hbase.namenodes import rendered
 
 THREE = ["store-1", "store-2", "store-3"]
@@ -50,6 +53,15 @@ def test_only_a_lone_namenode_waits_for_a_share_of_the_blocks() -> None:
     """A standby counts wrongly what it learns from the journal, and would wait for ever."""
     key = "dfs.namenode.safemode.threshold-pct"
     assert (told(THREE[:1]).get(key), told(THREE[:2])[key]) == (None, "0")
+
+
+@pytest.mark.parametrize("datanodes, handlers", [(2, 10), (3, 60), (4, 80), (11, 200)])
+def test_only_the_namenodes_file_follows_the_number_of_datanodes(monkeypatch, datanodes, handlers):
+    peer = SimpleNamespace(name="store-1")
+    monkeypatch.setattr(this_host, "peers", lambda group: [peer] * (datanodes if group == "hdfs_datanode" else 1))
+    monkeypatch.setattr(this_host, "settings", lambda defaults: defaults())
+    groups = ("hdfs_namenode", "hdfs_datanode", "hdfs_journalnode", "hdfs_zkfc")
+    assert [file_system.values(group)["nn"].handlers for group in groups] == [handlers, 0, 0, 0]
 
 
 def test_java_tool_leaves_no_folder_in_tmp_that_a_purge_would_miss():
