@@ -239,24 +239,6 @@ def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(te
     wait_until_exact(team)
 
 
-def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
-    """The NameNodes and HBase restart now and at the next converge, because their limits follow the DataNodes."""
-    team.centre.add(address := f"{PREFIX}.44", 1024)
-    team.centre.console(address, f"echo '{team.second.key}' >>{KEYS}")
-    team.trust(team.second, address)
-    extra = {"roles": ["hdfs/datanode"], "memory_mb": 1024, "hosts": [{"address": address}]}
-    with team.voting():
-        with editing(team.second) as topology:
-            topology["groups"]["extra"] = extra
-        team.second.run("primetime up", "primetime converge")
-        wait_for(lambda: team.count_datanodes() == 4, "the new DataNode serves", CLUSTER_S)
-        with editing(team.second) as topology:
-            del topology["groups"]["extra"]
-        assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
-        team.centre.destroy(address)
-    wait_until_exact(team)
-
-
 def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
     assert can_log_in(team.first, REPLACED)
     with editing(team.second) as topology:
@@ -291,6 +273,24 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
             team.second.run(line)
     assert [node for node in REMAINING if can_log_in(team.first, node)] == []
     wait_until_stored(team)
+
+
+def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
+    """A converge after this step would restart HBase once more, because one of its limits follows the DataNodes."""
+    team.centre.add(address := f"{PREFIX}.44", 1024)
+    team.centre.console(address, f"echo '{team.second.key}' >{KEYS}")
+    team.trust(team.second, address)
+    extra = {"roles": ["hdfs/datanode"], "memory_mb": 1024, "hosts": [{"address": address}]}
+    with team.voting():
+        with editing(team.second) as topology:
+            topology["groups"]["extra"] = extra
+        team.second.run("primetime up", "primetime converge")
+        wait_for(lambda: team.count_datanodes() == 4, "the new DataNode serves", CLUSTER_S)
+        with editing(team.second) as topology:
+            del topology["groups"]["extra"]
+        assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
+        team.centre.destroy(address)
+    wait_until_exact(team)
 
 
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core.waiting import stretch
 from primetime.drivers.aws import connection
 from primetime.inventory.ec2.resources import Aws
 from primetime.machines.ec2 import up_down
@@ -46,7 +47,7 @@ def shorten_silences(proxy: Proxy, monkeypatch: pytest.MonkeyPatch) -> None:
                     pass  # the proxy answers, closes or falls silent within its own timeout
             if address in proxy.silenced:
                 proxy.silenced.remove(address)
-                assert client.sock.gettimeout() == connection.TIMEOUT_S
+                assert client.sock.gettimeout() == stretch(connection.TIMEOUT_S)
                 client.sock.settimeout(MOMENT_S)
         return receive(client)
 
