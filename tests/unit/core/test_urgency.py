@@ -50,6 +50,7 @@ def test_a_silent_host_gets_one_login(logins, first):
 
 @pytest.mark.parametrize("has_survey", [False, True], ids=["local hosts", "servers"])
 @pytest.mark.parametrize(("end", "code"), [("true", 0), ("echo timed out >&2; exit 255", 3)], ids=["slow", "hung"])
+@pytest.mark.usefixtures("no_local_hosts")
 def test_status_answers_before_a_late_login_ends_but_exits_by_it(logins, monkeypatch, has_survey, end, code):
     printed, config = logins.with_name("printed"), str(logins.with_name("config"))
     write_text(logins.with_name("ssh"), f"#!/bin/sh\nuntil [ -e {printed} ]; do sleep 0.1; done; {end}\n", mode=0o755)

@@ -250,6 +250,7 @@ def test_a_provider_that_vagrant_lacks_is_refused() -> None:
         VagrantNodeDriver(NAME, ex_provider="docker")
 
 
+@pytest.mark.usefixtures("no_local_hosts")
 def test_the_provider_of_existing_machines_is_remembered(vagrant: Stand, tmp_path: Path) -> None:
     vagrant("status-running", provider="lxc")
     topology = load("demo")

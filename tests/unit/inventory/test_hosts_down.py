@@ -105,6 +105,7 @@ class Silence:
         return replace(whole, located={host: replace(at, ssh_config="config") for host, at in whole.located.items()})
 
 
+@pytest.mark.usefixtures("no_local_hosts")
 def test_clients_leave_out_a_host_that_hangs_and_wait_for_it_once(monkeypatch: pytest.MonkeyPatch) -> None:
     silence = Silence(monkeypatch)
     hosts = silence.inventory("ha", "store-1", "collector-1")

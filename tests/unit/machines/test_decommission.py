@@ -49,6 +49,7 @@ RACK = f"""{EXTRA.partition("groups:")[0]}groups:
         (load("ha"), ["collector-9"], "no node collector-9 in ha: did you mean collector-"),
     ],
 )
+@pytest.mark.usefixtures("no_local_hosts")
 def test_a_host_that_is_needed_is_not_removed(topology: Topology, nodes: list[str], says: str) -> None:
     with pytest.raises(UsageError, match=says):
         leave(topology, nodes, lambda _: None)

@@ -187,7 +187,7 @@ def test_the_report_of_a_series_has_the_distinct_events_and_the_times_of_its_lat
 
 def test_many_viewers_are_forgotten_while_votes_are_counted(cluster):
     def vote_meanwhile(step):
-        if "slice 7 " in step:
+        if "slice 8 " in step:
             cluster.accept(dora="b", anna="a")
             cluster.ship()
             assert cluster.redis.hexists(f"vote:{SHOW}:final", "dora")
@@ -262,6 +262,7 @@ def test_a_file_has_one_name_a_line_and_a_table_is_refused(tmp_path, monkeypatch
         read_names(str(file))
 
 
+@pytest.mark.usefixtures("no_local_hosts")
 def test_rows_that_survive_their_deletion_fail_show_delete(cluster, monkeypatch):
     monkeypatch.setattr(delete_shows.show_names, "is_accepted", lambda _, show: show != SHOW)
     monkeypatch.setattr(delete_shows, "live", lambda _: None)
