@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from bench import accept, ladder, servers, wrk
+from bench import accept, crowd, ladder, servers, wrk
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 
@@ -67,4 +67,4 @@ def test_every_other_server_stores_what_it_acknowledges_or_is_unavailable() -> N
 def test_open_connections_and_handshakes_can_be_measured() -> None:
     said = cli("crowd", "--connections", "200", "--for", "1s").splitlines()
     assert "200 connections held and votes acknowledged, 0 repeated, 0 missing by id" in said
-    assert sum(row.startswith(("full handshake", "resumed")) for row in said) == 4
+    assert sum(row.startswith(("full handshake", "resumed")) for row in said) == 2 * len(crowd.KEYS)
