@@ -145,10 +145,14 @@ class Replicated:
         return False
 
     def _knows_all(self, host: Host) -> bool:
+        view = self.ask_sentinel(host)
+        return (view["num-slaves"], view["num-other-sentinels"]) == (1, 2)
+
+    def ask_sentinel(self, host: Host) -> dict[str, Any]:
+        """The fields of the primary, as the host's Sentinel knows them."""
         login = Login("controller", lambda: PASSWORDS["controller"])
         with contextlib.closing(connect(login, host=host.address, port=self.sentinel.port)) as client:
-            (told,) = client.sentinel_masters().values()
-            return (told["num-slaves"], told["num-other-sentinels"]) == (1, 2)
+            return client.sentinel_masters()[REDIS_PRIMARY]
 
     def close(self) -> None:
         for host in self.hosts:

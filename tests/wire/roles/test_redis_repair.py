@@ -187,7 +187,7 @@ def test_of_two_damaged_copies_the_larger_one_wins(replicated: Replicated, empti
 def test_a_sentinel_that_is_repaired_by_the_manual_votes_in_the_next_failover(replicated: Replicated) -> None:
     first, second, third = replicated.hosts
     first.kill()
-    wait_for(lambda: second.client().info()["role"] == "master", "a primary other than the declared one")
+    wait_for(lambda: replicated.ask_sentinel(second)["ip"] == second.address, "the end of the failover")
     third.kill()
     (third.folder / "sentinel/sentinel.conf").write_text("sentinel myid 12\n")
     third.start()
