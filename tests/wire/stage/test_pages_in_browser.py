@@ -412,6 +412,9 @@ def test_the_report_has_no_faults(browser: Any, engine: str, language: str, tmp_
     leave(browser)
     browser.get((tmp_path / "report.html").as_uri())
     assert faults(browser) == []
+    sized(browser, 390, 844)
+    heights = browser.execute_script("return [...document.querySelectorAll('tr')].map((row) => row.offsetHeight)")
+    assert max(heights) < 120, "a column has only a few letters in each line"
     if folder := os.environ.get("STAGE_SCREENSHOTS"):
         sized(browser, 1100, 1900)
         browser.save_screenshot(f"{folder}/report-{language}.png")
