@@ -178,6 +178,10 @@ def test_from_an_old_checkout(cluster):
     refused = having(cluster, "commit", "checkout_behind")
     if cluster.provider != "ec2":  # only its new hosts apply the checkout by themselves
         del refused["up"], refused["up --prepare"]
+    if cluster.provider == "processes":  # refused only for the guard record: test_guarded_inputs.py
+        for action in ("demo", "demo reset"):
+            del refused[action]
+            assert cluster.run(words_of(action)) == ADMITTED and "would undo commit" in cluster.stderr
     assert not_admitted(cluster) == refused
     assert [action for action in refused if cluster.run([*words_of(action), "--allow-behind"]) != ADMITTED] == []
 
