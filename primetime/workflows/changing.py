@@ -157,7 +157,8 @@ class Change:
             return None
         if self._read_error and review.lacking:  # a hotfix could keep nothing
             return CheckoutBehind(review.problem, review.remedy)
-        way = "add --hotfix" if self._action.split()[0] in ("up", "converge", "roll") else "use converge --hotfix"
+        command = "up" if self.provider.applied_by == "up" else "converge"
+        way = "add --hotfix" if self._action.split()[0] in ("up", "converge", "roll") else f"use {command} --hotfix"
         if keys := Review(review.as_hotfix(), review.stored).outdated_keys:
             way = f"copy the applied {', '.join(keys)} into {self._topology.given} and {way}"
         if not review.lacking:

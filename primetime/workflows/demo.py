@@ -138,7 +138,9 @@ def start(
     ):
         with ownership.claim_hosts(topology, "demo", options.take_over), change.applying():
             demo = recipe.start(topology, seed, reporter)
-        if demo.converged or change.provider.applied_by == "up":
+        if change.provider.applied_by == "up":
+            change.record_unchecked_commit()
+        elif demo.converged:
             change.record_commit()
         if demo.planted is not None:
             with reporter.stage("rehearse"), patient_plan(rehearsal_show(topology), options.updates) as plan:

@@ -128,7 +128,7 @@ def test_up_of_processes_records_its_polls_unless_its_checkout_is_behind(own, mo
     own.declare(provider="processes")
     commit(own.folder)
     own.apply("demo")
-    with pytest.raises(CheckoutBehind, match="admit the revoked key"):
+    with pytest.raises(CheckoutBehind, match=r"admit the revoked key.* use up --hotfix"):
         colleague.apply("demo")
 
 
