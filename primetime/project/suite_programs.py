@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from functools import cache
 from pathlib import Path
 
 from primetime.machines.doctor import prerequisites
@@ -24,6 +25,10 @@ _INDIRECT = {
 
 
 def read_code(repository: Path, files: Iterable[Path]) -> str:
+    return "\n".join(read_modules(repository, files).values())
+
+
+def read_modules(repository: Path, files: Iterable[Path]) -> dict[Path, str]:
     """The code of these files, of each conftest.py whose fixtures they name, and of all helpers that those import."""
     texts: dict[Path, str] = {}
     queue = [path for file in files for path in (file, *_list_conftests(repository, file))]
@@ -34,7 +39,7 @@ def read_code(repository: Path, files: Iterable[Path]) -> str:
                 if name.partition(".")[0] in _HELPERS:
                     module = repository / name.replace(".", "/")
                     queue += [module.with_suffix(".py"), module / "__init__.py"]
-    return "\n".join(texts.values())
+    return texts
 
 
 def select_needed(packages: Mapping[str, str], code: str) -> dict[str, str]:
@@ -57,13 +62,16 @@ def _list_conftests(repository: Path, file: Path) -> Iterator[Path]:
             yield path
 
 
-def _list_imports(text: str) -> Iterator[str]:
+@cache
+def _list_imports(text: str) -> list[str]:
     try:
         tree = ast.parse(text)
     except SyntaxError:
-        return  # pytest reports it
+        return []  # pytest reports it
+    names = []
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
+            names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom) and node.module:
-            yield from (node.module, *(f"{node.module}.{alias.name}" for alias in node.names))
+            names += [node.module, *(f"{node.module}.{alias.name}" for alias in node.names)]
+    return names

@@ -12,7 +12,6 @@ from pathlib import Path
 from primetime.core.paths import REPO
 
 AT_THE_TOP = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md")
-PAGES = sorted([*(REPO / page for page in AT_THE_TOP), *(REPO / "docs").rglob("*.md")])
 BLOCK = re.compile(r"^( *)```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 

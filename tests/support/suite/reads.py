@@ -6,10 +6,12 @@ Reads of child processes are not seen. So the tests of the repository itself cou
 import os
 import sys
 import traceback
+from collections import defaultdict
+from pathlib import Path
 
 import pytest
 
-from primetime.project import suite_record, suite_source
+from primetime.project import suite_programs, suite_record, suite_source
 from tests.support.suite import shards
 
 READ_EVERYTHING = ("*/repo/*",)
@@ -20,7 +22,8 @@ class ReadRecorder:
     def __init__(self, config: pytest.Config) -> None:
         self.run, self.root = config.option.record, f"{config.rootpath}/"
         self.file = None
-        self.noted = set()
+        self.noted, self.started = set(), set()
+        self.read_at_import = defaultdict(set)  # helper → pages. It is imported once, for all files that use it.
         # A plain function is called much faster than a method.
         sys.addaudithook(lambda event, arguments: event in EVENTS and self._observe(event, arguments[0]))
 
@@ -36,6 +39,11 @@ class ReadRecorder:
         self.file = suite_record.file_of(nodeid)
         if shards.matches(self.file, READ_EVERYTHING):
             self._note(self.file, suite_record.EVERYTHING)
+        elif self.read_at_import and self.file not in self.started:
+            self.started.add(self.file)
+            for helper in suite_programs.read_modules(Path(self.root), [Path(self.root, self.file)]):
+                for path in self.read_at_import.get(str(helper), ()):
+                    self._note(self.file, path)
 
     def pytest_runtest_logfinish(self):
         self.file = None
@@ -50,14 +58,14 @@ class ReadRecorder:
             path += "/"
             is_input = path.startswith("docs/")
         if is_input:
-            self._note(suite_record.EVERYTHING if self._is_importing_helper() else self.file, path)
+            self._note(self.file, path)
+            if helper := self._find_importing_helper():
+                self.read_at_import[helper].add(path)
 
-    def _is_importing_helper(self):
-        """A helper is imported only once, so other files can use what it has read."""
-        return any(
-            frame.f_code.co_name == "<module>" and frame.f_code.co_filename.startswith(f"{self.root}tests/support/")
-            for frame, _ in traceback.walk_stack(sys._getframe())
-        )
+    def _find_importing_helper(self):
+        codes = (frame.f_code for frame, _ in traceback.walk_stack(sys._getframe()))
+        modules = (code.co_filename for code in codes if code.co_name == "<module>")
+        return next((path for path in modules if path.startswith(f"{self.root}tests/support/")), None)
 
     def _note(self, file, path):
         if (file, path) not in self.noted:

@@ -14,7 +14,7 @@ from primetime.core.files import source_files
 from primetime.core.paths import REPO
 from primetime.topology import parse
 from tests.support.docs.demo_pages import PAGES as PAGES_ON_A_DEMO
-from tests.support.docs.documented import PAGES, blocks, name, texts, typed
+from tests.support.docs.documented import AT_THE_TOP, blocks, name, texts, typed
 from tests.support.docs.operations_page import RUNBOOKS
 
 EXAMPLE = re.compile(r"\b[A-Z][A-Z]+\b|\.\.\.|<|\{|\w\|\w")  # placeholders in capitals, choices
@@ -37,6 +37,7 @@ def words_of(command: str) -> list[str]:
     return words[: min(ends, default=None)]
 
 
+PAGES = sorted([*(REPO / page for page in AT_THE_TOP), *(REPO / "docs").rglob("*.md")])
 MENTIONED = sorted({(name(page), command) for page in PAGES for command in commands(page)})
 # Pages whose commands a test types, from their text. (Those that run the suite itself are typed by every CI server.)
 TYPED = {

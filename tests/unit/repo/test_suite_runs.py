@@ -146,6 +146,17 @@ def test_the_verdict_counts_earlier_runs_and_owes_the_readers_of_a_changed_page(
     assert gate.output.startswith("owed: tests/unit/test_a.py\nowed: tests/unit/test_b.py\nowed: the linter\n")
 
 
+def test_a_page_that_a_helper_reads_at_import_concerns_each_file_that_imports_it_and_no_other(gate):
+    for name, text in {"docs/a.md": "", "tests/support/page_reader.py": "open('docs/a.md').close()"}.items():
+        (suite.REPO / name).parent.mkdir()
+        (suite.REPO / name).write_text(text)
+    reader = "import tests.support.page_reader\ndef test_a(): pass"
+    assert gate(test_a=reader, test_b=reader, test_c="def test_c(): pass")[0] == 0
+    (suite.REPO / "docs/a.md").write_text("new")
+    gate("--release --owed")
+    assert gate.output.startswith("owed: tests/unit/test_a.py\nowed: tests/unit/test_b.py\nowed: the linter\n")
+
+
 def test_the_factor_stretches_waits_and_a_slow_recovery_is_only_reported(gate):
     text = """from tests.support.waiting import *
 def test_a(): until = time.monotonic() + 0.3; wait_for(lambda: time.monotonic() > until, deadline_s=0.01)
