@@ -29,7 +29,7 @@ from tests.support.rehearsal.whole_path import shipper
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.show_verdicts import TOPOLOGY
 
-NAME, NOW = "localhost", datetime.now(UTC)
+NAME = "localhost"
 
 
 class SharedBalancer(socketserver.BaseRequestHandler):
@@ -80,9 +80,10 @@ def site(tmp_path_factory):
 
 def cluster(public_port):
     settings = f"collector_certificate: given, collector_names: [{NAME}], collector_public_port: {public_port}, "
-    text = TOPOLOGY.format(show=SHOW, start=NOW + timedelta(hours=1)).replace("settings: {", "settings: {" + settings)
+    now = datetime.now(UTC)
+    text = TOPOLOGY.format(show=SHOW, start=now + timedelta(hours=1)).replace("settings: {", "settings: {" + settings)
     topology = parse(text, "own.yml")
-    occasion = Occasion(declared_by(topology), broadcast_of(topology, SHOW, NOW), NOW, topology.command)
+    occasion = Occasion(declared_by(topology), broadcast_of(topology, SHOW, now), now, topology.command)
     return SimpleNamespace(topology=topology, occasion=occasion, located={})
 
 

@@ -22,7 +22,8 @@ from primetime.topology import parse
 from tests.support.aws.account import OPERATOR, TEXT
 from tests.support.monitoring.written_prometheus import written_prometheus
 
-BEGINS = (datetime.now(UTC) + timedelta(days=3)).replace(second=0, microsecond=0)
+# A certificate for three days ends in the day before it, also if the test runs hours after this import.
+BEGINS = (datetime.now(UTC) + timedelta(days=3, hours=20)).replace(second=0, microsecond=0)
 SHOW = f'name: quiz, start: "{BEGINS:%F %R}", time_zone: UTC, lasts: 90m, updates: 1e5, within: 5s, phones: 1e5'
 RATE = ", phones_per_s: 100"
 WEB = f"""{TEXT.partition("groups:")[0].replace("[quiz]", f"[{{{SHOW}}}]")}
