@@ -42,7 +42,7 @@ QUICK = {
     "hbase_thrift: primetime-hbase-thrift is running",
     "hdfs_datanode: matches the declaration",
 }
-GATE = ("has its declared unit, half", "data is private, half")  # of the demo
+GATE = ("data is private, half",)  # of the demo
 # Checks whose generic Break only changes the unit of its own service, so that many services can have all at once.
 OF_UNITS = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
 HEAP = "heap has the declared size"

@@ -220,7 +220,6 @@ def validate_deploy(folder, text, code):
     return project.shell("primetime validate plain --on bookworm --name test-mine --junit report.xml", code).stdout
 
 
-@pytest.mark.gate
 def test_a_plain_deploy_passes_with_notes_on_what_to_declare(tmp_path):
     output = validate_deploy(tmp_path, PLAIN_DEPLOY, 0)
     assert "11211 (tcp): open it with exposes()" in output and "plain.py: base_unexposed_ports = [11211]" in output
