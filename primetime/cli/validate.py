@@ -14,7 +14,7 @@ from primetime.core.errors import UsageError
 from primetime.core.project_file import default_topology
 from primetime.core.quantities import seconds
 from primetime.drivers.nspawn.images import RELEASES
-from primetime.project.role_matrix import ERROR, FAILED, HOSTS, OK, Outcome, junit, validation
+from primetime.project.role_matrix import BUILT_IN_ROLES, ERROR, FAILED, OK, Outcome, junit, validation
 from primetime.project.role_matrix.hosts import WHEN_NAMED
 from primetime.project.role_matrix.steps import proof
 
@@ -34,7 +34,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "role",
         nargs="*",
-        help=f"roles to test: the project's own, or {', '.join(HOSTS)} (default: all but {', '.join(WHEN_NAMED)})",
+        help=f"roles to test: the project's own, or {', '.join(BUILT_IN_ROLES)} "
+        f"(default: all but {', '.join(WHEN_NAMED)})",
     )
     parser.add_argument(
         "--on", default=",".join(RELEASES), metavar="RELEASE,RELEASE", help="distributions (default: %(default)s)"

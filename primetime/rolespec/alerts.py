@@ -17,7 +17,7 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import role_files
 from primetime.core.suggestions import suggestion
-from primetime.rolespec import project_packages
+from primetime.rolespec import incidents, project_packages
 
 __all__ = ["Alert"]
 
@@ -118,7 +118,8 @@ def rules(alerts: Iterable[Alert]) -> str:
 
 
 def _labels(alert: Alert) -> dict[str, str]:
-    either = f"{{{{ if {alert.ticket_if} }}}}ticket{{{{ else }}}}{alert.severity}{{{{ end }}}}"
+    condition = incidents.name_optional_groups(alert.ticket_if)
+    either = f"{{{{ if {condition} }}}}ticket{{{{ else }}}}{alert.severity}{{{{ end }}}}"
     incident = {"incident": alert.incident} if alert.incident else {}
     return {"severity": either if alert.ticket_if else alert.severity, **incident}
 

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import json
 
+from primetime.rolespec.settings import settings_classes
+
 HOST = "{{ $labels.node }}"
 # A cause began this long before its consequence. A younger one may be a single slow scrape.
 MIN_AGE_S, MAX_AGE_S = 10, 150
@@ -17,8 +19,7 @@ HAS_BEGUN = "primetime_show_begins_timestamp_seconds <= time()"
 ON_AIR = f"(primetime_show_lead_timestamp_seconds <= time() or {HAS_BEGUN})"
 MEMBER = ".+-i-[0-9a-f]{8,}"  # a member of a scaling group on EC2 is named after its instance
 STORE = "hbase_.*|hdfs_.*|zookeeper.*"
-# Inventory groups that no vote needs. A project's own roles may be needed.
-_OPTIONAL = "warehouse(_exporter|_audience)?|logs_store|collectd_receiver|nagios|jenkins|moto|app_worker"
+_OPTIONAL = "<groups that no vote needs>"  # they depend on the project, so `name_optional_groups` fills them in
 
 _OPTIONAL_HOST = (
     f"(up{{node='%[1]s',job=~'{_OPTIONAL}'}} or up{{node='%[1]s',group=~'{_OPTIONAL}'}})"
@@ -26,6 +27,12 @@ _OPTIONAL_HOST = (
 )
 IS_OPTIONAL_HOST = f'query (printf "{_OPTIONAL_HOST}" $labels.node)'
 IS_OPTIONAL_SERVICE = f'or (match "^({_OPTIONAL})$" (or $labels.group $labels.job)) ({IS_OPTIONAL_HOST})'
+
+
+def name_optional_groups(template: str) -> str:
+    """The template with a pattern for the inventory groups that no vote needs."""
+    groups = (group for group, cls in settings_classes().items() if not cls.needed_for_votes)
+    return template.replace(_OPTIONAL, "|".join(groups))
 
 
 def query(expression: str) -> str:

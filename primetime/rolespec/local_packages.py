@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 
-from primetime.core.paths import REPO, project
+from primetime.core.paths import project
 from primetime.rolespec import role_folders
 
 # Deploys take these for granted, because an ordinary Debian server has them. The image of local hosts does not.
@@ -20,7 +20,7 @@ def ordinary(groups: Collection[str]) -> tuple[str, ...]:
     """The packages that a host needs before a project's code runs. Built-in roles must declare all that they need."""
     if any(map(_is_own, groups)):
         return ORDINARY
-    if project() == REPO or not (project() / "deploy.py").is_file():
+    if not role_folders.has_own_deploy():
         return ()
     patterns = ("deploy.py", "config.py", "group_data/all.py", "tasks/**/*.py")  # the code for hosts of any role
     files = [file for pattern in patterns for file in project().glob(pattern) if file.is_file()]

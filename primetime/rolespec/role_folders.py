@@ -11,6 +11,7 @@ from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import REPO, project
+from primetime.rolespec.built_in import BUILT_IN
 
 RESERVED = ("all", "controller", "public")  # a group of pyinfra, and sources of Endpoint.open_to
 _READ_WHOLE = ("roles/*/*.py", "roles/requirements.txt", "templates/**/*.j2", "roles/*/templates/**/*.j2")
@@ -32,13 +33,15 @@ def is_own(role: str) -> bool:
     return not refusal(role) and deploy_file(role).is_file()
 
 
+def has_own_deploy() -> bool:
+    """Whether the project has a deploy.py besides primetime's."""
+    return project() != REPO and (project() / "deploy.py").is_file()
+
+
 def are_built_in(groups: Iterable[str]) -> bool:
     """Whether no code of the project takes part in a converge of these inventory groups."""
-    has_deploy = project() != REPO and (project() / "deploy.py").exists()
     used = {group.partition("_")[0] for group in groups}
-    return not has_deploy and not any(
-        (project() / "roles" / name).is_dir() and not (REPO / "roles" / name).is_dir() for name in used
-    )
+    return not has_own_deploy() and not any((project() / "roles" / name).is_dir() for name in used.difference(BUILT_IN))
 
 
 def without_settings() -> list[str]:
@@ -50,7 +53,7 @@ def without_settings() -> list[str]:
 def misnamed_folders() -> list[str]:
     """The project's folders that have a deploy.py, but a name that no role can have."""
     names = [file.parent.name for file in sorted(project().glob("roles/*/deploy.py"))]
-    return list(filter(refusal, names)) if project() != REPO else []
+    return [name for name in names if refusal(name) and not (project() == REPO and name in BUILT_IN)]
 
 
 def lacks_deploy(name: str) -> bool:
@@ -63,7 +66,8 @@ def refusal(name: str) -> str:
     """Why a project's role cannot have this name; empty if it can."""
     if not re.fullmatch(r"[a-z][a-z0-9]*", name):
         return "the name of a role is one word of lower-case letters and digits"
-    return "primetime uses this name" if name in RESERVED or (REPO / "roles" / name).is_dir() else ""
+    is_hidden = project() != REPO and (REPO / "roles" / name).is_dir()  # Python would import that folder
+    return "primetime uses this name" if name in (*RESERVED, *BUILT_IN) or is_hidden else ""
 
 
 def named_in_deploy() -> set[str]:

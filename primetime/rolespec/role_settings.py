@@ -49,6 +49,7 @@ class RoleSettings:
     watches: ClassVar[str] = ""  # runs on all hosts of this group, without being in a topology,
     watched_for: ClassVar[str] = "monitoring"  # if this group has a host, or for a setting: `warehouse_engine: spark`
     reaches_as: ClassVar[str] = ""  # may also connect to ports that are open to this group
+    needed_for_votes: ClassVar[bool] = True  # if not, its outage raises a ticket instead of a page
 
     validated_with: ClassVar[tuple[str, ...]] = ()  # other roles on its host in `validate`, besides those in `needs`
     validate_memory_mb: ClassVar[int] = 0  # memory of that host; 0: 256 MiB and what the other roles need

@@ -23,6 +23,7 @@ from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import local_packages, project_packages, project_variables, role_folders
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.role_settings import RoleSettings, adopted
 
 __all__ = ["from_data", "known", "settings_classes"]
@@ -59,12 +60,12 @@ def _load_classes(folders: tuple[Path, ...]) -> Mapping[str, type[RoleSettings]]
     for role, file in files.items():
         try:
             load = partial(importlib.import_module, f"roles.{role}.settings")
-            for cls in (load() if file.parents[2] == REPO else project_packages.run_with(load)).SETTINGS:
+            for cls in (load() if role in BUILT_IN else project_packages.run_with(load)).SETTINGS:
                 classes[cls.group] = adopted(cls)
                 if folders[0] not in file.parents:
                     of_project[cls.group] = file
         except Exception as error:
-            if folders[0] in file.parents:
+            if role in BUILT_IN:
                 raise
             line = f":{error.lineno}" if isinstance(error, SyntaxError) else ""
             raise UsageError(prefixed(f"{file}{line}: {type(error).__name__}: ", error)) from error

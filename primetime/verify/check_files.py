@@ -7,21 +7,17 @@ from pathlib import Path
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO, search_path
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.settings import settings_classes
 
-# Roles whose verify.py in this repository is known to give pytest's results without it. A role that a team adds to its
-# clone is not one of them.
-BUILT_IN = (
-    *("app", "backup", "balancer", "base", "collectd", "collector", "guard", "hbase", "hdfs", "jenkins", "logs"),
-    *("monitoring", "moto", "nagios", "redis", "shipper", "stream", "warehouse", "zookeeper"),
-)
 VERIFY = "verify.py"
 TEST_FOLDERS = ("tests", "test", "molecule")  # other folders of a role hold files for its hosts
 _PATTERNS = (VERIFY, "test_*.py", "*_test.py", *(f"{folder}/**/*.py" for folder in TEST_FOLDERS))
 
 
 def is_built_in(file: Path) -> bool:
+    """Whether this is the verify.py of a built-in role, which is known to give pytest's results without pytest."""
     return file == REPO / "roles" / file.parent.name / VERIFY and file.parent.name in BUILT_IN
 
 

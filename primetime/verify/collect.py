@@ -23,9 +23,10 @@ from typing import Any
 from unittest import SkipTest, TestCase
 
 from primetime.core.errors import UsageError
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
-from primetime.verify.check_files import BUILT_IN, check_text, groups_of
+from primetime.verify.check_files import check_text, groups_of
 
 COMMON_MODULE = "primetime.verify.common_checks"
 OWN_UNIT_PREFIX = "primetime-"  # prefix of services whose units are ours

@@ -13,10 +13,11 @@ from primetime.core.waiting import attempts, load_factor
 from primetime.inventory import maintenance
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
+from primetime.rolespec.built_in import BUILT_IN, is_built_in
 from primetime.rolespec.dependencies import role
 from primetime.topology import Topology
 from primetime.verify import collect, runner
-from primetime.verify.check_files import BUILT_IN, check_text, groups_of
+from primetime.verify.check_files import check_text, groups_of
 from primetime.verify.collect import Check
 from primetime.verify.live_node import LiveNode, live_node
 from primetime.verify.run import Finding
@@ -57,7 +58,7 @@ def wait_for_hosts(topology: Topology, progress: Progress, names: Collection[str
 
 
 def awaited_checks(group: str) -> Iterator[Check]:
-    members = vars(importlib.import_module(f"roles.{role(group)}.verify")) if role(group) in BUILT_IN else {}
+    members = vars(importlib.import_module(f"roles.{role(group)}.verify")) if is_built_in(group) else {}
     for name, function in members.items():
         if getattr(function, "is_awaited", False):
             marked = [daemon for mark in getattr(function, "pytestmark", ()) for daemon in mark.args]

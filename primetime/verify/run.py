@@ -16,9 +16,10 @@ from primetime.core.verdict import Verdict
 from primetime.inventory.model import Inventory
 from primetime.inventory.selection import require_roles
 from primetime.rolespec import always_runs, role_folders
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
-from primetime.verify.check_files import BUILT_IN, role_groups
+from primetime.verify.check_files import role_groups
 from primetime.verify.drift import notes
 from primetime.verify.result import Result, evidence
 from primetime.verify.runner import SSH_CHECK, run_checks

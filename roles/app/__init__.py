@@ -1,1 +1,3 @@
 """App: the application that a topology declares, in two slots behind a proxy on each host."""
+
+BUILT_IN = "app"

@@ -34,6 +34,8 @@ class AppWeb(AppProcess):
 
     group: ClassVar[str] = "app_web"
     services: ClassVar[tuple[str, ...]] = ("primetime-app-web",)  # the proxy; the slots change with each release
+    validated_with: ClassVar[tuple[str, ...]] = ("moto",)
+    validate_memory_mb: ClassVar[int] = 512
 
     # where TLS ends; it follows from the app's `names` and from `acm_certificate`, so do not set it
     tls: Literal["", "proxy", "balancer"] = ""
@@ -86,6 +88,7 @@ class AppWorker(AppProcess):
     group: ClassVar[str] = "app_worker"
     services: ClassVar[tuple[str, ...]] = ("primetime-app-worker", "primetime-app-jobs")
     sysctls: ClassVar[Mapping[str, int]] = {}
+    needed_for_votes: ClassVar[bool] = False
 
     port: int = 8110  # port of the proxy that passes jobs to the app
     slot_ports: tuple[int, ...] = (8111, 8112)  # $PORT of the process in each slot

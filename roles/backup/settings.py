@@ -32,6 +32,13 @@ class Backup(RoleSettings):
             when="needs_keys",
         ),
     )
+    validated_with: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase")
+    validate_memory_mb: ClassVar[int] = 2304
+    # The host of `validate` is gone before its timer starts the first backup.
+    validate_secrets: ClassVar[Mapping[str, str]] = {
+        "backup_key": f"{'Kk' * 21}A=",
+        "backup_aws_keys": f"{'A' * 20}:{'b' * 40}",
+    }
 
     to: str = ""  # place of the backups; this and the next seven follow from the topology's key `backup`
     region: str = ""  # region of the bucket

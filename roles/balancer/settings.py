@@ -16,6 +16,8 @@ class Balancer(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("haproxy",)
     # the same as for collectors: connections of a burst wait here until a thread accepts them
     sysctls: ClassVar[Mapping[str, int]] = {"net.core.somaxconn": 4096, "net.ipv4.tcp_max_syn_backlog": 4096}
+    validated_with: ClassVar[tuple[str, ...]] = ("collector",)
+    validate_memory_mb: ClassVar[int] = 512
 
     # roles that get its traffic; a topology with app/web adds "app", or has only "app" if it has no collectors
     passes_to: tuple[Literal["collector", "app"], ...] = ("collector",)

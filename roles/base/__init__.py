@@ -1,1 +1,3 @@
 """Base: names, log limits, and the tools that all other roles need."""
+
+BUILT_IN = "base"

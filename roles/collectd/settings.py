@@ -15,6 +15,9 @@ class CollectdReceiver(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     needs: ClassVar[tuple[str, ...]] = ("monitoring",)
     single: ClassVar[bool] = True
+    needed_for_votes: ClassVar[bool] = False
+    validated_with: ClassVar[tuple[str, ...]] = ("monitoring",)
+    validate_memory_mb: ClassVar[int] = 320
 
     port: int = 2003  # port for agents, which use Graphite's protocol
     http_port: int = 9103  # port of its metrics
@@ -37,6 +40,7 @@ class CollectdAgent(RoleSettings):
     watched_for: ClassVar[str] = "collectd/receiver"
     services: ClassVar[tuple[str, ...]] = ("primetime-collectd-agent",)
     packages: ClassVar[tuple[str, ...]] = ("collectd-core",)
+    needed_for_votes: ClassVar[bool] = False
 
     interval_s: int = 10  # time between two values of the same metric
     # plugins of collectd that are loaded

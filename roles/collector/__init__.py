@@ -1,1 +1,3 @@
 """Collector: accepts events over HTTP, and acknowledges them when they are on disk."""
+
+BUILT_IN = "collector"

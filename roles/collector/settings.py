@@ -34,6 +34,7 @@ class Collector(RoleSettings):
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {
         "trixie": ("nginx", "libnginx-mod-http-lua", "lua-resty-core", "libluajit-5.1-2", "e2fsprogs"),
     }
+    validate_memory_mb: ClassVar[int] = 512
 
     # length of the queue for new connections in a burst; the kernel limits nginx's backlog to this value
     sysctls: ClassVar[Mapping[str, int]] = {"net.core.somaxconn": 4096, "net.ipv4.tcp_max_syn_backlog": 4096}

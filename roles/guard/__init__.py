@@ -1,1 +1,3 @@
 """Guard: keeps an EC2 instance until its spool is shipped."""
+
+BUILT_IN = "guard"

@@ -13,6 +13,8 @@ class Guard(RoleSettings):
     group: ClassVar[str] = "guard"
     services: ClassVar[tuple[str, ...]] = ("primetime-guard",)
     needs: ClassVar[tuple[str, ...]] = ("collector", "shipper")
+    validated_with: ClassVar[tuple[str, ...]] = ("collector", "shipper")
+    validate_memory_mb: ClassVar[int] = 640
 
     # A network balancer sends new connections to a deregistered target for about two minutes, so a collector that
     # leaves continues to serve for this long.

@@ -1,1 +1,3 @@
 """HBase: stores every event permanently."""
+
+BUILT_IN = "hbase"

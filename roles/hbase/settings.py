@@ -46,6 +46,8 @@ class HbaseMaster(RoleSettings):
     services: ClassVar[tuple[str, ...]] = ("primetime-hbase-master",)
     needs: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs_namenode", "hdfs_datanode")
     heap_weight: ClassVar[int] = 3
+    validated_with: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs/namenode", "hdfs/datanode")
+    validate_memory_mb: ClassVar[int] = 2304
 
     port: int = 16000  # port of its RPC
     http_port: int = 16010  # port of its metrics

@@ -58,6 +58,8 @@ class HdfsNamenode(RoleSettings):
     max_hosts: ClassVar[int] = 2
     needs_if_several: ClassVar[str] = "hdfs_journalnode"
     heap_weight: ClassVar[int] = 2
+    validated_with: ClassVar[tuple[str, ...]] = ("hdfs/namenode", "hdfs/datanode")  # without a journal
+    validate_memory_mb: ClassVar[int] = 1024
 
     rpc_port: int = 8020  # port for clients and DataNodes
     http_port: int = 9870  # port of its metrics

@@ -1,1 +1,3 @@
 """Java: shared by roles with JVM daemons. It has no inventory group of its own."""
+
+BUILT_IN = "java"

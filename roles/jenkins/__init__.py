@@ -1,1 +1,3 @@
 """Jenkins: validates roles, bakes images and deploys. Its agents do the work."""
+
+BUILT_IN = "jenkins"

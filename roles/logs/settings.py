@@ -15,6 +15,8 @@ class LogsStore(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("systemd-journal-remote",)
     single: ClassVar[bool] = True
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-logs-store",)
+    needed_for_votes: ClassVar[bool] = False
+    validate_memory_mb: ClassVar[int] = 128
 
     port: int = 19532  # port for the hosts' senders; systemd's default
     max_mb: int = 1024  # size limit for the logs of all hosts together; the oldest are deleted first
@@ -33,6 +35,7 @@ class LogsSender(RoleSettings):
     watched_for: ClassVar[str] = "logs/store"
     services: ClassVar[tuple[str, ...]] = ("primetime-logs-sender",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)
+    needed_for_votes: ClassVar[bool] = False
 
     batch_kb: int = 1024  # size limit of a request
     wait_ms: int = 500  # time to collect more lines before a request

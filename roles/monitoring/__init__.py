@@ -1,1 +1,3 @@
 """Monitoring: Prometheus watches every host, and Alertmanager notifies people."""
+
+BUILT_IN = "monitoring"

@@ -31,6 +31,8 @@ class Monitoring(RoleSettings):
     # Labels (a regular expression) whose value changes with time. Each change would start a new series, and an alert
     # that must hold for some time would start again. HDFS' NameNode: the time that each journal took to sync.
     MOVING_LABELS: ClassVar[str] = "totalsynctimes"
+    validated_with: ClassVar[tuple[str, ...]] = ("redis",)  # for its exporter
+    validate_memory_mb: ClassVar[int] = 320
 
     # port of Prometheus; its usual one is that of HBase's gateway, and a host can have both
     prometheus_port: int = 9091

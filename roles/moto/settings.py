@@ -14,6 +14,7 @@ class Moto(RoleSettings):
     services: ClassVar[tuple[str, ...]] = ("primetime-moto",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     single: ClassVar[bool] = True
+    needed_for_votes: ClassVar[bool] = False
 
     port: int = 4580  # port of its SQS and S3
 

@@ -30,6 +30,8 @@ class Nagios(RoleSettings):
         Secret("nagios_viewer", "the password of Nagios' page", ROTATION_EFFECT, most_bytes=BCRYPT_BYTES),
         Secret("nagios_salt", "the salt of the password hash", ROTATION_EFFECT),
     )
+    needed_for_votes: ClassVar[bool] = False
+    validated_with: ClassVar[tuple[str, ...]] = ("redis",)
 
     port: int = 8443  # port of its web page, with HTTPS
     interval_s: int = 60  # time between two checks of an endpoint

@@ -1,1 +1,3 @@
 """Redis: live counts of the show."""
+
+BUILT_IN = "redis"

@@ -30,6 +30,7 @@ class Redis(RoleSettings):
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-redis",)
     reserved_mb: ClassVar[int] = 224  # on a host with JVMs
     SYSTEM_MB: ClassVar[int] = 32  # for systemd, sshd and journald
+    validated_with: ClassVar[tuple[str, ...]] = ("redis",)  # without a Sentinel
 
     secrets: ClassVar[tuple[Secret, ...]] = (
         Secret(

@@ -18,6 +18,7 @@ class Shipper(RoleSettings):
     # the default is 3.10, without tomllib
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("python3.11",)}
     needs: ClassVar[tuple[str, ...]] = ("hbase",)  # not redis: if it is missing, only its lanes wait
+    validate_memory_mb: ClassVar[int] = 384
 
     hbase_lanes: int = 2  # processes for HBase, which share the collector's workers
     hbase_batch_events: int = 15_000  # events per put: 3.5 MB, with a third of the syncs of 5,000

@@ -27,6 +27,8 @@ class Stream(RoleSettings):
             when="keys_are_given",
         ),
     )
+    validated_with: ClassVar[tuple[str, ...]] = ("collector",)
+    validate_memory_mb: ClassVar[int] = 512
 
     # AWS credentials. "role": those of the EC2 machine's role; elsewhere always "given": the secret stream_keys
     keys: Literal["role", "given"] = "role"

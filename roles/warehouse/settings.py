@@ -20,6 +20,8 @@ class Warehouse(RoleSettings):
     reserved_mb: ClassVar[int] = 320  # on a host with JVMs
     single: ClassVar[bool] = True
     SYSTEM_MB: ClassVar[int] = 64  # for systemd, sshd and journald
+    needed_for_votes: ClassVar[bool] = False
+    validate_memory_mb: ClassVar[int] = 384
 
     secrets: ClassVar[tuple[Secret, ...]] = (
         Secret(
@@ -78,6 +80,7 @@ class WarehouseExporter(RoleSettings):
     watches: ClassVar[str] = "warehouse"
     services: ClassVar[tuple[str, ...]] = ("primetime-warehouse-exporter",)
     packages: ClassVar[tuple[str, ...]] = ("prometheus-postgres-exporter",)
+    needed_for_votes: ClassVar[bool] = False
 
     port: int = 9187  # port of its metrics
 
@@ -96,6 +99,7 @@ class WarehouseAudience(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("python3", "tzdata")
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("python3.11", "tzdata")}
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-shows",)
+    needed_for_votes: ClassVar[bool] = False
 
     secrets: ClassVar[tuple[Secret, ...]] = (
         Secret(

@@ -1,1 +1,3 @@
 """ZooKeeper: tracks live daemons and elects leaders for HBase."""
+
+BUILT_IN = "zookeeper"

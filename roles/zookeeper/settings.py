@@ -19,6 +19,7 @@ class Zookeeper(RoleSettings):
     heap_weight: ClassVar[int] = 1
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/zookeeper",)
     quorum: ClassVar[bool] = True
+    validate_memory_mb: ClassVar[int] = 512
 
     client_port: int = 2181  # port for clients
     peer_port: int = 2888  # port for connections from followers to the leader; only the leader listens

@@ -1,4 +1,4 @@
-# The roles that the demo has not, for the walk of their promises.
+# Roles that the demo lacks, for the walk of their checks. test_walk.py adds a host for each role that is left.
 name: test-beside
 provider: nspawn
 image: bookworm
@@ -26,4 +26,3 @@ groups:
   redis: {roles: [redis, redis/sentinel], count: 1, memory_mb: 192}
   monitoring: {roles: [monitoring, nagios, collectd/receiver, logs/store], count: 1, memory_mb: 480}
   zookeeper: {roles: [zookeeper], count: 1, memory_mb: 384}
-  warehouse: {roles: [warehouse], count: 1, memory_mb: 256}

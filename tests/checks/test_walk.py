@@ -16,12 +16,15 @@ from fnmatch import fnmatchcase
 from functools import cache
 from itertools import zip_longest
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 import pytest
+import yaml
 
 from primetime.core.paths import REPO
 from primetime.inventory.providers import driver_for
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
@@ -54,9 +57,23 @@ SIDE_PORT = re.compile(r"(http|metrics|ipc|prometheus|alertmanager|prober|front|
 # Roles that use another one, so that their Breaks could hide or undo each other.
 RELATED = {"hdfs": "hbase", "zookeeper": "hbase", "shipper": "collector", "guard": "collector", "moto": "app"}
 
-BESIDE = str(REPO / "tests" / "checks" / "beside.yml")
 STAND_IN = str(REPO / "tests" / "checks" / "jenkins.yml")
 BACKUP = str(REPO / "tests" / "checks" / "backup.yml")
+SCRATCH = TemporaryDirectory()
+
+
+def with_remaining_roles(file: Path) -> str:
+    """A copy of a topology, with the host of `validate` for each role that no walked topology has."""
+    present = {group for other in ("demo", str(file), STAND_IN, BACKUP) for group in load(other).all_groups()}
+    data, copy = yaml.safe_load(file.read_text()), Path(SCRATCH.name, file.name)
+    data["app"]["source"] = str((file.parent / data["app"]["source"]).resolve())
+    for role in sorted({*BUILT_IN_ROLES} - present):
+        data["groups"][role] = {"roles": [*host_of(role).roles], "count": 1, "memory_mb": host_of(role).memory_mb}
+    copy.write_text(yaml.safe_dump(data, sort_keys=False))
+    return str(copy)
+
+
+BESIDE = with_remaining_roles(REPO / "tests" / "checks" / "beside.yml")
 
 
 class Walked(NamedTuple):

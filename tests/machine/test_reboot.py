@@ -5,7 +5,7 @@ import yaml
 
 from primetime import api
 from primetime.inventory.providers import driver_for
-from primetime.project.role_matrix.hosts import HOSTS, host_of, topology
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of, topology
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
 from tests.support.simulated_ec2 import cloud_image, hypervisor
@@ -14,12 +14,15 @@ from tests.support.simulated_ec2.cluster import Cluster
 RELEASE = "trixie"
 # The cached packages of local hosts leave out what their own image has, and the cloud image lacks.
 AS_LOCAL_IMAGE = "apt-get update -qq; apt-get install -qq --no-install-recommends nftables"
-ROLES = ("logs", "warehouse", "nagios", "collectd", "app", "balancer", "guard", "stream", "backup")
+BESIDE_OTHERS = {
+    other for role in BUILT_IN_ROLES for other in {name.partition("/")[0] for name in host_of(role).roles} - {role}
+}
+ROLES = sorted({*BUILT_IN_ROLES} - BESIDE_OTHERS - {"base", "jenkins"})
 
 
 def test_these_hosts_have_every_role_that_can_be_installed_here():
     present = {name.partition("/")[0] for role in ROLES for name in (role, "base", *host_of(role).roles)}
-    assert HOSTS.keys() - present == {"jenkins"}
+    assert set(BUILT_IN_ROLES) - present == {"jenkins"}
 
 
 @pytest.mark.long

@@ -14,7 +14,7 @@ import pytest
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.images import RELEASES
-from primetime.project.role_matrix import HOSTS as EVERY
+from primetime.project.role_matrix import BUILT_IN_ROLES as EVERY
 from primetime.project.role_matrix import STEPS
 from primetime.project.role_matrix.hosts import WHEN_NAMED
 

@@ -10,7 +10,8 @@ import pytest
 from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.inventory.warehouse_client import warehouse_of
-from primetime.project.role_matrix.hosts import HOSTS, SECRETS
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
+from primetime.rolespec.dependencies import daemons, label
 from primetime.rolespec.settings import packages
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
@@ -27,11 +28,8 @@ pytestmark = pytest.mark.random_order(disabled=True)
 
 PREFIX, NODE = "10.47.187", "show-1"
 SMALL = ["collector", "redis", "monitoring"]
-EVERY = [
-    *(*SMALL, "shipper", "balancer", "warehouse", "nagios", "collectd/receiver", "logs/store", "moto", "app/web"),
-    *("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"),
-    *("app/worker", "stream", "guard", "redis/sentinel"),
-]
+LEFT_OUT = ("base", "jenkins", "hdfs_journalnode")  # a journal needs three hosts
+EVERY = [label(group) for role in BUILT_IN_ROLES for group in daemons(role) if group not in LEFT_OUT]
 WITH_JENKINS = [*SMALL, "jenkins"]  # on Debian 13, as Jenkins and its stand-in need
 
 
@@ -89,7 +87,7 @@ def prepared(roles, folders):
         declared, past = load(str(cli.topology)), Past(made)
         if roles == EVERY:
             patch.setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:9")  # the server is gone before the first backup
-            secrets.store(declared).set(SECRETS["backup"])
+            secrets.store(declared).set(host_of("backup").secrets)
         past.build(packages(declared.nodes[0].groups, release), ["lynis"] * is_audited)
         yield Site(past, cli, past.audit() if is_audited else None)
 
@@ -109,7 +107,7 @@ def site(request, tmp_path_factory):
 
 def test_every_role_is_tried_on_such_a_server():
     roles = {role.partition("/")[0] for role in (*EVERY, *WITH_JENKINS)}
-    assert HOSTS.keys() - roles == {"base", "backup"}  # these come without being listed
+    assert set(BUILT_IN_ROLES) - roles == {"base", "backup"}  # these come without being listed
 
 
 class TestFromClaimToPurge:

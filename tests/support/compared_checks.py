@@ -8,7 +8,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from primetime.core.paths import REPO
-from primetime.verify.check_files import BUILT_IN, check_text
+from primetime.rolespec.built_in import BUILT_IN
+from primetime.verify.check_files import check_text
 
 SAMPLES = Path(__file__).with_name("sample_checks")
 # The checks that follow from declarations are functions with more arguments, so pytest needs a case for each.
@@ -66,7 +67,7 @@ def plain_pytest(folder, topology, report, *words):
 def compare_built_in(cli, folder):
     """Assert that both give the same results for the built-in checks. Returns (host, check, outcome) of each."""
     (folder / "test_common.py").write_text(COMMON)
-    files = [folder / "test_common.py", *(REPO / "roles" / role / "verify.py" for role in BUILT_IN)]
+    files = [folder / "test_common.py", *(file for role in BUILT_IN for file in REPO.glob(f"roles/{role}/verify.py"))]
     options = ("-q", "-c", os.devnull, f"--rootdir={folder}", "--noconftest")
     _, plain = plain_pytest(cli.topology.parent, cli.topology, folder / "plain.xml", *options, *files)
     cli.run("verify", "--junit", str(folder / "ours.xml"), check=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from functools import cache, partial
 from operator import call
 from pathlib import Path
@@ -28,7 +29,7 @@ DEPLOY_NUMBER = 1  # pyinfra orders files by number, and primetime's deploy.py h
 def has_deploys(state: ProjectState) -> bool:
     """Whether the project has code for any host."""
     groups = {group for host in state.inventory for group in host.groups}
-    return project() != REPO and ((project() / "deploy.py").is_file() or any(map(needs_no_line, groups)))
+    return role_folders.has_own_deploy() or any(map(needs_no_line, groups))
 
 
 def load(state: ProjectState) -> None:
@@ -50,8 +51,8 @@ def _load(state: ProjectState) -> None:
     deploy = project() / "deploy.py"
     with state.plain():
         _run(state, deploy, role_folders.named_in_deploy)  # reports a syntax error once
-        with applied_roles.observed(state):
-            if deploy.is_file():
+        with applied_roles.observed(state) if project() != REPO else nullcontext():  # a clone's deploy.py has run
+            if role_folders.has_own_deploy():
                 state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
                 load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
         for apply in remaining_roles(state):

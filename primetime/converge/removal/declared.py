@@ -10,7 +10,6 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 from pyinfra.api.host import Host
@@ -22,7 +21,7 @@ from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import folders
 from primetime.converge.removal.record import UNITS, Record, Resources, is_within, unit_name
 from primetime.core.deletion import DATA_PLACES, FOLDER, OUR_FOLDERS, TREE
-from primetime.core.paths import REPO
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import has_no_service, role
 from primetime.rolespec.settings import data_dirs, settings_classes
 
@@ -97,12 +96,6 @@ def declarations_of(state: State, host: Host, before: Record, ask: Callable[[str
     _drop_foreign_users(found, before, ask)
     found.own_folders = _own_folders(found, before, named, ask)
     return found
-
-
-def is_built_in(group: str) -> bool:
-    """Whether a role is primetime's own."""
-    file = sys.modules[settings_classes()[group].__module__].__file__ if group in settings_classes() else None
-    return bool(file) and Path(str(file)).is_relative_to(REPO / "roles")
 
 
 def _own_folders(

@@ -7,11 +7,12 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from primetime.converge.removal.declared import OWN_PREFIXES, SYSTEM_PATH, is_built_in
+from primetime.converge.removal.declared import OWN_PREFIXES, SYSTEM_PATH
 from primetime.converge.removal.record import Record, Resources, is_within
 from primetime.core import deletion
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import on_server
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.settings import data_dirs
 
 _BUILT_IN_DATA = ("/var/lib/", "/srv/app")

@@ -10,12 +10,13 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from primetime.converge.removal import drains, ownership, refusals, replaced, store_ports
-from primetime.converge.removal.declared import OWN_PREFIXES, Declarations, is_built_in
+from primetime.converge.removal.declared import OWN_PREFIXES, Declarations
 from primetime.converge.removal.deletion_command import DeletionCommand
 from primetime.converge.removal.record import UNITS, Record, Resources, is_within
 from primetime.core import deletion
 from primetime.drivers.ssh import on_server
 from primetime.inventory.model import Inventory
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import label
 from primetime.topology import NodeSpec
 from primetime.topology.abilities import Ability

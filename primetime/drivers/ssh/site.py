@@ -22,11 +22,11 @@ from typing import Any, TypeVar
 from primetime.core import deletion, ssh, urgency
 from primetime.core.distributions import READ_RELEASE
 from primetime.core.errors import PrimetimeError
-from primetime.core.paths import REPO
 from primetime.core.ssh_forward import reason
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.login import NO_LOGIN, Login, Server, config_for
+from primetime.rolespec.built_in import BUILT_IN
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -87,9 +87,8 @@ class ReachedServer:
 
     def release_roles(self, topology: str, purge: bool, dry: bool = False) -> on_server.Release:
         """Remove the roles from the server and restore it, or with `dry` only list what that would delete and keep."""
-        built_in = [file.parent.name for file in REPO.glob("roles/*/deploy.py")]
         release: on_server.Release = self.call(
-            on_server, "release", topology=topology, node=self.server.name, purge=purge, built_in=built_in, dry=dry
+            on_server, "release", topology=topology, node=self.server.name, purge=purge, built_in=BUILT_IN, dry=dry
         )
         return release
 

@@ -7,7 +7,8 @@ import re
 from collections.abc import Collection
 from pathlib import Path
 
-from primetime.core.paths import REPO, project
+from primetime.core.paths import project
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import settings_classes
 
@@ -38,7 +39,7 @@ class OtherTopologies:
     def role_with(self, name: str) -> str:
         """The project's role among `roles` whose folder in roles/ or templates/ has this file, or an empty string."""
         top, owner, *rest = (*name.split("/"), "")
-        is_in_role = top in ("roles", "templates") and rest[1:] and not (REPO / "roles" / owner).is_dir()
+        is_in_role = top in ("roles", "templates") and rest[1:] and owner not in BUILT_IN
         return owner if is_in_role and owner in self.roles else ""
 
     def is_counterpart(self, name: str, matches: Collection[str]) -> bool:

@@ -24,10 +24,9 @@ from primetime.machines.ec2.resources.desired_state import Resource, desired_res
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import PROPAGATION_S, retry_until_visible
 from primetime.machines.maintenance.replacement import removed_with_data
-from primetime.rolespec.dependencies import role
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import NodeSpec, Topology
-from primetime.verify.check_files import BUILT_IN
 
 RELEASED_S = 600.0  # until a terminated instance has given up its address
 POLL_S = 2.0
@@ -38,7 +37,7 @@ def unkept_data_command(roles: Record, root: str = "/") -> str:
 
     Files that the record lists do not count, since a converge writes them again.
     """
-    own = [placed for group, placed in roles.roles.items() if role(group) not in BUILT_IN]
+    own = [placed for group, placed in roles.roles.items() if not is_built_in(group)]
     left = [roles.left[group] for group in removed_with_data(roles)]
     folders = shlex.join(sorted({path for placed in (*own, *left) for path in placed.data}))
     unlisted = shlex.join(word for placed in own for path in placed.paths for word in ("!", "-path", path))

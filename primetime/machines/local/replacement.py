@@ -14,11 +14,11 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.machines.local import hosts
 from primetime.machines.maintenance.replacement import removed_with_data
-from primetime.rolespec.dependencies import label, role
+from primetime.rolespec.built_in import is_built_in
+from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import NodeSpec, Topology, advice
 from primetime.verify import readiness, stopped_services
-from primetime.verify.check_files import BUILT_IN
 
 
 class LocalMachines:
@@ -48,7 +48,7 @@ class LocalMachines:
             purge = advice.deleting(self.topology, f"delete it with {self.topology.command('converge', '--purge')}")
             problem = f"{node.name} still has the data of the removed role {left[0]}, so it was not replaced"
             raise NotAsDeclared(problem, hint=f"declare the role again, or {purge}")
-        with_data = [group for group in roles.roles if data_dirs([group]) or role(group) not in BUILT_IN]
+        with_data = [group for group in roles.roles if data_dirs([group]) or not is_built_in(group)]
         folders = {*data_dirs(node.groups), *(path for group in with_data for path in roles.roles[group].data)}
         if "backup" in node.groups and (place := str(self.topology.settings.get("backup_to"))).startswith("/"):
             folders.add(place)

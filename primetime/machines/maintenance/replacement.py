@@ -23,10 +23,10 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_on, translate_redis_errors
 from primetime.machines.maintenance import handover, health, maintain, silences
 from primetime.machines.maintenance.drain import drain
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import NodeSpec, Topology
-from primetime.verify.check_files import BUILT_IN
 
 HEALTHY_S = 900.0  # for a boot, and for the store to replay its logs
 STOPPED_S = 900.0
@@ -109,7 +109,7 @@ def removed_with_data(roles: record.Record) -> list[str]:
     return [
         group
         for group, left in roles.left.items()
-        if refusals.holds_only_copy(group) or (left.data and role(group) not in BUILT_IN)
+        if refusals.holds_only_copy(group) or (left.data and not is_built_in(group))
     ]
 
 

@@ -23,6 +23,7 @@ from primetime.core.suggestions import suggestion
 from primetime.project.project_checks import role_checks
 from primetime.project.role_matrix import hosts
 from primetime.rolespec import alerts, project_packages, project_variables, role_folders
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data, own_names
 from primetime.rolespec.settings import problems, setting_names, settings_classes
@@ -120,9 +121,9 @@ def _import(file: Path) -> None:
     is_for_pytest = file.stem in ("verify", "conftest") or file.match("test_*.py") or file.match("*_test.py")
     if check_files.is_built_in(file):
         collect.plain_checks(importlib.import_module(f"roles.{name}.verify"))
-    elif is_for_pytest or (project() != REPO and name in check_files.BUILT_IN):  # pytest imports these
+    elif is_for_pytest or (project() != REPO and name in BUILT_IN):  # pytest imports these
         ast.parse(file.read_bytes(), str(file))
-    elif project() == REPO or is_declaration:
+    elif name in BUILT_IN or is_declaration:
         importlib.import_module(f"roles.{name}.{file.stem}".removesuffix(".__init__"))
     elif _is_for_hosts(file):
         return

@@ -15,10 +15,11 @@ from primetime.core.files import source_files
 from primetime.core.paths import REPO, project
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import role_folders
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.role_settings import RoleSettings
 from primetime.rolespec.settings import settings_classes
 from primetime.verify import check_files, collect, pytest_runner
-from primetime.verify.check_files import BUILT_IN, TEST_FOLDERS, VERIFY
+from primetime.verify.check_files import TEST_FOLDERS, VERIFY
 
 AT_ONCE = 4
 

@@ -6,7 +6,7 @@ steps has what `--upgrade-from` uses too, and junit the report for CI.
 """
 
 from primetime.project.role_matrix.case import STEPS, Case, Outcome
-from primetime.project.role_matrix.hosts import HOSTS
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES
 from primetime.project.role_matrix.steps import ERROR, FAILED, OK, SKIPPED, Step
 
-__all__ = ["ERROR", "FAILED", "HOSTS", "OK", "SKIPPED", "STEPS", "Case", "Outcome", "Step"]
+__all__ = ["BUILT_IN_ROLES", "ERROR", "FAILED", "OK", "SKIPPED", "STEPS", "Case", "Outcome", "Step"]

@@ -10,45 +10,19 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import REPO, role_files
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import RoleSettings, role_folders
+from primetime.rolespec.built_in import BUILT_IN, is_built_in
 from primetime.rolespec.dependencies import daemons, has_no_service, label, needs
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.settings import settings_classes
 
-OWN_MB = 256  # for a role of the project that declares no size
+OWN_MB = 256  # for a role that declares no size
 REFERENCE = "reference-host"  # the group of the host that never had the role; no role has a dash in its name
 
-# built-in role → (roles on its host, memory in MiB)
-HOSTS: dict[str, tuple[list[str], int]] = {
-    "base": (["base"], 256),
-    "redis": (["redis"], 256),
-    "warehouse": (["warehouse"], 384),
-    "monitoring": (["monitoring", "redis"], 320),  # and the exporters of both
-    "nagios": (["nagios", "redis"], 256),
-    "collectd": (["collectd/receiver", "monitoring"], 320),  # and its own agent
-    "logs": (["logs/store"], 128),  # and its own sender
-    "collector": (["collector"], 512),
-    "shipper": (["shipper"], 384),
-    "app": (["app/web", "app/worker", "moto"], 512),
-    "moto": (["moto"], 256),
-    "balancer": (["collector", "balancer"], 512),  # needs a backend
-    "guard": (["collector", "shipper", "guard"], 640),
-    "stream": (["collector", "stream"], 512),
-    "zookeeper": (["zookeeper"], 512),
-    "hdfs": (["hdfs/namenode", "hdfs/datanode"], 1024),
-    "jenkins": (["jenkins"], 1024),
-    "hbase": (
-        ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"],
-        2304,
-    ),
-}
-HOSTS["backup"] = HOSTS["hbase"]
+BUILT_IN_ROLES = tuple(role for role in BUILT_IN if (REPO / "roles" / role / "settings.py").exists())  # no libraries
 
 # Validated only on request. Jenkins downloads packages from third parties, which not every site can reach, and backup
 # needs another whole store.
 WHEN_NAMED = ("jenkins", "backup")
-
-# role → secrets that only an operator can set. The host is gone before its timer starts the first backup.
-SECRETS = {"backup": {"backup_key": f"{'Kk' * 21}A=", "backup_aws_keys": f"{'A' * 20}:{'b' * 40}"}}
 
 
 @dataclass(frozen=True)
@@ -68,23 +42,23 @@ class Host:
 
 def own_roles() -> list[str]:
     """The roles of the project."""
-    declared = [role for role, file in role_files("settings.py").items() if file.parents[2] != REPO]
+    declared = [role for role in role_files("settings.py") if role not in BUILT_IN]
     return sorted([*declared, *role_folders.without_settings()])
 
 
 def all_roles() -> list[str]:
     """The built-in roles, then those of the project."""
-    return [*HOSTS, *own_roles()]
+    return [*BUILT_IN_ROLES, *own_roles()]
 
 
 def host_of(role: str) -> Host:
     """The test host of a role. Raises UsageError if a role of the project declares one that cannot exist."""
-    if role in HOSTS:
-        return Host(tuple(HOSTS[role][0]), HOSTS[role][1], secrets=SECRETS.get(role, {}))
+    if role in BUILT_IN:
+        return _built_in_host(role)
     groups = _groups_with(role)
     roles = dict.fromkeys(role_of(group) for group in groups)
     classes = [cls for name in roles for cls in _classes(name)]
-    needed = sum(HOSTS[name][1] if name in HOSTS else OWN_MB for name in roles if name != "base")
+    needed = sum(host_of(name).memory_mb if name in BUILT_IN else OWN_MB for name in roles if name != "base")
     declared = max((cls.validate_memory_mb for cls in _classes(role)), default=0)
     return Host(
         tuple(label(group) for group in groups if not settings_classes()[group].watches),
@@ -92,6 +66,20 @@ def host_of(role: str) -> Host:
         {key: value for cls in reversed(classes) for key, value in cls.validate_settings.items()},
         {key: value for cls in reversed(classes) for key, value in cls.validate_secrets.items()},
         tuple(pattern for cls in classes for pattern in cls.stays_after_removal),
+    )
+
+
+def _built_in_host(role: str) -> Host:
+    """Built-in roles start without those that they need. If one names some of its own groups, it gets only those."""
+    classes = _classes(role)
+    groups = [group for cls in classes for name in cls.validated_with for group in _named(name, role)]
+    if role not in map(role_of, groups):
+        groups += daemons(role)
+    return Host(
+        tuple(map(label, groups)),
+        max(cls.validate_memory_mb for cls in classes) or OWN_MB,
+        {key: value for cls in classes for key, value in cls.validate_settings.items()},
+        {key: value for cls in classes for key, value in cls.validate_secrets.items()},
     )
 
 
@@ -115,7 +103,8 @@ def _groups_with(role: str) -> list[str]:
         cls = settings_classes()[group]
         waiting += needs(group)
         waiting += [*daemons(cls.watches), *daemons(cls.watched_for)] if cls.watches else []
-        waiting += [other for name in cls.validated_with for other in _named(name, role_of(group))]
+        if not is_built_in(group):
+            waiting += [other for name in cls.validated_with for other in _named(name, role_of(group))]
     return groups
 
 

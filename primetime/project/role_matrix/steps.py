@@ -22,7 +22,7 @@ from primetime.core.subprocesses import dies_with_parent
 from primetime.core.verdict import Verdict
 from primetime.drivers.nspawn import leftovers
 from primetime.rolespec import always_runs
-from primetime.verify.check_files import BUILT_IN
+from primetime.rolespec.built_in import BUILT_IN
 
 OK, FAILED, ERROR, SKIPPED = "ok", "failed", "error", "skipped"  # error: a step could not run
 THIS = (sys.executable, "-P", "-m", "primetime")

@@ -12,7 +12,7 @@ from primetime.core.suggestions import suggestion
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.machines.doctor import prerequisites
-from primetime.project.role_matrix import HOSTS, Case, Outcome, from_bundle, matrix
+from primetime.project.role_matrix import BUILT_IN_ROLES, Case, Outcome, from_bundle, matrix
 from primetime.project.role_matrix.changed_roles import changed_since
 from primetime.project.role_matrix.hosts import WHEN_NAMED, all_roles, host_of, own_roles
 from primetime.rolespec.role_folders import is_library
@@ -73,5 +73,5 @@ def _instead(word: str, known: Iterable[str]) -> str:
 
 
 def require_name(prefix: str) -> None:
-    if not NETWORK_NAME.fullmatch(f"{prefix}-{max(HOSTS, key=len)}-{max(RELEASES, key=len)}"):
+    if not NETWORK_NAME.fullmatch(f"{prefix}-{max(BUILT_IN_ROLES, key=len)}-{max(RELEASES, key=len)}"):
         raise UsageError(f"--name {prefix}", hint="use at most 10 lower-case letters, digits and dashes")

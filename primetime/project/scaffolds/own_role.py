@@ -27,8 +27,8 @@ def files(name: str) -> dict[str, str]:
     """Path in the project → text. Raises UsageError for a name that no new role can have."""
     if not NAME.fullmatch(name):
         raise UsageError(f"--role {name}", hint="use one word of 2 to 20 lower-case letters and digits")
-    is_built_in = (REPO / "roles" / name).is_dir() or any(REPO.glob(f"templates/*/primetime-{name}[.@]*"))
-    if is_built_in or name in RESERVED or keyword.iskeyword(name):
+    is_taken = (REPO / "roles" / name).is_dir() or any(REPO.glob(f"templates/*/primetime-{name}[.@]*"))
+    if is_taken or name in RESERVED or keyword.iskeyword(name):
         raise UsageError(f"--role {name}: primetime or Python uses this name", hint="choose another one")
     title = name.capitalize()
     values = {"name": name, "Name": title, "udp_port": _free(FIRST_UDP_PORT), "http_port": _free(FIRST_HTTP_PORT)}

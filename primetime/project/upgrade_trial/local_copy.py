@@ -16,8 +16,9 @@ from primetime.core import distributions
 from primetime.core.errors import UsageError
 from primetime.core.files import source_files
 from primetime.drivers.nspawn.images import RELEASES
-from primetime.project.role_matrix.hosts import HOSTS, OWN_MB
+from primetime.project.role_matrix.hosts import OWN_MB, host_of
 from primetime.rolespec import heap
+from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.group_data import values_in
 from primetime.rolespec.settings import settings_classes
@@ -117,7 +118,11 @@ def copy_of(original: Original, other: Original, name: str) -> Copy:
     if declared := data.get("app"):
         copied["app"] = _app(declared, original.file)
         if (declared.get("queues") or declared.get("buckets")) and data["provider"] == "ec2":
-            copied["groups"]["local-aws"] = {"roles": [app.STANDIN], "count": 1, "memory_mb": HOSTS[app.STANDIN][1]}
+            copied["groups"]["local-aws"] = {
+                "roles": [app.STANDIN],
+                "count": 1,
+                "memory_mb": host_of(app.STANDIN).memory_mb,
+            }
     return Copy(copied, original.group_data, tuple(differences))
 
 
@@ -170,10 +175,10 @@ def _memory_mb(roles: list[str], settings: Sequence[Mapping[str, Any]]) -> int:
     total += sum(heap.JVM_OVERHEAD_MB + HEAP_MB * cls.heap_weight for cls in groups if cls.heap_weight)
     for role in roles:
         cls = classes.get(role.replace("/", "_"))
-        if not cls or role_of(cls.group) not in HOSTS:
+        if not cls or not is_built_in(cls.group):
             total += (cls.validate_memory_mb if cls else 0) or OWN_MB
         elif not cls.heap_weight:
-            total += max(cls.reserved_mb, SERVICE_MB, HOSTS[role_of(cls.group)][1] // 2)
+            total += max(cls.reserved_mb, SERVICE_MB, host_of(role_of(cls.group)).memory_mb // 2)
     return max([total, *(cls.min_memory_mb for cls in groups)])
 
 

@@ -22,9 +22,9 @@ from primetime.core.paths import REPO
 from primetime.drivers.nspawn import state
 from primetime.project.git_history import merge_base
 from primetime.project.role_matrix import (
+    BUILT_IN_ROLES,
     ERROR,
     FAILED,
-    HOSTS,
     OK,
     SKIPPED,
     Case,
@@ -47,10 +47,10 @@ from tests.support.docs.documented import texts
 
 def test_every_role_has_a_host_to_be_validated_on() -> None:
     roles = {path.parent.name for path in (REPO / "roles").glob("*/settings.py")}
-    assert roles == set(HOSTS), "write the role into HOSTS of primetime/project/role_matrix/hosts.py"
+    assert roles == set(BUILT_IN_ROLES), 'write BUILT_IN = "ROLE" into roles/ROLE/__init__.py'
 
 
-@pytest.mark.parametrize("role", HOSTS)
+@pytest.mark.parametrize("role", BUILT_IN_ROLES)
 def test_a_role_s_host_is_a_topology_that_passes_its_check(role: str) -> None:
     checked = parse(yaml.safe_dump(topology(role, "trixie", Case(role, "trixie").network)), "validated.yml")
     assert {group for group in checked.all_groups() if group in settings_classes()} & {
@@ -98,12 +98,12 @@ def test_a_bad_value_is_refused_with_its_cause_or_the_choices(
         (["roles/zookeeper/settings.py"], ["shipper", "guard", "zookeeper", "hdfs", "hbase", "backup"]),
         (["jars/pom.xml"], ["shipper", "guard", "zookeeper", "hdfs", "hbase", "backup"]),
         (["CHANGELOG.md", "tests/unit/cli/test_validate.py", "README.md", ".ci/run", "Jenkinsfile"], []),
-        (["templates/base/hardened.j2"], list(HOSTS)),
-        (["primetime/converge/this_host.py"], list(HOSTS)),
-        (["deploy.py"], list(HOSTS)),
-        (["group_data/all.py"], list(HOSTS)),
-        (["requirements/shipper.lock"], list(HOSTS)),
-        (["roles/__init__.py"], list(HOSTS)),
+        (["templates/base/hardened.j2"], list(BUILT_IN_ROLES)),
+        (["primetime/converge/this_host.py"], list(BUILT_IN_ROLES)),
+        (["deploy.py"], list(BUILT_IN_ROLES)),
+        (["group_data/all.py"], list(BUILT_IN_ROLES)),
+        (["requirements/shipper.lock"], list(BUILT_IN_ROLES)),
+        (["roles/__init__.py"], list(BUILT_IN_ROLES)),
         ([], []),
     ],
 )

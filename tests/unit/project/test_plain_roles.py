@@ -24,7 +24,7 @@ from primetime.core import paths, ssh_config
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.inventory.plain_pyinfra import with_proxy
 from primetime.project.project_checks import declarations, templates
-from primetime.project.role_matrix.hosts import HOSTS, host_of
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
 from primetime.project.role_matrix.validation import choose
 from primetime.rolespec import role_folders
 from primetime.topology import parse
@@ -55,7 +55,9 @@ def project(tmp_path, monkeypatch):
     monkeypatch.setattr(roles, "__path__", paths.role_folders())
     monkeypatch.setattr(sys, "path", list(sys.path))
     yield project
-    own = tuple(f"roles.{folder.name}" for folder in project.folder.glob("roles/*") if folder.name not in HOSTS)
+    own = tuple(
+        f"roles.{folder.name}" for folder in project.folder.glob("roles/*") if folder.name not in BUILT_IN_ROLES
+    )
     for name in [name for name in sys.modules if name.startswith(own)]:
         del sys.modules[name]
 
@@ -86,7 +88,7 @@ def test_a_folder_of_shared_code_is_not_validated_by_itself(project):
     project.write("roles/shared/deploy.py", "def helper(argument): pass")
     project.edit("roles/script/deploy.py", "from io", "from roles.shared.deploy import helper\nfrom io")
     cases = choose([], "bookworm", None, "own", "test")
-    assert [case.role for case in cases if case.role not in HOSTS] == ["function", "included", "script"]
+    assert [case.role for case in cases if case.role not in BUILT_IN_ROLES] == ["function", "included", "script"]
     assert declarations.read().problems == []
 
 

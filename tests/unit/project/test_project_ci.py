@@ -27,7 +27,7 @@ from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.logs.query import STORE_FOLDER
 from primetime.project.project_checks import templates
 from primetime.project.role_matrix import Case, remains
-from primetime.project.role_matrix.hosts import HOSTS, WHEN_NAMED, host_of, topology, topology_without
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, WHEN_NAMED, host_of, topology, topology_without
 from primetime.project.scaffolds import own_role
 from primetime.project.scaffolds.new_project import files_of
 from primetime.project.scaffolds.pipelines import SYSTEMS
@@ -35,7 +35,7 @@ from primetime.rolespec import project_packages, settings
 from primetime.topology import parse
 from tests.support.projects import Project
 
-EVERY = [*(role for role in HOSTS if role not in WHEN_NAMED), "counter", "second"]
+EVERY = [*(role for role in BUILT_IN_ROLES if role not in WHEN_NAMED), "counter", "second"]
 EC2 = ("--ec2", "--region", "eu-west-1", "--controllers", "203.0.113.7/32")
 UNIT = "templates/counter/primetime-counter.service.j2"
 Run = Callable[..., dict[str, Any]]

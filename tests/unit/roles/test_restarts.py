@@ -25,7 +25,7 @@ from primetime.converge.dry_run.prediction import conditions_of, operation_name,
 from primetime.converge.pyinfra_patches import install, pretend_done
 from primetime.core.paths import REPO
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.project.role_matrix.hosts import HOSTS
+from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
 from primetime.project.role_matrix.hosts import topology as of_role
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
@@ -62,7 +62,9 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[State]:
     monkeypatch.setattr(tables, "existing", lambda *_: [])
     (tmp_path / "jenkins.war").write_bytes(b"")
     declared = yaml.safe_load((REPO / "inventories/ha.yml").read_text())
-    others = {role for name, (roles, _) in HOSTS.items() if name not in ("hbase", "hdfs", "backup") for role in roles}
+    others = {
+        role for name in BUILT_IN_ROLES if name not in ("hbase", "hdfs", "backup") for role in host_of(name).roles
+    }
     others -= {"base", "zookeeper", "redis"}
     declared["groups"]["others"] = {"roles": sorted(others), "count": 1, "memory_mb": 8192}
     declared["settings"] = {
