@@ -14,9 +14,7 @@ from inspect import signature
 from pathlib import Path
 from typing import Any, TypeVar
 
-import yaml
-
-from primetime.core import confirmation, git_checkout, identity
+from primetime.core import confirmation, git_checkout, identity, yaml_text
 from primetime.core.paths import REPO
 from primetime.inventory.contents import FILE, KEY, ON, History, digest, topology_values
 from primetime.inventory.converge_inputs import list_inputs
@@ -71,7 +69,7 @@ class Checkout:
         self.contains = cache(partial(git_checkout.contains, self.folder))
         self.history = self.history_of(self.head)
         self.is_tracked = bool(self.history.topology)
-        self.values = topology_values(yaml.safe_load(topology.text)) if topology.text else {}
+        self.values = topology_values(yaml_text.load(topology.text)) if topology.text else {}
         self._staged = git_checkout.staged_blobs(self.folder) if self.head else {}
         self.unread: set[str] = set()  # the names of files that are there, but that no converge reads
         if self.head:

@@ -15,9 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-import yaml
-
-from primetime.core import error_text, http_client, identity, notices
+from primetime.core import error_text, http_client, identity, notices, yaml_text
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.masking import masked
 from primetime.core.paths import page
@@ -141,7 +139,7 @@ class Alertmanager:
 
     def _obstacles(self, receivers: Mapping[str, Mapping[str, str]], alerts: Mapping[str, Any]) -> dict[str, str]:
         """Channel → why one of its alerts will not be sent. Counters cannot tell, since they include other alerts."""
-        loaded = yaml.safe_load(self._get("status")["config"]["original"])["receivers"]
+        loaded = yaml_text.load(self._get("status")["config"]["original"])["receivers"]
         integrations = {(receiver["name"], key) for receiver in loaded for key in receiver}
         known = {alert["labels"].get("id"): alert for alert in self._get("alerts")}
         obstacles = {}

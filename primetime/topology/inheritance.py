@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from primetime.core import notices
+from primetime.core import notices, yaml_text
 from primetime.core.errors import Problem, UsageError, joined
 from primetime.core.suggestions import suggestion
 from primetime.topology import flows, yaml_source
@@ -41,7 +41,7 @@ def source(text: str, where: str, children: tuple[Path, ...] = ()) -> Source:
     assert isinstance(base.root, yaml.MappingNode) and isinstance(own.root, yaml.MappingNode)
     root = _merged(base.root, own.root)
     root.value = [pair for pair in root.value if pair[0].value != KEY]
-    merged = Source(where, yaml.SafeLoader("").construct_document(root), root, (base, *base.bases))
+    merged = Source(where, yaml_text.construct(root), root, (base, *base.bases))
     namesakes = [other for other in base.bases if other.data.get("name") == merged.data.get("name")]
     if problems := [problem for other in (base, *namesakes) for problem in _shared(own, merged, other)]:
         raise UsageError(joined(problems))
@@ -71,14 +71,12 @@ def self_contained(text: str, merged: Source) -> str:
 def read_data(name: str, read: Callable[[str], str]) -> Any:
     """The unchecked data of a file with what it inherits, as in an old commit. `read` returns "" for a missing file."""
     texts, roots = [read(name)], []
-    while texts[-1] not in texts[:-1] and isinstance(
-        root := yaml.compose(texts[-1], getattr(yaml, "CSafeLoader", yaml.SafeLoader)), yaml.MappingNode
-    ):
-        yaml.SafeLoader("").construct_document(root)  # resolves `<<` in the nodes
+    while texts[-1] not in texts[:-1] and isinstance(root := yaml_text.compose(texts[-1]), yaml.MappingNode):
+        yaml_text.construct(root)  # resolves `<<` in the nodes
         roots.append(root)
         base = next((re.sub(r"\.ya?ml$", "", value.value) for key, value in root.value if key.value == KEY), "")
         texts.append(base and (read(f"{base}.yml") or read(f"{base}.yaml")))
-    data = yaml.SafeLoader("").construct_document(reduce(_merged, reversed(roots))) if roots else {}
+    data = yaml_text.construct(reduce(_merged, reversed(roots))) if roots else {}
     return {key: value for key, value in data.items() if key != KEY}
 
 

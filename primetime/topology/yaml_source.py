@@ -10,19 +10,14 @@ from typing import Any
 
 import yaml
 
-from primetime.core import notices
+from primetime.core import notices, yaml_text
 from primetime.core.errors import Problem, UsageError, joined, prefixed
 from primetime.core.text_files import read_text
 from primetime.topology import yaml_traps
 
 _MERGE = "tag:yaml.org,2002:merge"
 _TEXT = "tag:yaml.org,2002:str"
-# libyaml is twice as fast, but crashes on deeply nested files, which the slow parser handles
-_FAST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-_DEEP = 50
-_TOO_DEEP = 500  # for the slow parser's recursion
 MAX_REPEATED = 1_000_000  # values; 5,000 shows that merge ten keys each repeat 100,000
-_UNNAMED = "<unicode string>"  # the name in the marks of both parsers
 _FREE_TEXT = ("polls", "title", "tags", "env", "reason", "owner")  # keys of topologies and of exceptions
 
 
@@ -64,7 +59,7 @@ class Source:
         """An inherited value's mark has the name of its file."""
         if mark is None:
             return f"{self.where}:1:1"
-        return f"{self.where if mark.name == _UNNAMED else mark.name}{_position(mark)}"
+        return f"{self.where if mark.name == yaml_text.UNNAMED else mark.name}{_position(mark)}"
 
 
 def _step(node: yaml.Node | None, step: str | int) -> tuple[yaml.Node | None, yaml.Node | None]:
@@ -89,14 +84,14 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
     """Parse YAML text with unique text keys. With `named`, each node knows its file. Raises UsageError."""
     root = None
     try:
-        loader, root = _compose(text, where if named else _UNNAMED)
+        root = yaml_text.compose(text, where if named else yaml_text.UNNAMED)
         found = list(_problems(root, where, text)) if root else []
         if found:
             raise UsageError(joined(found))
         if root and "*" in text:
             _limit_aliases(root, where)
         _warn_of_cut_texts(root, where, text)
-        return Source(where, loader.construct_document(root) if root else None, root)
+        return Source(where, yaml_text.construct(root), root)
     except yaml.YAMLError as error:
         raise UsageError(prefixed(f"{where}", _not_yaml(error, text))) from error
     except RecursionError as error:
@@ -106,35 +101,6 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
         if reason.startswith(("day ", "month ")):
             reason, hint = "no calendar has this date", "write year-month-day, or put it in quotes if it is a name"
         raise UsageError(f"{where}{_culprit(root)}: not YAML: {reason}", hint=hint) from error
-
-
-def _compose(text: str, name: str) -> tuple[Any, yaml.Node | None]:
-    """(loader, root node). Errors come from the slow parser, whose messages are better."""
-    is_deep = yaml_traps.depth(text) >= _DEEP
-    if is_deep:
-        _limit_depth(text)
-    if name == _UNNAMED and _FAST is not yaml.SafeLoader and not is_deep:
-        loader = _FAST(text)
-        try:
-            return loader, loader.get_single_node()
-        except yaml.YAMLError:
-            pass
-    loader = yaml.SafeLoader(text)
-    loader.name = name
-    return loader, loader.get_single_node()
-
-
-def _limit_depth(text: str) -> None:
-    """Raise the RecursionError for which the slow parser would need seconds. libyaml's events need no recursion."""
-    level = 0
-    try:
-        for event in yaml.parse(text, _FAST):
-            level += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-            if level > _TOO_DEEP:
-                raise RecursionError
-    except yaml.YAMLError as error:  # the slow parser words the other errors
-        if "nesting depth" in str(error):  # newer versions of libyaml have their own limit
-            raise RecursionError from error
 
 
 def _limit_aliases(root: yaml.Node, where: str) -> None:
@@ -171,7 +137,7 @@ def _culprit(root: yaml.Node | None) -> str:
     for node in _nodes(root):
         try:
             if isinstance(node, yaml.ScalarNode):
-                yaml.SafeLoader("").construct_object(node)
+                yaml_text.construct(node)
         except ValueError:
             return _position(node.start_mark)
     return ""

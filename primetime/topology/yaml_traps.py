@@ -7,22 +7,12 @@ from functools import lru_cache
 
 import yaml
 
+from primetime.core import yaml_text
 from primetime.core.errors import Problem
 
 _INT = "tag:yaml.org,2002:int"
-_BRACKET = re.compile(r"[\[{\]}]")
-_DASHES = re.compile(r"^ *((?:[-?] +)+)", re.MULTILINE)
 _ODD_SPACE = re.compile("[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]")
 _BEFORE = re.compile(r"(\d+)$")
-
-
-def depth(text: str) -> int:
-    """An upper limit of the nesting depth, from brackets and dashes."""
-    most = level = 0
-    for found in _BRACKET.finditer(text):
-        level += 1 if found[0] in "[{" else -1
-        most = max(most, level)
-    return most + max((len(found[1].split()) for found in _DASHES.finditer(text)), default=0)
 
 
 def number(node: yaml.ScalarNode) -> Problem | None:
@@ -32,10 +22,10 @@ def number(node: yaml.ScalarNode) -> Problem | None:
         return None
     digits = text.lstrip("+-")
     if ":" in digits:
-        value = yaml.SafeLoader("").construct_yaml_int(node)
+        value = yaml_text.construct(node)
         return Problem(f"{text} is the number {value} to YAML", "write a time like 90m, or put it in quotes")
     if len(digits) > 1 and digits[0] == "0" and digits.replace("_", "").isdigit():
-        value = yaml.SafeLoader("").construct_yaml_int(node)
+        value = yaml_text.construct(node)
         hint = f'write {digits.lstrip("0") or 0} for a number, or "{text}" in quotes for a name or a choice'
         return Problem(f"{text} is {value} to YAML, where a leading 0 means octal", hint)
     return None

@@ -15,8 +15,7 @@ from dataclasses import asdict, dataclass
 from datetime import datetime
 from pathlib import Path
 
-import yaml
-
+from primetime.core import yaml_text
 from primetime.core.files import read_json, write_json, write_text
 from primetime.core.paths import REPO, cache
 from primetime.core.text_files import read_text
@@ -87,7 +86,8 @@ class Project:
 
     def release(self) -> str:
         """The Debian release that the topology declares."""
-        return str(yaml.safe_load(self.topology.read_bytes()).get("image", "")) if self.topology.exists() else ""
+        declared = yaml_text.load(read_text(self.topology, "a topology file")) if self.topology.exists() else {}
+        return str(declared.get("image", ""))
 
     def addresses(self) -> dict[str, str]:
         """Machine → address, from the last time vagrant read the Vagrantfile."""

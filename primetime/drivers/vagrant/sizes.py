@@ -9,8 +9,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import NamedTuple
 
-import yaml
-
+from primetime.core import yaml_text
 from primetime.core.files import read_json, write_json
 from primetime.core.text_files import read_text
 from primetime.drivers.nspawn.state import DEFAULT_WEIGHT
@@ -32,7 +31,7 @@ def declared(project: Project) -> dict[str, Size]:
 
 def in_file(topology: Path) -> dict[str, Size]:
     """Machine → the size that a topology file declares. Empty if the file is missing."""
-    groups = yaml.safe_load(read_text(topology, "a topology file"))["groups"] if topology.exists() else {}
+    groups = yaml_text.load(read_text(topology, "a topology file"))["groups"] if topology.exists() else {}
     return {
         f"{name}-{number}": Size(group["memory_mb"], group.get("cpus"), group.get("cpu_weight", DEFAULT_WEIGHT))
         for name, group in groups.items()

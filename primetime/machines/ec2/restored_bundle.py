@@ -13,9 +13,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import yaml
 from cryptography.exceptions import InvalidSignature
 
+from primetime.core import yaml_text
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.machines.ec2 import bundle_schedule
 from primetime.machines.ec2.resources.step_context import StepContext
@@ -94,7 +94,7 @@ class _Bundle:
 
     @cached_property
     def kept_values(self) -> dict[str, Any]:
-        data = yaml.safe_load(self.text)
+        data = yaml_text.load(self.text)
         return {key: data.get(key) for key in KEPT_KEYS}
 
     def upload_as(self, version: str, text: str) -> None:

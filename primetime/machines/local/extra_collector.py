@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from primetime.core import files
+from primetime.core import files, yaml_text
 from primetime.core.errors import UsageError
 from primetime.core.paths import home
 from primetime.topology import Topology
@@ -35,7 +35,7 @@ def write(topology: Topology) -> Path:
     """Write the extended topology file. UsageError if the collector group cannot be extended."""
     group = extra_host_name(topology).rpartition("-")[0]
     text = topology.text
-    declared = _find_child(_find_child(yaml.compose(text), "groups"), group)
+    declared = _find_child(_find_child(yaml_text.compose(text), "groups"), group)
     if _find_child(declared, "addresses") is not None:
         raise UsageError(
             f"{topology.given}: group {group} lists its addresses, so no host can be added", hint="remove addresses"

@@ -22,7 +22,7 @@ from primetime import artifacts
 from primetime.artifacts import jvm_class_archive
 from primetime.converge import converge
 from primetime.converge.facts.commands import requests_file
-from primetime.core import ssh
+from primetime.core import ssh, yaml_text
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.drivers.nspawn import network
@@ -47,7 +47,7 @@ def bake(topology: Topology, progress: Progress) -> list[str]:
     """
     plain = boxes.ensure(topology.image, progress)
     with tempfile.TemporaryDirectory(prefix="primetime-bake-") as folder:
-        text = _scratch_topology(yaml.safe_load(topology.text), _choose_network(topology))
+        text = _scratch_topology(yaml_text.load(topology.text), _choose_network(topology))
         path = Path(folder) / f"{text['name']}.yml"
         path.write_text(yaml.safe_dump(text, sort_keys=False))
         other = load(str(path))

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
+from primetime.core import yaml_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import PROJECT_FILE, REPO, program_beside
 from primetime.drivers.aws.ec2 import ec2_filters
@@ -56,7 +57,7 @@ FULL = Scale(75, SMALL.crowd, Crowd(1_000_000, 50))
 
 def topology(services: Aws, scale: Scale, controllers: Sequence[str], dns: str) -> dict[str, Any]:
     """The content of the topology's file. Its show is in three days."""
-    data: dict[str, Any] = yaml.safe_load((REPO / "inventories/production.yml").read_text())
+    data: dict[str, Any] = yaml_text.load((REPO / "inventories/production.yml").read_text())
     data |= {"name": PREFIX + secrets.token_hex(3), "region": services.ec2.region_name, "image": "trixie"}
     data |= {"zones": _zones(services, data["groups"]), "controllers": list(controllers)}
     show = {key: value for key, value in data["shows"][0].items() if key != "repeat"}

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from primetime.core import file_lock
+from primetime.core import file_lock, yaml_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
 from primetime.topology.secrets import keys
@@ -47,7 +47,7 @@ class Store:
     def entries(self) -> dict[str, Entry]:
         """Existing secrets by name; empty without a file. PrimetimeError if the file cannot be parsed."""
         try:
-            lines = yaml.safe_load(self.file.read_text()) or {}
+            lines = yaml_text.load(self.file.read_text()) or {}
             return {str(name): Entry(str(line["set"]), str(line["value"])) for name, line in lines.items()}
         except FileNotFoundError:
             return {}

@@ -71,6 +71,12 @@ def test_every_group_is_deployed_by_one_line_of_deploy_py() -> None:
     assert daemons <= deployed
 
 
+def test_one_module_parses_yaml() -> None:
+    parsing = re.compile(r"\byaml\.(\w*load\w*|compose\w*|parse|scan|\w*Loader)\b|from yaml import")
+    sources = [*REPO.glob("primetime/**/*.py"), *REPO.glob("roles/*/*.py")]
+    assert [file.name for file in sources if parsing.search(file.read_text())] == ["yaml_text.py"], "use yaml_text.load"
+
+
 def test_code_asks_for_an_ability_and_not_whether_a_topology_is_in_the_cloud() -> None:
     sources = [*REPO.glob("primetime/**/*.py"), *REPO.glob("roles/*/*.py")]
     asking = [path for path in sources if re.search(r"topology\.cloud\b", path.read_text())]

@@ -1,0 +1,72 @@
+"""The only parser of YAML. PyYAML has two, and only libyaml accepts a question mark inside braces."""
+
+from __future__ import annotations
+
+import io
+import re
+from typing import Any
+
+import yaml
+
+UNNAMED = "<unicode string>"  # the name in the marks of a text without a file
+# libyaml is twice as fast, but crashes on deeply nested files, which the slow parser handles
+_FAST = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+_BRACKET = re.compile(r"[\[{\]}]")
+_DASHES = re.compile(r"^ *((?:[-?] +)+)", re.MULTILINE)
+_DEEP = 50
+_TOO_DEEP = 500  # for the slow parser's recursion
+
+
+def load(text: str) -> Any:
+    """The data of a document; None if it is empty. Raises yaml.YAMLError, ValueError and RecursionError."""
+    return construct(compose(text))
+
+
+def construct(root: yaml.Node | None) -> Any:
+    """The data of a node. It also resolves `<<` in the nodes."""
+    return yaml.constructor.SafeConstructor().construct_document(root) if root else None
+
+
+def compose(text: str, name: str = UNNAMED) -> yaml.Node | None:
+    """The root node, whose marks have `name`. Raises yaml.YAMLError and RecursionError."""
+    if _estimate_depth(text) >= _DEEP:
+        _limit_depth(text)
+        return _compose_with(yaml.SafeLoader, text, name)
+    try:
+        return _compose_with(_FAST, text, name)
+    except yaml.YAMLError as first:
+        try:
+            return _compose_with(yaml.SafeLoader, text, name)  # its messages are better
+        except yaml.MarkedYAMLError as second:
+            if str(second.problem).endswith("but got '?'"):  # that is not the mistake
+                raise first from None
+            raise
+
+
+def _compose_with(loader: Any, text: str, name: str) -> yaml.Node | None:
+    stream = io.StringIO(text)
+    stream.name = name
+    root: yaml.Node | None = yaml.compose(stream, loader)
+    return root
+
+
+def _estimate_depth(text: str) -> int:
+    """An upper limit of the nesting depth, from brackets and dashes."""
+    most = level = 0
+    for found in _BRACKET.finditer(text):
+        level += 1 if found[0] in "[{" else -1
+        most = max(most, level)
+    return most + max((len(found[1].split()) for found in _DASHES.finditer(text)), default=0)
+
+
+def _limit_depth(text: str) -> None:
+    """Raise the RecursionError for which the slow parser would need seconds. libyaml's events need no recursion."""
+    level = 0
+    try:
+        for event in yaml.parse(text, _FAST):
+            level += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+            if level > _TOO_DEEP:
+                raise RecursionError
+    except yaml.YAMLError as error:  # the slow parser words the other errors
+        if "nesting depth" in str(error):  # newer versions of libyaml have their own limit
+            raise RecursionError from error
