@@ -21,7 +21,8 @@ from primetime.core.quantities import count, span
 from primetime.inventory.protection import warn_if_protected
 from primetime.inventory.providers import provider_of
 from primetime.machines.local import expiry
-from primetime.rehearsal.seeding import plant_seed, seed_events
+from primetime.rehearsal.seeding import seed_events
+from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.stage import background
 from primetime.topology import Topology, load, processes
 from primetime.workflows import demo
@@ -189,7 +190,7 @@ def _print_demo(running: Demo, console: Console) -> None:
         console.print("\n".join([*processes.limits(), ""]))
     _print_seeded(console, running.planted)
     if running.certificate is None:
-        console.print_wrapped(f"no rehearsal: {topology.name} needs all of {', '.join(plant_seed.NEEDS)}")
+        console.print_wrapped(f"no rehearsal: {topology.name} needs all of {', '.join(WAY_TO_STORE)}")
     for sentence in running.certificate.text_lines() if running.certificate else ():
         console.print_wrapped(sentence)
 

@@ -24,11 +24,11 @@ from primetime.core.waiting import pause, stretch
 from primetime.inventory import phones
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
+from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.tables import probe
 from primetime.topology import Topology, cloud_of, inventory_groups
 
-GROUPS = ("collector", "shipper", "hbase_thrift")
 WITHIN_S = 600.0  # a new load balancer's name needs a few minutes
 RETRY_S, RESPONSE_TIMEOUT_S = 2.0, 15.0
 AT_ONCE = 16  # connections of a burst
@@ -175,7 +175,9 @@ class _NotStored(Stopped):
 
 def is_declared(topology: Topology) -> bool:
     """Whether a topology on EC2 has collectors, shippers and HBase."""
-    return set(GROUPS) <= {name for group in cloud_of(topology).groups for name in inventory_groups(list(group.roles))}
+    return set(WAY_TO_STORE) <= {
+        name for group in cloud_of(topology).groups for name in inventory_groups(list(group.roles))
+    }
 
 
 def send_to_all(

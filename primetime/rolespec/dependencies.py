@@ -10,6 +10,8 @@ from collections.abc import Iterable
 from primetime.rolespec import role_folders
 from primetime.rolespec.settings import settings_classes
 
+WAY_TO_STORE = ("collector", "shipper", "hbase_thrift")  # the groups that an event passes
+
 
 def role(group: str) -> str:
     """The role of an inventory group: `hdfs_namenode` → `hdfs`."""

@@ -2,7 +2,6 @@
 
 import json
 import re
-from dataclasses import replace
 
 import pytest
 
@@ -10,6 +9,7 @@ from primetime.machines.ec2 import up_down
 from primetime.topology import load
 from tests.support import installed
 from tests.support.aws.moto_server import REGION
+from tests.support.checkouts import checkout
 from tests.support.docs.documented import texts, typed
 from tests.support.docs.shown_output import missing_lines
 from tests.support.plain_roles import FILES, write_package
@@ -96,14 +96,13 @@ def test_a_role_that_replaces_a_file_passes_all_steps_of_validate(lobby):
     assert "it greets" in (lobby.folder / "report.xml").read_text()
 
 
-def test_the_role_of_the_readme_passes_validate(lobby, tmp_path):
-    project = replace(lobby, folder=tmp_path)
-    project.write("primetime.toml", "")
+def test_the_role_of_the_readme_passes_validate_in_a_clone(tmp_path):
+    project = Project(checkout(tmp_path / "clone"), tmp_path)
     [files] = texts("README.md", "python")
     for text in re.split(r"\n(?=# roles/)", files):
         project.write(text.split()[1], text)
     [shown] = (text for text in texts("README.md", "text") if "motd" in text)
-    assert missing_lines(shown, project.shell("primetime validate motd --on trixie").stdout) == []
+    assert missing_lines(shown, project.shell("bin/primetime validate motd --on trixie").stdout) == []
 
 
 def test_an_instance_on_ec2_configures_itself_with_a_published_package(tmp_path, monkeypatch):

@@ -58,6 +58,7 @@ from primetime.machines.provider import (
     Status,
     UpOptions,
 )
+from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.topology import Topology, app_entrance, aws_endpoints, cloud_of, crowds, inventory_groups, real_viewers
 from primetime.topology.schedule import Broadcast
 
@@ -154,7 +155,7 @@ class Ec2Provider(Provider):
             raise UsageError("a parked cluster gets no new image", hint="give that option when you wake it")
         own_keys.require(self.topology)
         roles = {role for group in self.topology.instance_groups for role in inventory_groups(list(group.roles))}
-        sends_probe = options.wait and not options.prepare and roles >= {"collector", "shipper", "hbase_thrift"}
+        sends_probe = options.wait and not options.prepare and roles >= {*WAY_TO_STORE}
         if sends_probe and (obstacle := company_account.no_way_in(self.topology)):
             hint = "or add --no-wait, which sends no probe"
             raise PrimetimeError(f"up could not read its probe event, so nothing was changed: {obstacle}", hint)

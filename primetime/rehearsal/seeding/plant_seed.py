@@ -23,6 +23,7 @@ from primetime.inventory.redis_client import client_of
 from primetime.rehearsal.seeding import seed_events, state_hash
 from primetime.rehearsal.seeding.send import send
 from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.tables.ledger import events_read
 from primetime.topology import Topology
@@ -32,12 +33,11 @@ T = TypeVar("T")
 
 WITHIN_S = 90.0  # HBase may be restarting
 POLL_S, RETRY_S = 0.1, 0.5
-NEEDS = ("collector", "shipper", "hbase_thrift")
 
 
 def fits(topology: Topology) -> bool:
     """Whether the topology has all roles that events need."""
-    return all(topology.in_group(group) for group in NEEDS)
+    return all(topology.in_group(group) for group in WAY_TO_STORE)
 
 
 def after(seconds: float) -> ShouldGiveUp:

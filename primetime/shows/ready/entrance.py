@@ -20,6 +20,7 @@ from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
 from primetime.rehearsal import probe, show_names
+from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.shows.ready.declared import Occasion
 from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Warned, listed
 from primetime.topology import crowds
@@ -129,7 +130,7 @@ class Way:
         return f"a browser's preflight passes from {', '.join(origins)}"
 
     def burst(self) -> str:
-        if not all(self.occasion.declared.hosts.get(group) for group in probe.GROUPS):
+        if not all(self.occasion.declared.hosts.get(group) for group in WAY_TO_STORE):
             raise NotChecked("the topology lacks a collector, a shipper or HBase")
         addresses = self._public()
         entrances = [probe.Entrance(*address, *self.credentials(address)) for address in addresses]

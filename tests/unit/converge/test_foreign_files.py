@@ -24,6 +24,7 @@ from primetime.drivers.ssh.site import source_of_call
 from primetime.inventory.model import Inventory
 from primetime.machines.provider import DownOptions
 from primetime.machines.providers import provider_for
+from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import as_processes, load
 from tests.support.project_deploys import prepared, run
 from tests.support.removal import apply, confine_server, preview
@@ -107,7 +108,10 @@ def test_a_purge_of_a_server_knows_each_name_that_built_in_roles_use_in_var():
     files = [*REPO.glob("primetime/**/*.py"), *REPO.glob("roles/**/*.py"), *REPO.glob("templates/*/*.*")]
     names = {name for file in files for name in pattern.findall(file.read_text(errors="replace"))}
     records = {on_server.STATE.name, Path(on_server.REPLACED).name}
-    assert {name for name in names if not on_server._OUR_NAME.fullmatch(name)} == records
+    declared = {Path(folder).name for folder in data_dirs(settings_classes())}  # the record of roles has these
+    assert {name for name in names - declared if not on_server._OUR_NAME.fullmatch(name)} == records, (
+        "add it to data_dirs"
+    )
 
 
 @pytest.mark.parametrize("folder", ["backup", "ready", "nagios-web", "warehouse/server"])

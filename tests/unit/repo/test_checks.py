@@ -21,15 +21,15 @@ def where(group: str) -> str:
     return f"{daemon.upper() or 'BREAKS'} in tests/checks/{role}.py"
 
 
-@pytest.mark.parametrize("promise", ALL, ids=lambda promise: f"{promise.role}: {promise.text}")
-def test_a_check_can_be_made_to_fail(promise: Check) -> None:
-    assert way(promise), (
-        f"nobody has said how to break what {promise.function.__module__}.{promise.function.__name__} promises: write\n"
-        f'    "{promise.text}": Break("COMMAND THAT BREAKS IT", "COMMAND THAT MENDS IT"),\n'
-        f"into {where(promise.group)} (shell commands on a host; a third argument, a tuple, names consequences:\n"
-        f'"{promise.role}: another promise"; tests/checks/breaking.py has changed(), mode(), overridden(), ...), '
+@pytest.mark.parametrize("check", ALL, ids=lambda check: f"{check.role}: {check.text}")
+def test_a_check_can_be_made_to_fail(check: Check) -> None:
+    assert way(check), (
+        f"no test breaks {check.function.__module__}.{check.function.__name__}: write\n"
+        f'    "{check.text}": Break("COMMAND THAT BREAKS IT", "COMMAND THAT MENDS IT"),\n'
+        f"into {where(check.group)} (shell commands on a host; a third argument, a tuple, names consequences:\n"
+        f'"{check.role}: another check"; tests/checks/breaking.py has changed(), mode(), overridden(), ...), '
         "and see it work:\n"
-        f"    bin/primetime test --all -- tests/checks -k '{promise.text}'"
+        f"    bin/primetime test --all -- tests/checks -k '{check.text}'"
     )
 
 
@@ -45,8 +45,8 @@ def test_an_operation_of_each_daemon_can_be_undone(group: str) -> None:
 
 @pytest.mark.parametrize("group", settings_classes())
 def test_a_table_only_has_existing_checks(group: str) -> None:
-    promised = {promise.text for promise in ALL if promise.group == group} | {SSH_CHECK, CONVERGED.rstrip(": ")}
-    assert set(table(group)) - promised == set(), f"{where(group)} names promises that nobody makes (any more)"
+    existing = {check.text for check in ALL if check.group == group} | {SSH_CHECK, CONVERGED.rstrip(": ")}
+    assert set(table(group)) - existing == set(), f"{where(group)} names checks that the role does not have"
 
 
 def test_each_awaited_check_runs_in_a_group_and_needs_no_network():
