@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 import socket
 import subprocess
 import time
@@ -45,12 +47,28 @@ def find_suspended(units: list[str]) -> list[str]:
     return [unit for unit in units if f"/{unit.removesuffix('.service')}.service" in groups]
 
 
-def look(units: list[str], requests: dict[str, Any]) -> dict[str, Any]:
-    def run(*words: str) -> str:
-        return subprocess.run(words, capture_output=True, text=True).stdout
+def run(*words: str) -> str:
+    return subprocess.run(words, capture_output=True, text=True).stdout
 
+
+def find_missing_disk(unit: str) -> str:
+    """Name the disk that keeps a unit from starting, if any. For a bind mount, it is the disk of its source."""
+    shown = run("systemctl", "show", "--property=ActiveState,Requires,What,Where,ExecStart", "--", unit)
+    state = dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
+    if state.get("ActiveState") == "active":
+        return ""
+    if volume := re.search(r"/spool-volume (vol-\w+) (\S+)", state.get("ExecStart", "")):  # on EC2
+        return f"{volume[1]} at {volume[2]}"
+    mounts = [name for name in shlex.split(state.get("Requires", "")) if name.endswith((".mount", "-spool.service"))]
+    own = f"{state.get('What')} at {state['Where']}" if "Where" in state else ""
+    return next(filter(None, map(find_missing_disk, mounts)), own)
+
+
+def look(units: list[str], requests: dict[str, Any]) -> dict[str, Any]:
     with ThreadPoolExecutor(1) as pool:
         answers = pool.submit(exchange_all, requests)
         states = dict(zip(units, run("systemctl", "is-active", *units).split(), strict=False))
+        disks = {unit: find_missing_disk(unit) for unit, state in states.items() if state != "active"}
+        states |= {unit: f"waiting for the disk {disk}" for unit, disk in disks.items() if disk}
         states |= dict.fromkeys(find_suspended(units), "hung")
         return {"states": states, "sockets": run("ss", "-Hltun"), "answers": answers.result()}

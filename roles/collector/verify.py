@@ -122,8 +122,13 @@ def test_the_spool_has_the_right_owner_and_mode(host: Host, node: LiveNode) -> N
 
 
 def test_the_spool_is_on_its_declared_volume(host: Host, node: LiveNode) -> None:
-    mounted = host.run("findmnt -n -o FSTYPE %s", node.settings(Collector).spool_path).stdout.strip()
-    assert mounted == ("ext4" if node.data["spool_volume"] else "")
+    spool = node.settings(Collector).spool_path
+    mounted = host.run("findmnt -n -o FSTYPE %s", spool).stdout.strip()
+    if node.data["spool_volume"]:
+        assert mounted == "ext4"
+    elif mounted:
+        unit = host.run("systemctl show --value --property=FragmentPath %s", spool).stdout.strip()
+        assert unit, f"no service would wait for {spool}: add it to /etc/fstab, and run systemctl daemon-reload"
 
 
 @awaited

@@ -37,7 +37,9 @@ ALERTS = (
     VOTES_NOT_COUNTED,
     Alert(
         name="EventsMissing",
-        expression="primetime_shipper_lost_segments > $threshold or primetime_shipper_kept_segments > $threshold",
+        expression=" or ".join(
+            f"primetime_shipper_{name} > $threshold" for name in ("lost_segments", "kept_segments", "covered_spools")
+        ),
         threshold=0,
         reason="acknowledged events are lost or damaged, which must never happen",
         lasts_s=0,  # the shipper itself waits before it reports a segment as lost

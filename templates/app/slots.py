@@ -373,7 +373,7 @@ def run(process: Process, version: str, words: Sequence[str]) -> int:
     lines = (
         (UNITS / process.unit(SLOTS[0])).read_text().partition("[Service]")[2].partition("[Install]")[0].splitlines()
     )
-    own = ("Type=", "ExecStart=", "Restart", "Environment=PORT", "TimeoutStop", "#")
+    own = ("Type=", "ExecStart=", "Restart", "Environment=PORT", "TimeoutStop", "OnFailure=", "StartLimit", "#")
     fences = [f"--property={line}" for line in lines if "=" in line and not line.startswith(own)]
     begin = str(app_releases.folder(version) / "with")
     command = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *fences, begin, *words]

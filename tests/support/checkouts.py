@@ -19,6 +19,7 @@ RELEASES = {
     "0.5.0": "564b5b2e",
     "0.6.0": "7d84633a",
     "0.7.0": "3ed879ba",
+    "0.8.0": "ac9be9c3",
 }
 *_OLDER, LAST_RELEASE = RELEASES
 UPGRADES = [*_OLDER, pytest.param(LAST_RELEASE, marks=pytest.mark.gate)]

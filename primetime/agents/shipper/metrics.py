@@ -59,6 +59,7 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
     lost = [({"sink": sink}, sum(report["lost"].values())) for sink, report in sinks.items() if "lost" in report]
     yield from _family("lost_segments", "gauge", "Segments that are gone without having been stored whole.", lost)
     for name, kind, help_text, value in (
+        ("covered_spools", "gauge", "Spools with segments below a mount.", len(status.get("covered", ()))),
         ("spool_segments", "gauge", "Segments in the spool.", status["segments"]),
         ("spool_bytes", "gauge", "What they take on the disk.", status["spool_bytes"]),
         ("lane_deaths_total", "counter", "Lanes that died and were started again.", status["restarts"]),

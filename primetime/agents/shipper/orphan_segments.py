@@ -55,6 +55,8 @@ class OrphanCloser:
             now = time.monotonic()
             if now < self._free_since.setdefault(segment, now) + DEAD_AFTER_S:
                 return False
+            if self._spool.ulid() in self._spool.covered():  # the writer went on in the original below the mount
+                return False
             self._close(segment, fd)
             return True
         finally:

@@ -133,7 +133,8 @@ def main() -> int:
             for identity, received_ms in pending(spool, positions):
                 print(identity.hex(), received_ms)
     else:
-        print(json.dumps(merge([survey(spool, positions) for spool in spools])))
+        report = merge([survey(spool, positions) for spool in spools])
+        print(json.dumps(report | {"covered": spools[0].covered()}))
     return 0
 
 

@@ -63,7 +63,7 @@ def compose(spool: Spool, lanes: Mapping[str, dict[str, Any]], **supervisor: Any
     counted = {lane: {key: report[key] for key in _OF_LANES if key in report} for lane, report in lanes.items()}
     spool_bytes = sum(_on_disk(spool, segment) for segment in segments)
     summary = {"at_ms": time.time_ns() // 1_000_000, "segments": len(segments), "spool_bytes": spool_bytes}
-    return {**summary, **supervisor, "sinks": sinks, "lanes": counted}
+    return {**summary, **supervisor, "covered": spool.covered(), "sinks": sinks, "lanes": counted}
 
 
 def _merged(reports: list[dict[str, Any]]) -> Totals:

@@ -10,6 +10,7 @@ import multiprocessing
 import os
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from itertools import takewhile
@@ -29,6 +30,7 @@ from primetime.agents.shipper.sink_kinds import kind, lane_names, sink_of
 from primetime.agents.shipper.sink_worker import Lane, Throttle
 from primetime.agents.shipper.spool_recorder import SpoolRecorder, keep_merging
 from primetime.agents.signals import stop_at_sigterm
+from primetime.core.errors import PrimetimeError
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import Spool
 
@@ -110,6 +112,7 @@ class Supervisor:
     def __init__(self, config: Config, polls: Path | None = None, drain: bool = False) -> None:
         self._config, self._drain = config, drain
         self._spool = Spool(config.spool)
+        self._folder = config.spool.stat()
         self._orphan_closer = OrphanCloser(self._spool)
         sinks = sink_kinds.settings(config.sinks)
         self._lanes = {name: _Child(partial(_run_lane, config, sinks, name, drain)) for name in lane_names(sinks)}
@@ -131,6 +134,7 @@ class Supervisor:
         code = None
         try:
             while code is None and not stop.is_set():
+                self._require_same_folder()
                 self._keep_running()
                 self._run_housekeeping()
                 code = self._drain_exit_code() if self._drain else None
@@ -138,6 +142,12 @@ class Supervisor:
         finally:
             self._stop()
         return code or 0
+
+    def _require_same_folder(self) -> None:
+        """Raise PrimetimeError after a mount or an unmount: the lock and the open segments are in the old folder."""
+        with suppress(OSError):  # housekeeping reports it
+            if not os.path.samestat(self._folder, self._config.spool.stat()):
+                raise PrimetimeError(f"{self._config.spool} is another folder now, so the shipper must start again")
 
     def _keep_running(self) -> None:
         now = time.monotonic()

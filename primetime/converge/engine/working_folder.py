@@ -10,6 +10,17 @@ from pathlib import Path
 from primetime.core.build_once import build_once
 from primetime.core.paths import INSTALLED, PACKAGE, REPO, cache, project, search_path
 
+_HARDENED = "templates/base/hardened.j2"
+# Completes a project's copy from version 0.8.0 or earlier, when each unit had its own limit of starts.
+_KEEPS_TRYING = """
+{% from "templates/base/keeps-trying.j2" import keeps_trying %}
+{% set own_hardened = hardened %}
+{% macro hardened(writes=[]) -%}
+{{ keeps_trying(writes) }}
+{{ own_hardened(writes, *varargs, **kwargs) }}
+{%- endmacro %}
+"""
+
 
 def base_of(path: str, role: Path | None) -> Path:
     """The folder in which a project's code finds a path: its role's, the project's, or else primetime's.
@@ -52,7 +63,9 @@ def working_folder() -> Path:
     def make(making: Path) -> Path:
         for name, path in {**links, **copies}.items():
             (making / "all" / name).parent.mkdir(parents=True, exist_ok=True)
-            if name in copies:
+            if name == _HARDENED and b"keeps_trying" not in (text := path.read_bytes()):
+                (making / "all" / name).write_bytes(text + _KEEPS_TRYING.encode())
+            elif name in copies:
                 shutil.copy(path, making / "all" / name)
             else:
                 (making / "all" / name).symlink_to(path)

@@ -23,6 +23,7 @@ from primetime.storage.spool.segment_reader import Closed, Live, Sealed, State
 _NAME = re.compile(rf"({ULID.pattern}-w[0-9]{{2}})-([0-9]{{10}})\.(open|sealed|closed)")
 UNDRAINED = "spool.undrained"  # exists while the spool's record in HBase may lack its drain
 HANDED_OVER = ".handed-over"  # suffix of a file with the last numbers of a spool whose segments were moved here
+COVERED = ".covered"  # suffix of a file that names a spool whose segments are hidden below this one's mount
 _FLOCK = struct.Struct("hhqqi4x")  # Linux: type, whence, start, length, pid
 LOCK_TIMEOUT_S = 5.0  # the longest that a killed shipper's lanes take to exit on a busy machine
 _RESCAN_S = 1.0  # a directory's mtime is coarse: two changes within one tick may look like one
@@ -95,6 +96,10 @@ class Spool:
     def is_undrained(self) -> bool:
         """Return whether `ledger` would report a possible loss if this spool disappeared."""
         return (self.directory / UNDRAINED).exists()
+
+    def covered(self) -> list[str]:
+        """Return the ULIDs of spools that this one was mounted over. Its own is among them if it is an older copy."""
+        return sorted(path.stem for path in self.directory.glob(f"*{COVERED}"))
 
     def last_numbers(self) -> dict[str, int]:
         """Return, for each source, the number of the last segment that its worker created."""

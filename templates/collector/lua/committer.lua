@@ -16,7 +16,7 @@ local LAST_LINE_ROOM = 64 -- for the trailer: "E1" and its three numbers
 local FIRST_TRY, LAST_TRY = 4, 64 -- commits between probes for larger groups; doubles while probes fail
 
 local wake = assert(semaphore.new())
-local current -- the open segment: { fd, number, place, bytes, records, events, opened, marks, damaged }
+local current -- the open segment: { fd, path, number, place, bytes, records, events, opened, marks, damaged }
 local busy_since -- start of the commit in progress
 local began = 0 -- start of the last commit, by the exact clock
 local worth = config.small_requests -- number of requests that a group waits for
@@ -35,29 +35,29 @@ local function begin()
     local file, problem = keeper.next_segment(busy_since + config.deadline_s)
     if not file then return nil, problem end
     local place = keeper.place
-    local ok, found = disk.call("segment", "begin", config.spool, place.ulid, place.worker, file.number)
-    if not ok then
+    local path, found = disk.call("segment", "begin", config.spool, place.ulid, place.worker, file.number, file.fd)
+    if not path then
         keeper.abandon(found)
         return nil, found
     end
     keeper.begun()
-    current = { fd = file.fd, number = file.number, place = place, bytes = 0, records = 0, events = 0,
+    current = { fd = file.fd, path = path, number = file.number, place = place, bytes = 0, records = 0, events = 0,
                 opened = clock.now(), marks = found } -- marks: the shipper reads P2 records
     return true
 end
 
 local function is_old()
-    return current and clock.now() - current.opened >= config.segment_age_s
+    return current and (clock.now() - current.opened >= config.segment_age_s or current.place ~= keeper.place)
 end
 
 local function append(segment, group)
     local sequence, last = segment.records + 1, group.unverified
     if not last then
         return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes,
-                         group.count, clock.wall_ms())
+                         group.count, clock.wall_ms(), false, false, false, segment.path)
     end
     return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes - last.bytes,
-                     group.count, clock.wall_ms(), last.address, last.bytes, segment.marks and last.count or nil)
+                     group.count, clock.wall_ms(), last.address, last.bytes, segment.marks and last.count, segment.path)
 end
 
 local function write(group)

@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- All disk access from the event loop: runs a function of segment.lua, slot.lua or survey.lua in a thread pool. Only
+-- All disk access from the event loop: runs a function of segment, slot, folder or survey.lua in a thread pool. Only
 -- the loops of committer.lua, keeper.lua, lookout.lua and polls.lua may use it. A request waits for the committer's
 -- loop, never directly for a thread.
 

@@ -12,6 +12,8 @@ local RETRY_S = 1 -- retry interval when the disk or the spool is full
 
 local wake, ready = assert(semaphore.new()), assert(semaphore.new())
 local prepared -- the reserved file of the next segment: { fd, number }
+local is_lent = false -- the committer is turning that file into a segment
+local folder -- descriptor of the folder in which the last slot was claimed
 local finished = {} -- segments to seal
 local last_number
 local last_bytes = 0 -- size of the last finished segment
@@ -33,7 +35,11 @@ end
 M.report = report
 
 local function claim()
+    local fd, problem = disk.call("folder", "open", config.spool)
+    if not fd then return report(problem) end
     local lock, worker, number, ulid = disk.call("slot", "claim", config.spool, clock.wall_ms())
+    if lock then folder, fd = fd, folder end
+    if fd then disk.call("folder", "close", fd) end
     if not lock then return report(worker) end
     M.place, last_number = { worker = worker, ulid = ulid, lock = lock }, number
 end
@@ -67,18 +73,19 @@ function M.next_segment(deadline)
         if not ready:wait(math.max(0, deadline - clock.now())) then return nil, "the disk is slow" end
     end
     if M.problem then return nil, M.problem end
+    is_lent = true
     return prepared
 end
 
 function M.begun()
-    prepared, last_number = nil, prepared.number
+    prepared, last_number, is_lent = nil, prepared.number, false
     signal(wake)
 end
 
--- The file could not become a segment. Releases the slot, to start again from the state on disk.
+-- The prepared file cannot become a segment. Releases the slot, to start again from the state on disk.
 function M.abandon(problem)
-    local place, fd = M.place, prepared.fd
-    M.place, prepared = nil, nil
+    local place, fd = M.place, prepared and prepared.fd
+    M.place, prepared, is_lent = nil, nil, false
     report(problem)
     disk.call("slot", "abandon", place.lock, fd)
 end
@@ -97,9 +104,19 @@ function M.has_prepared()
     return prepared ~= nil
 end
 
+-- Returns whether the folder at the spool's path may be used. It is another one after a mount or an unmount.
+local function follow_folder()
+    if not folder or disk.call("folder", "is_at", folder, config.spool) then return true end
+    if is_lent then return false end
+    if M.place then M.abandon("another folder has taken the place of the spool") end
+    local ok, problem = disk.call("folder", "leave", folder, config.spool)
+    if ok then folder = nil else report(problem) end
+    return ok
+end
+
 local function step()
     while finished[1] do seal(table.remove(finished, 1)) end
-    if clock.now() < retry_at then return end
+    if not follow_folder() or clock.now() < retry_at then return end
     if not M.place then claim() end
     if M.place and not prepared then prepare() end
     if prepared and clock.now() >= retry_at then report(nil) end -- the committer may have reported an error since

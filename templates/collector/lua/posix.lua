@@ -12,7 +12,8 @@ struct spool_timestamp { int64_t sec; uint32_t nsec; int32_t pad; };
 struct spool_statx { /* the one stat structure that is the same on every architecture */
     uint32_t mask, blksize; uint64_t attributes; uint32_t nlink, uid, gid; uint16_t mode, pad;
     uint64_t ino, size, blocks, attributes_mask;
-    struct spool_timestamp atime, btime, ctime, mtime; uint32_t rest[32];
+    struct spool_timestamp atime, btime, ctime, mtime;
+    uint64_t rdev, dev, mount, rest[13];
 };
 struct spool_dirent { uint64_t ino; int64_t off; unsigned short reclen; unsigned char type; char name[256]; };
 struct spool_flock { short type, whence; int64_t start, len; int pid; };
@@ -40,7 +41,7 @@ ssize_t getrandom(void *buffer, size_t length, unsigned flags);
 char *strerror(int number);
 ]]
 
-local AT_FDCWD, STATX_BASIC = -100, 0x7FF
+local AT_FDCWD, AT_EMPTY_PATH, STATX_BASIC, STATX_INO_AND_MOUNT = -100, 0x1000, 0x7FF, 0x1100
 local LOCK_EX, LOCK_NB, F_OFD_SETLK, F_WRLCK = 2, 4, 37, 1
 local MODE = ffi.new("unsigned int", 416) -- 0640: the shipper reads through the directory's group
 
@@ -132,6 +133,24 @@ function M.stat(path)
     local result = ffi.new("struct spool_statx")
     if C.statx(AT_FDCWD, path, 0, STATX_BASIC, result) < 0 then return nil end
     return tonumber(result.blocks) * 512, tonumber(result.mtime.sec)
+end
+
+local first, second = ffi.new("struct spool_statx"), ffi.new("struct spool_statx") -- a VM runs one call at a time
+
+-- `file` is a descriptor or a path. No times are asked for, since the next write would then have to record a new one.
+local function identify(file, result)
+    if type(file) == "number" then return C.statx(file, "", AT_EMPTY_PATH, STATX_INO_AND_MOUNT, result) == 0 end
+    return C.statx(AT_FDCWD, file, 0, STATX_INO_AND_MOUNT, result) == 0
+end
+
+-- Returns whether `path` leads to the open file.
+function M.is_at(fd, path)
+    return identify(fd, first) and identify(path, second) and first.ino == second.ino and first.dev == second.dev
+end
+
+-- Returns the number in /proc/self/mountinfo of the mount that has this descriptor or path, or false.
+function M.mount_of(file)
+    return identify(file, first) and tonumber(first.mount)
 end
 
 function M.set_time(fd, seconds)

@@ -1,6 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
 -- A segment's life cycle on disk, from preallocated space to sealed file. Runs in a pool thread. Holds no state,
 -- because each call may run in a different Lua VM.
+-- A project's copy of an earlier committer.lua does not pass the last argument of `begin` and `append`.
 
 local ffi = require "ffi"
 local clock = require "collector.clock"
@@ -13,6 +14,7 @@ local C = ffi.C
 ffi.cdef "unsigned long crc32(unsigned long crc, const void *buffer, unsigned length);" -- zlib, which nginx links
 
 local ZEROS = 1048576
+local MOVED = "the segment is no longer in the spool"
 
 local M = {}
 
@@ -68,23 +70,25 @@ function M.prepare(spool, worker, number, reserve, filled, most_s, budget, ulid)
     return nil, problem
 end
 
--- Turns the prepared file into segment `number`. The number is on disk before the segment appears. Returns true, and
--- whether the shipper has declared that it reads records with unverified events.
-function M.begin(spool, ulid, worker, number)
-    if not posix.stat(next_path(spool, worker)) then return nil, "the space reserved for the next segment is gone" end
+-- Turns the prepared file into segment `number`. The number is on disk before the segment appears. Returns its path,
+-- and whether the shipper has declared that it reads records with unverified events.
+function M.begin(spool, ulid, worker, number, fd)
+    local prepared, path = next_path(spool, worker), path_of(spool, ulid, worker, number) .. ".open"
+    if fd and not posix.is_at(fd, prepared) then return nil, "the space reserved for the next segment is gone" end
     local ok, problem = slot.publish_number(spool, worker)
     if not ok then return nil, problem end
-    ok, problem = posix.rename(next_path(spool, worker), path_of(spool, ulid, worker, number) .. ".open")
+    ok, problem = posix.rename(prepared, path)
     if ok then ok, problem = posix.sync_folder(spool) end
     if not ok then return nil, problem end
-    return true, posix.stat(spool .. "/spool.P2") ~= nil
+    return path, posix.stat(spool .. "/spool.P2") ~= nil
 end
 
--- Writes and syncs one record at `offset`, and returns the offset after it.
+-- Writes and syncs one record at `offset`, and returns the offset after it. Fails if `path` no longer leads to the file,
+-- because the shipper would never see the record.
 -- `address` points to the event lines in the worker's memory, as a number. The space before them is for the header, so
 -- that one write is enough. `more`, if given, points to another `more_bytes` of lines. `count` covers both parts.
--- `unverified` is the number of trailing events that the header marks as unverified; nil writes a P1 header.
-function M.append(fd, offset, sequence, address, bytes, count, received_ms, more, more_bytes, unverified)
+-- `unverified` is the number of trailing events that the header marks as unverified; false writes a P1 header.
+function M.append(fd, offset, sequence, address, bytes, count, received_ms, more, more_bytes, unverified, path)
     local lines = ffi.cast("char *", ffi.cast("uintptr_t", address))
     local whole = bytes + (more_bytes or 0)
     local header = ("P%d %d %d %d %d "):format(unverified and 2 or 1, sequence, whole, count, received_ms)
@@ -100,6 +104,7 @@ function M.append(fd, offset, sequence, address, bytes, count, received_ms, more
     if ok and more then ok, problem = posix.write(fd, more, more_bytes, offset + #header + bytes) end
     if ok then ok, problem = posix.sync_data(fd) end
     if not ok then return nil, problem end
+    if path and not posix.is_at(fd, path) then return nil, MOVED end
     return offset + #header + whole
 end
 
@@ -112,6 +117,7 @@ function M.seal(spool, ulid, worker, number, fd, bytes, records, events, damaged
     local ok, problem = posix.write(fd, last, #last, bytes)
     if ok then ok, problem = posix.truncate(fd, bytes + #last) end
     if ok and not damaged then ok, problem = posix.sync(fd) end
+    if ok then ok, problem = posix.is_at(fd, path .. ".open"), MOVED end -- a copy may have its name
     if ok then ok, problem = posix.rename(path .. ".open", path .. ".sealed") end
     if ok then ok, problem = posix.sync_folder(spool) end
     posix.close(fd)

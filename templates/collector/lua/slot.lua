@@ -136,11 +136,25 @@ local function last_number(spool, ulid, worker, now_ms)
     return number, ulid
 end
 
+local function covered_path(spool, ulid)
+    return ("%s/%s.covered"):format(spool, ulid)
+end
+
+-- Records in the spool that its mount hides the segments in the folder `below`.
+function M.note_covered(spool, below)
+    local ok, problem = write_draft(covered_path(spool, (posix.read(below .. "/spool.ulid") or "spool"):sub(1, 26)), "")
+    if not ok then return nil, problem end
+    return posix.sync_folder(spool)
+end
+
 -- Claims the first free WW by locking that byte of spool.ulid. After a reload, old workers hold their slots until they
 -- exit, and a killed worker's slot is free again. Returns the lock's descriptor, WW, its last number and its ULID.
 function M.claim(spool, now_ms)
     local ulid, problem = spool_ulid(spool, now_ms)
     if not ulid then return nil, problem end
+    if posix.stat(covered_path(spool, ulid)) then -- it would use the numbers of hidden segments again
+        return nil, "a mount covers the spool with an older copy: see docs/repair/disks.md"
+    end
     local lock, why = posix.open(spool .. "/spool.ulid", posix.RDWR)
     if not lock then return nil, why end
     for worker = 0, SLOTS - 1 do
@@ -167,7 +181,7 @@ end
 
 -- Releases the slot as a crash would, leaving `.next`. The next claim determines whether its number was used.
 function M.abandon(lock, next)
-    posix.close(next)
+    if next then posix.close(next) end
     return posix.close(lock)
 end
 

@@ -114,9 +114,3 @@ def test_each_file_whose_time_is_compared_causes_a_restart_when_it_is_written(st
                 found += restarts_after(state, host)
     assert ("Redis | Write redis.conf", True) in found
     assert sorted({operation for operation, restarts in found if not restarts}) == []
-
-
-def test_systemd_never_gives_up_on_a_service_that_sends_pages() -> None:
-    """By default it does after five failed starts, such as those on a full disk."""
-    units = {path.name: path.read_text() for path in (REPO / "templates" / "monitoring").glob("*.service.j2")}
-    assert units and [name for name, text in units.items() if "\nStartLimitIntervalSec=0\n" not in text] == []

@@ -16,6 +16,8 @@ from pathlib import Path
 
 import pytest
 
+from primetime.agents.shipper.orphan_segments import DEAD_AFTER_S, OrphanCloser
+from primetime.storage.spool.directory import Spool
 from tests.fault.volume import NO_LOG_FLUSH, SHUTDOWN
 from tests.support.servers.collector_server import (
     AS_COLLECTOR,
@@ -252,3 +254,69 @@ def test_the_first_event_of_a_segment_survives_a_power_cut(tmp_path: Path, attem
     with mounted("-o", "loop", image) as disk:
         stored = [each for path in disk.glob("*.open") for each in read_segment(path).events]
     assert stored == [compact(sent)]
+
+
+@contextmanager
+def covered(folder: Path, disk: Path) -> Iterator[None]:
+    run("chown", "--reference", folder, disk)
+    run("mount", "--bind", disk, folder)
+    try:
+        yield
+    finally:
+        run("umount", "--lazy", folder)
+
+
+def post_until_accepted(server: Server) -> bytes:
+    sent = event()
+    wait_for(lambda: server.post([sent]).status == 204, "an event to be accepted")
+    return compact(sent)
+
+
+@pytest.mark.parametrize("has_segment", [False, True])
+def test_events_after_a_late_mount_are_on_that_disk_and_hidden_ones_are_noted(
+    tmp_path: Path, has_segment: bool
+) -> None:
+    with loop_disk(tmp_path / "image") as disk:
+        with collector(disk) as killed:  # it leaves its prepared file
+            earlier = post_until_accepted(killed)
+            wait_for((disk / "w00.next").exists, "the next segment's file")
+        with collector() as server:
+            hidden = [post_until_accepted(server)] if has_segment else []
+            name = Spool(server.spool).ulid()
+            with covered(server.spool, disk):
+                later = post_until_accepted(server)
+                assert [each.events for each in server.segments()] == [[earlier], [later]]
+                assert Spool(server.spool).covered() == [name] * has_segment
+                server.stop()
+            assert server.stored() == hidden
+
+
+def test_a_mounted_copy_of_the_running_spool_takes_no_events_and_its_segment_stays_open(tmp_path: Path) -> None:
+    with loop_disk(tmp_path / "image") as disk, collector() as server:
+        post_until_accepted(server)
+        wait_for((server.spool / "w00.number.new").exists, "the next segment's files")
+        run("cp", "-a", f"{server.spool}/.", disk)
+        post_until_accepted(server)
+        with covered(server.spool, disk):
+            assert server.post([event()]).status == 503
+            wait_for(lambda: "with an older copy" in server.get("/ready").text, "a refusal with its cause")
+            closer = OrphanCloser(Spool(disk))
+            closer.close_dead()
+            time.sleep(DEAD_AFTER_S)
+            assert closer.close_dead() == []
+            next(disk.glob("*.covered")).unlink()
+            assert len(closer.close_dead()) == 1
+            assert post_until_accepted(server) in server.stored()
+
+
+def test_the_folder_that_a_disk_has_left_takes_no_events_until_the_disk_is_back(tmp_path: Path) -> None:
+    with loop_disk(tmp_path / "image") as disk, collector() as server:
+        with covered(server.spool, disk):
+            first = post_until_accepted(server)
+        assert server.post([event()]).status == 503
+        wait_for(lambda: "disk was unmounted" in server.get("/ready").text, "a refusal with its cause")
+        time.sleep(1.5)  # it tries again each second
+        assert_unavailable(server.post([event()]), "disk was unmounted")
+        assert server.stored() == []
+        with covered(server.spool, disk):
+            assert [first, post_until_accepted(server)] == server.stored()
