@@ -21,6 +21,5 @@ groups:
 settings:
   collector_certificate: own  # also HTTPS, with a certificate of this machine's own CA: docs/run/https.md
   hbase_message_interval_ms: 250  # the first start waits for two of these messages
-  hdfs_replication: 1  # there is only one DataNode
   monitoring_resend_s: 9  # Prometheus sends its first alert before it knows Alertmanager; a check waits for the next
   shipper_redis_max_ids: 1200000  # the ids of a whole burst; those of seven would fill this small Redis

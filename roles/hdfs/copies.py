@@ -7,6 +7,7 @@ from collections.abc import Generator
 from pyinfra import host
 from pyinfra.api.command import FunctionCommand, StringCommand
 from pyinfra.api.operation import operation
+from pyinfra.facts.server import Command
 from pyinfra.operations import files
 
 from primetime.converge import systemd_unit, this_host
@@ -14,26 +15,48 @@ from primetime.converge.restart import UNITS
 from primetime.core.plurals import plural
 from primetime.inventory import cluster_record
 from primetime.topology import load
-from roles.hdfs.settings import HdfsNamenode
+from roles.hdfs.file_system import namenodes, replication, takes_writes
+from roles.hdfs.name_space import has_name_space
+from roles.hdfs.settings import FEW_COPIES, HdfsNamenode, check_of_copies
 from roles.java import deploy as java
 
 RECORD = "hdfs-copies"
 UNIT = "primetime-hdfs-copies"
 PROGRAM = "/opt/primetime/bin/OutdatedCopies.java"
+SET_COPIES = "/opt/primetime/bin/SetCopies.java"
+
+
+def install_programs() -> None:
+    files.put(name="Install the check of copies", src="templates/hdfs/few-copies.py", dest=FEW_COPIES, mode="755")
+    files.put(name="Install the change of copies", src="templates/hdfs/SetCopies.java", dest=SET_COPIES, mode="644")
+
+
+def is_number_new() -> bool:
+    """Whether the declared number of copies has yet to be applied, and by this host."""
+    is_first = namenodes()[0].name == this_host.name()
+    return is_first and cluster_record.read(load(host.data.topology), RECORD) != str(replication()[0])
+
+
+def may_lack_copies() -> bool:
+    """Whether this NameNode has files with too few copies, or does not tell."""
+    copies, _ = replication()
+    if copies == 1 or not has_name_space():
+        return False
+    check = check_of_copies(this_host.settings(HdfsNamenode), this_host.address(), copies)
+    return bool(host.get_fact(Command, command=f"{check} 2>/dev/null || echo due"))
 
 
 @operation()
-def set_replication(
-    file_system: str, takes_writes: str, copies: int, *, empty: bool
-) -> Generator[StringCommand | FunctionCommand]:
-    """Set the number of copies of all files, which HDFS adds in the background. An `empty` file system has none."""
-    if cluster_record.read(load(host.data.topology), RECORD) == str(copies):
+def set_replication(*, due: bool, may_lower: bool, record: bool = False) -> Generator[StringCommand | FunctionCommand]:
+    """If `due`, give all files the declared number of copies, which HDFS adds in the background."""
+    copies, _ = replication()
+    if due:
+        program = f"{java.TOOL} hdfs-namenode {SET_COPIES} {'exactly' if may_lower else 'at-least'} {copies}"
+        yield StringCommand(f"{java.WAIT_FOR} 300 {takes_writes()} && {program}")
+    if record:
+        yield FunctionCommand(_record_replication, (copies,), {})
+    if not (due or record):
         host.noop(f"files have {plural(copies, 'copy', 'copies')}")
-        return
-    if not empty:
-        shell = f"{java.TOOL} hdfs-namenode org.apache.hadoop.fs.FsShell -fs {file_system}"
-        yield StringCommand(f"{java.WAIT_FOR} 300 {takes_writes} && {shell} -setrep -R {copies} / >/dev/null")
-    yield FunctionCommand(_record_replication, (copies,), {})
 
 
 def _record_replication(copies: int) -> None:

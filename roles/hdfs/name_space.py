@@ -49,6 +49,11 @@ def evidence_of_data() -> str:
     return ""
 
 
+def may_have_files() -> bool:
+    """Whether the cluster may have stored something before this converge. This host may be new all the same."""
+    return has_name_space() or bool(evidence_of_data())
+
+
 @operation()
 def permit_format(first: bool, lone: bool, stored: str) -> Generator[StringCommand | FunctionCommand]:
     """Allow the NameNode to format if nothing was ever stored. The only NameNode of a cluster with data fails here."""

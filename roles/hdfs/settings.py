@@ -9,6 +9,7 @@ from primetime.rolespec import Endpoint, RoleSettings
 METRICS = "/prom"
 USERS = ("hdfs", "hbase")  # HDFS has no login, so the firewall refuses other users of these hosts
 WEB = ("hdfs", "hbase", "controller", "monitoring")
+FEW_COPIES = "/opt/primetime/bin/few-copies"
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,7 @@ class HdfsNamenode(RoleSettings):
 
     rpc_port: int = 8020  # port for clients and DataNodes
     http_port: int = 9870  # port of its metrics
+    fsck_port: int = 9872  # port for `hdfs fsck`, which can delete files, and so is as closed as that of the RPC
     # threads that serve requests; 0: 20 for each DataNode from three on, up to 200, and otherwise 10
     handlers: int = field(default=0, metadata={"least": 0, "like": "a whole number, for example 60"})
     # time in safe mode after the last missing block is reported; Hadoop's 30 s delay each start
@@ -79,6 +81,7 @@ class HdfsNamenode(RoleSettings):
         return [
             Endpoint("rpc", self.rpc_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
             Endpoint("http", self.http_port, open_to=WEB, protocol="http", scrape=METRICS, costly=True),
+            Endpoint("fsck", self.fsck_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
         ]
 
 
@@ -130,6 +133,11 @@ class HdfsDatanode(RoleSettings):
             Endpoint("ipc", self.ipc_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
             Endpoint("http", self.http_port, open_to=WEB, protocol="http", scrape=METRICS, costly=True),
         ]
+
+
+def check_of_copies(settings: HdfsNamenode, address: str, copies: int) -> str:
+    """The command for a NameNode's host that fails if a file is set to fewer copies."""
+    return f"{FEW_COPIES} {address} {settings.http_port} {settings.fsck_port} {copies}"
 
 
 SETTINGS = (Hdfs, HdfsJournalnode, HdfsNamenode, HdfsZkfc, HdfsDatanode)

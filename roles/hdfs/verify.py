@@ -8,7 +8,7 @@ import pytest
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited
-from roles.hdfs.settings import Hdfs, HdfsDatanode, HdfsJournalnode, HdfsNamenode
+from roles.hdfs.settings import Hdfs, HdfsDatanode, HdfsJournalnode, HdfsNamenode, check_of_copies
 from roles.java import promises as java
 
 journalnode = pytest.mark.daemon("hdfs_journalnode")
@@ -86,6 +86,14 @@ def test_no_blocks_are_missing(node: LiveNode) -> None:
     needed = [file for file in files if not file.startswith(OLD_LOGS)]
     missing = info["NumberOfMissingBlocks"] - (len(files) - len(needed))
     assert missing <= 0 and not needed, f"{missing} missing" + (f", the first in {needed[0]}" if needed else "")
+
+
+@namenode
+def test_no_file_has_too_few_copies(host: Host, node: LiveNode) -> None:
+    """By the number that each file asks for. BlocksUnderReplicated watches whether HDFS reaches that number."""
+    copies = min(node.settings(Hdfs).replication, len(node.peers("hdfs_datanode")))
+    result = host.run(check_of_copies(node.settings(HdfsNamenode), node.address, copies))
+    assert result.rc == 0, result.stderr.strip()
 
 
 @namenode

@@ -2,7 +2,7 @@
 
 from primetime.topology import load
 from roles.hdfs.settings import HdfsNamenode
-from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, configured, heap, mode, outage
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, closed, configured, heap, mode, outage
 from tests.checks.hbase import DROPPED
 from tests.conftest import Cli
 
@@ -46,6 +46,8 @@ NAMENODE = {
         "systemctl restart primetime-hdfs-datanode",
         f"{SHELL} -rm -skipTrash /promise-to-break",
     ),
+    # no file can have fewer than the demo's one copy: tests/wire/roles/test_hdfs_copies.py has such a file
+    "no file has too few copies": outage(closed(HdfsNamenode().fsck_port), "systemctl restart primetime-hdfs-namenode"),
     # the same number in other digits: a larger one would stop the only DataNode's writes
     "has the declared minimum replication": configured(
         "hdfs_namenode", SITE, said("dfs.namenode.replication.min", "01")

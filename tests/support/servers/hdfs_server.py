@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from contextlib import suppress
@@ -34,7 +35,7 @@ class Hdfs:
         programs.JAVA.ensure()
         jars.unpacked()
         self.folder, self._processes = folder, {}
-        self.namenode = HdfsNamenode(rpc_port=free_port(), http_port=free_port(), copy_again_s=2)
+        self.namenode = HdfsNamenode(rpc_port=free_port(), http_port=free_port(), fsck_port=free_port(), copy_again_s=2)
         self.journal = HdfsJournalnode(rpc_port=free_port(), http_port=free_port())
         for address in _MAIN:
             self._configure(address)
@@ -69,7 +70,13 @@ class Hdfs:
             site = site.replace("</conf", f"<property><name>{name}</name><value>{value}</value></property></conf")
         conf = self.folder / address / "conf"
         for pages in ("hdfs", "datanode", "journal"):
-            (conf / "webapps" / pages).mkdir(parents=True)
+            (conf / "webapps" / pages / "WEB-INF").mkdir(parents=True)
+            shutil.copy(REPO / "templates/hdfs/web.xml", conf / "webapps" / pages / "WEB-INF")
+        (conf / "webapps/hdfs/WEB-INF/jetty-web.xml").write_text(
+            _TEMPLATES.get_template("templates/hdfs/jetty-web.xml.j2").render(
+                address=address, port=self.namenode.fsck_port
+            )
+        )
         (conf / "hdfs-site.xml").write_text(site.replace("/var/lib/hdfs", str(conf.parent)))
         (conf / "core-site.xml").write_text("<configuration/>\n")
         (conf / "log4j.properties").write_text(

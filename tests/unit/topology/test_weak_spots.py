@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from primetime.topology import load
 from primetime.topology.weak_spots import warning, weak_spots
 
@@ -14,3 +16,9 @@ def test_the_demo_cannot_lose_its_only_store() -> None:
 
 def test_the_store_of_ha_can_lose_any_host() -> None:
     assert [name for name in weak_spots(load("ha")) if not name.startswith("redis")] == []
+
+
+def test_one_copy_on_several_datanodes_is_a_weak_spot() -> None:
+    one_copy = {"hdfs_replication": 1}
+    assert "one copy (remove the setting hdfs_replication)" in warning(replace(load("ha"), settings=one_copy))
+    assert "hdfs_replication" not in warning(replace(load("demo"), settings=one_copy))

@@ -1,7 +1,8 @@
-"""A block that was finished while one of two DataNodes was away gets its second copy."""
+"""Blocks get the copies that HDFS does not add by itself."""
 
 import runpy
 import subprocess
+import sys
 from contextlib import closing
 
 import pytest
@@ -66,6 +67,36 @@ def test_an_outdated_copy_is_replaced(hdfs, tmp_path):
 
     wait_for(lambda: hdfs.state("UnderReplicatedBlocks") == 0 and not is_repair_due(hdfs), "two copies", WITHIN_S)
     assert [block.read_text() for block in hdfs.folder.glob("*/data/**/blk_*[0-9]")] == ["votes and more"] * 2
+
+
+def find_too_few(hdfs, copies, port=None):
+    ports = hdfs.namenode.http_port, port or hdfs.namenode.fsck_port
+    command = [sys.executable, REPO / "templates/hdfs/few-copies.py", NAMENODE, *map(str, (*ports, copies))]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert bool(done.returncode) == bool(done.stderr)
+    return done.stderr
+
+
+def test_a_file_with_too_few_copies_is_found_and_gets_more(hdfs):
+    program = REPO / "templates/hdfs/SetCopies.java"
+    shell = "org.apache.hadoop.fs.FsShell", "-conf", hdfs.folder / NAMENODE / "conf/hdfs-site.xml"
+    wait_for(lambda: hdfs.state("FSState") == "Operational", "the end of safe mode", WITHIN_S)
+    hdfs.run(*shell, "-touchz", "/an old file")
+    assert find_too_few(hdfs, 2) == ""
+    assert find_too_few(hdfs, 3).startswith("/an old file has 2 of 3 copies")
+
+    hdfs.run(program, "at-least", "3")
+    hdfs.run(program, "at-least", "2")
+    assert find_too_few(hdfs, 3) == ""
+
+    hdfs.run(program, "exactly", "2")
+    assert "has 2 of 3" in find_too_few(hdfs, 3)
+
+
+def test_the_port_of_the_metrics_refuses_fsck_and_that_is_no_success(hdfs):
+    with pytest.raises(OSError, match="403"):
+        promises.fetch((NAMENODE, hdfs.namenode.http_port), "/fsck?path=/")
+    assert "did not list all files" in find_too_few(hdfs, 2, hdfs.namenode.http_port)
 
 
 @pytest.mark.parametrize("name", sorted(used_by_alerts(["hdfs"]) - {"up"}))
