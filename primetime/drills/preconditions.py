@@ -13,9 +13,8 @@ from primetime.drills.feature import Scenario, Step
 from primetime.drills.steps import Kind
 from primetime.drills.traffic import ReplayTraffic
 from primetime.inventory.providers import provider_of
-from primetime.rehearsal.probe import GROUPS
 from primetime.rolespec import alerts
-from primetime.rolespec.dependencies import label
+from primetime.rolespec.dependencies import WAY_TO_STORE, label
 from primetime.topology import Topology, inventory_groups
 from primetime.topology.abilities import Ability
 from primetime.topology.schedule import broadcasts, on_air
@@ -42,7 +41,7 @@ def require_possible(topology: Topology, scenarios: Sequence[Scenario]) -> None:
     """UsageError lists the steps that do not fit the topology."""
     scaling = topology.instance_groups
     groups = {*topology.all_groups(), *(name for group in scaling for name in inventory_groups(list(group.roles)))}
-    for group in GROUPS:
+    for group in WAY_TO_STORE:
         if group not in groups:
             raise UsageError(f"a drill needs {label(group)}, which {topology.given} lacks", "choose another topology")
     problems = []
