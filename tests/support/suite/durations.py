@@ -8,8 +8,8 @@ from functools import cache
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.project import suite_record
-from primetime.project.suite_source import DURATIONS
+from tests.support.runner import suite_record
+from tests.support.runner.suite_source import DURATIONS
 from tests.support.suite import shards
 
 UNMEASURED_S = {"quick": 0, "merge": 0, "gate": 300, "extended": 300}

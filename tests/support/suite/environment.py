@@ -4,8 +4,8 @@ import pytest
 
 from primetime.core.paths import HOME_VARIABLE
 from primetime.core.waiting import FACTOR_VARIABLE
-from primetime.project.suite_speed import measure_time_factor
 from tests.support import waiting
+from tests.support.runner.suite_speed import measure_time_factor
 from tests.support.suite import shards
 
 

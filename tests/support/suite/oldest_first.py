@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.files import read_json, write_json
 from primetime.core.paths import cache
-from primetime.project import suite_record
+from tests.support.runner import suite_record
 from tests.support.suite import durations, sharing
 
 

@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from primetime.cli.test_selection import SHARDS, left_out, resolve_shard
-from primetime.project import suite_record
+from primetime.cli.test import SHARDS, resolve_shard
 from tests.support import rotation, waiting
+from tests.support.runner import suite_record
+from tests.support.runner.selection import left_out
 from tests.support.suite import capabilities, durations, shards, sharing
 from tests.support.suite.oldest_first import OldestFirst
 from tests.support.suite.reads import ReadRecorder

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.project import suite_programs, suite_record, suite_source
+from tests.support.runner import suite_programs, suite_record, suite_source
 from tests.support.suite import shards
 
 READ_EVERYTHING = ("*/repo/*",)

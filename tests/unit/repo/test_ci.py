@@ -12,9 +12,10 @@ import pytest
 import yaml
 
 from primetime.cli import _parser
-from primetime.cli.test_selection import SHARDS, selected_shards
+from primetime.cli.test import SHARDS
 from primetime.core.paths import REPO
 from primetime.drivers.nspawn.images import RELEASES
+from tests.support.runner.selection import selected_shards
 from tests.support.suite.shards import BEFORE_A_MERGE
 
 WORKFLOW = yaml.safe_load((REPO / ".github" / "workflows" / "ci.yml").read_text())

@@ -7,17 +7,18 @@ from pathlib import Path
 import pytest
 
 from primetime.cli import _parser
-from primetime.cli import test as suite
+from primetime.cli import test as command_line
 from primetime.cli.test import GROUPS
 from primetime.core import file_lock
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from tests.support.runner import command as suite
 
 
 def test_every_folder_of_tests_is_a_group() -> None:
     folders = {path.relative_to(REPO).parts[1] for path in (REPO / "tests").glob("*/**/test_*.py")}
-    assert folders == set(GROUPS), "name the folder, and what it is for, in GROUPS of primetime/cli/test_selection.py"
+    assert folders == set(GROUPS), "name the folder, and what it is for, in GROUPS of primetime/cli/test.py"
 
 
 def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -29,7 +30,7 @@ def test_a_second_run_is_refused_without_changes(tmp_path: Path, monkeypatch: py
         file_lock.locked(tmp_path / "at-work", "test"),
         pytest.raises(PrimetimeError, match=r"`test` \(pid \d+, since "),
     ):
-        suite.run(_parser(words).parse_args(words), Console())
+        command_line.run(_parser(words).parse_args(words), Console())
 
 
 def test_two_processes_for_hosts_and_one_for_servers_run_in_parallel() -> None:
@@ -40,7 +41,7 @@ def test_two_processes_for_hosts_and_one_for_servers_run_in_parallel() -> None:
 
 def test_the_gate_runs_every_shard_that_its_verdict_needs() -> None:
     words = ["test", "--release"]
-    assert suite.selected_shards(_parser(words).parse_args(words)) == list(suite.SHARDS)
+    assert suite.selected_shards(_parser(words).parse_args(words)) == list(command_line.SHARDS)
 
 
 def test_plain_pytest_collects_files_with_the_same_name() -> None:
@@ -62,7 +63,7 @@ def test_tests_with_a_browser_run_if_it_is_installed() -> None:
 
 
 def test_no_shard_has_the_name_of_a_group() -> None:
-    assert GROUPS.keys().isdisjoint(suite.SHARDS)
+    assert GROUPS.keys().isdisjoint(command_line.SHARDS)
 
 
 @pytest.mark.parametrize(

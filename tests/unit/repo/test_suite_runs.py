@@ -7,12 +7,13 @@ import sys
 
 import pytest
 
-from primetime.cli import _parser, test_selection
-from primetime.cli import test as suite
+from primetime.cli import _parser
+from primetime.cli import test as command_line
 from primetime.core.console import Console
 from primetime.core.paths import REPO
 from primetime.machines.doctor import prerequisites
-from primetime.project import suite_programs, suite_record, suite_source
+from tests.support.runner import command as suite
+from tests.support.runner import selection, suite_programs, suite_record, suite_source
 from tests.support.suite import shards, sharing
 
 
@@ -28,7 +29,7 @@ def run(tmp_path, monkeypatch, capfd):
     (repository / "tests/unit").mkdir(parents=True)
     shutil.copy(REPO / "pyproject.toml", repository)
     monkeypatch.setattr(suite, "REPO", repository)
-    monkeypatch.setattr(test_selection, "REPO", repository)
+    monkeypatch.setattr(selection, "REPO", repository)
     monkeypatch.setattr(suite, "LINTERS", [("syntax", ["compileall", "-q", "tests"])])
     (repository / ".gitignore").write_text("ran*")
     monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path / "cache"))
@@ -41,7 +42,7 @@ def run(tmp_path, monkeypatch, capfd):
     def run(options="", **files):
         for name, text in files.items():
             (repository / f"tests/unit/{name}.py").write_text(f"import os, pytest, subprocess, threading\n{text}\n")
-        code = suite.run(parse(f"--time-factor 1 {options} -- tests/unit"), Console())
+        code = command_line.run(parse(f"--time-factor 1 {options} -- tests/unit"), Console())
         run.output = capfd.readouterr().out
         return code, run.output.splitlines()[-1]
 
@@ -139,7 +140,7 @@ def test_the_verdict_counts_earlier_runs_and_owes_the_readers_of_a_changed_page(
         test_c="def test_c(): pass",
     )
     gate("--resume")
-    assert suite.run(parse("--lint"), Console()) == 0
+    assert command_line.run(parse("--lint"), Console()) == 0
     assert gate("--release --owed") == (0, "the release gate has passed, with 3 tests and the linter")
     page.write_text("new")
     assert gate("--release --owed") == (1, "the release gate is not proved: it owes 3 results")
@@ -270,6 +271,6 @@ def test_each_shard_and_each_pattern_has_files():
     ]
     patterns += [pattern for row in sharing.SERIES.values() for pattern in row if "/" in pattern]
     assert {shards.shard(file, []) for file in files} | {shards.shard(file, ["long"]) for file in files} == {
-        *suite.SHARDS
+        *command_line.SHARDS
     }
     assert [pattern for pattern in patterns if not any(shards.matches(file, [pattern]) for file in files)] == []

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Literal
 
 from primetime.core.paths import cache
-from primetime.project.suite_source import Source
+from tests.support.runner.suite_source import Source
 
 Outcome = Literal["pending", "passed", "failed", "failed critically", "skipped", "passed earlier"]
 CRITICAL: Outcome = "failed critically"

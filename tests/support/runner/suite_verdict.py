@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from primetime.core.plurals import plural
 from primetime.core.verdict import Outcome
-from primetime.project.suite_record import LINT, Evidence, file_of
+from tests.support.runner.suite_record import LINT, Evidence, file_of
 
 
 def judge_gate(evidence: Evidence, tests: Collection[str], most_owed: int | None = None) -> tuple[Outcome, list[str]]:

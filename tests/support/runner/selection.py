@@ -1,4 +1,4 @@
-"""`test`: the groups and shards of the suite, and those that the options select."""
+"""The groups and shards that the options of `test` select."""
 
 from __future__ import annotations
 
@@ -7,46 +7,12 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from primetime.cli.test import GROUPS, SHARDS
 from primetime.core.paths import REPO
-from primetime.project import suite_record
+from tests.support.runner import suite_record
 
-# Folders of tests/, in the order in which they use the demo's cluster. Faults come late, since they leave traces.
-GROUPS = {
-    "unit": "functions, without hosts or servers",
-    "wire": "programs against real servers on this machine",
-    "machine": "each role alone on a fresh host, and the drivers",
-    "cluster": "events through the whole cluster, from collector to HBase",
-    "checks": "each check of verify, made to fail on purpose",
-    "fault": "events through the whole cluster, with injected faults",
-    "alerts": "injected faults, and the alerts that they fire (--all)",
-    "crash": "demo, interrupted by Ctrl-C or kill -9 at random times",
-}
-# Each test is in one of these: see tests/support/suite/shards.py.
-SHARDS = {
-    "quick": "unit tests and the main paths through real servers (plain `test`)",
-    "services": "the other tests without hosts",
-    "hosts": "the demo's cluster, some faults, each role on a fresh host (--hosts)",
-    "slow-machine": "single hosts, apps and servers",
-    "slow-cluster": "slow tests of the whole cluster, and documented commands",
-    "slow-checks": "broken checks and alerts",
-    "slow-faults": "faults and crashes",
-    "ha": "high availability, upgrades and restores",
-    "ec2": "simulated EC2",
-    "vms": "QEMU and Vagrant (with --all, only when named)",
-}
-# Released name → today's name.
-GROUP_ALIASES = {"promises": "checks"}
-SHARD_ALIASES = {"wire": "services", **{name: f"slow-{name}" for name in ("machine", "cluster", "checks", "faults")}}
 # These start servers on this machine; the others only create hosts.
 LOCAL = ("wire", "unit")
-
-
-def resolve_shard(name: str) -> str:
-    return SHARD_ALIASES.get(name, name)
-
-
-def resolve_group(name: str) -> str:
-    return GROUP_ALIASES.get(name, name)
 
 
 def is_whole(arguments: argparse.Namespace) -> bool:

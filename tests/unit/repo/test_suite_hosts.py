@@ -10,7 +10,7 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, home
 from primetime.drivers.nspawn import cgroup, leftovers, state
-from primetime.project import suite_hosts
+from tests.support.runner import suite_hosts
 from tests.support.waiting import wait_for
 
 EARLIER, LATER = (suite_hosts.PREFIX + name for name in ("staging-of-a-user", "later-of-a-user"))
