@@ -69,9 +69,12 @@ class Cli:
     def run(self, verb: str, *words: str, check: bool = True) -> subprocess.CompletedProcess[str]:
         """`bin/primetime VERB -t TOPOLOGY words...`; with `check`, an unexpected exit code fails the test."""
         done = self.execute(["bin/primetime", verb, "-t", str(self.topology), *words], self.repository)
-        if check:
-            assert done.returncode == 0, (
-                f"{verb} exited {done.returncode}:\n{done.stdout[-3000:]}\n{done.stderr[-6000:]}"
+        if check and done.returncode:
+            from tests.support.suite.shards import LOSS  # after register_assert_rewrite
+
+            losses = " ".join(LOSS.findall(done.stdout))  # the gate looks for them, and the output's end may lack them
+            raise AssertionError(
+                f"{verb} exited {done.returncode}: {losses}\n{done.stdout[-3000:]}\n{done.stderr[-6000:]}"
             )
         return done
 

@@ -181,8 +181,10 @@ class Recorder:
                 suite_record.append(self.run, [report.nodeid], outcome, sum(phase.duration for phase in reports))
 
     def _is_critical(self, reports: list[pytest.TestReport]) -> bool:
-        """A cluster that cannot be created has lost nothing, so only a failure of the test itself counts."""
+        """A cluster that cannot be created has lost nothing, so a fixture's failure counts only if it names a loss."""
         return any(
+            shards.LOSS.search(phase.longreprtext) for phase in reports if phase.failed and phase.when != "call"
+        ) or any(
             shards.matches(phase.fspath, shards.CRITICAL) and not phase.longreprtext.startswith(capabilities.LACKS)
             for phase in reports
             if phase.failed and phase.when == "call"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from fnmatch import fnmatch
 
@@ -95,6 +96,7 @@ CRITICAL = (
     ),
     *("*secret*", "*operator*", "*token*", "*firewall*", "machine/test_server*", "*/test_team.py", "*running_state*"),
 )
+LOSS = re.compile(r'"missing": [1-9]\d*|\d[\d,]* acknowledged but missing')  # in the output of a rehearsal
 
 
 def shard(file: str, marks: Collection[str]) -> str:

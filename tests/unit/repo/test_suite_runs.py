@@ -122,6 +122,16 @@ def gate(run, monkeypatch):
     return run
 
 
+@pytest.mark.parametrize("missing", [0, 1])
+def test_a_failed_fixture_is_repeated_unless_it_has_lost_an_event(gate, missing):
+    text = f"""
+@pytest.fixture
+def demo():
+    if not os.path.exists('ran'): os.mkdir('ran'); raise AssertionError('"missing": %d' % {missing})
+def test_a(demo): pass"""
+    assert gate("--release", test_a=text)[0] == missing
+
+
 def test_no_repetition_forgives_a_loss(gate):
     assert gate(test_spool=FAILS_ONCE)[0] == 1
     assert gate("--resume", test_other="") == (1, "1 passed, 0 failed, 0 skipped")
