@@ -95,7 +95,7 @@ _COMMON = (
     *("core/journal.py", "core/plurals.py", "core/ssh.py", "core/urgency.py", "core/waiting.py"),
 )
 _AWS = (
-    *("core/files.py", "core/notices.py", "core/paths.py", "core/program.py", "core/tls.py"),
+    *("core/files.py", "core/notices.py", "core/paths.py", "core/program.py", "core/proxy.py", "core/tls.py"),
     *("drivers/__init__.py", "drivers/errors.py", "drivers/aws"),
 )
 _AGENT = ("agents/metrics_server.py", "agents/signals.py")

@@ -14,7 +14,7 @@ from typing import Any
 
 from pyinfra.operations import files, systemd
 
-from primetime.converge import systemd_unit, this_host
+from primetime.converge import proxy, systemd_unit, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, secret_file, system_user, unpack_tar
 from primetime.converge.restart import UNITS, restart_due
@@ -36,6 +36,7 @@ def install(
     config: Mapping[str, Any],
     secrets: Mapping[str, Value],
     environment: Mapping[str, str],
+    uses_proxy: bool = False,
 ) -> None:
     """Install the user, service and timer `primetime-NAME`. A run starts `every_s` after the last one has ended.
 
@@ -56,6 +57,8 @@ def install(
             group=unit,
             mode="400",
         )
+    if uses_proxy:
+        environment = {**environment, **proxy.install(unit, folder)}
     files.put(
         name=f"Write the configuration of the {name} job",
         src=io.StringIO(json.dumps(config, indent=1, sort_keys=True) + "\n"),

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import ssl
+from dataclasses import replace
 from functools import cache, cached_property
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from requests.utils import DEFAULT_CA_BUNDLE_PATH
 
-from primetime.core import notices
+from primetime.core import notices, proxy
 from primetime.core.errors import Problem
 
 VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
@@ -45,7 +46,8 @@ def bundle(*more: str) -> str:
 
 
 def trust(session: requests.Session, *more: str) -> None:
-    """Make a session trust the authorities of `context`."""
+    """Make a session trust the authorities of `context`. In a host's service, it also uses that host's proxy."""
+    session.mount("http://", _ProxyAdapter())
     session.mount("https://", _Adapter(more))
 
 
@@ -58,7 +60,16 @@ def refusal(error: BaseException, server: str) -> Problem | None:
     return next(filter(None, (refusal(each, server) for each in inner if isinstance(each, BaseException))), None)
 
 
-class _Adapter(HTTPAdapter):
+class _ProxyAdapter(HTTPAdapter):
+    def send(self, request: Any, *args: Any, **options: Any) -> requests.Response:
+        if installed := proxy.read_installed():
+            password = installed.password.encode().decode("latin-1")  # requests encodes it as Latin-1
+            url = replace(installed, password=password).url_for(request.url)
+            options["proxies"] = {"all": url} if url else {}
+        return super().send(request, *args, **options)
+
+
+class _Adapter(_ProxyAdapter):
     def __init__(self, more: tuple[str, ...]) -> None:
         super().__init__()
         self._more = more

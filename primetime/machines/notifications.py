@@ -188,6 +188,8 @@ class Alertmanager:
         problem = "" if state == "accepted" else self.last_error(channel) or "the request failed"
         if "'require_tls' is true" in problem:  # Alertmanager's key, which no topology has
             return "the server offers no STARTTLS: use its port 465 or 587, or tls: false for a relay without a login"
+        if channel != "mail" and re.search(r"dial tcp|deadline exceeded|Proxy Authentication|\b407\b", problem):
+            return f"{problem}; behind a proxy, check base_proxy and its password ({page('hosts/proxy.md')})"
         return problem
 
 
@@ -233,7 +235,7 @@ def _last_error(inventory: Inventory, channel: str) -> str:
     """A channel's last error in Alertmanager's journal, without secrets; empty if there is none."""
     topology = inventory.topology
     for name, (owner, _) in stored.declared(topology).items():
-        if owner == "monitoring":
+        if owner in ("base", "monitoring"):
             stored.store(topology).get(name)  # `masked` knows only the secrets that were read
     node = inventory.running("monitoring")[0].name
     script = "journalctl --no-pager -o cat -n 200 -u primetime-alertmanager"

@@ -197,7 +197,8 @@ def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
     if _fits(wanted, value):
         for item in _texts(value) if value != field.default else ():
             if "pattern" in field.metadata and not re.fullmatch(field.metadata["pattern"], item):
-                raise UsageError(f"{cls.group}_{field.name}: {item!r}", hint=f"write {field.metadata['like']}")
+                shown = re.sub(r"(?s):(?!//).*@", ":***@", item)  # a URL's password
+                raise UsageError(f"{cls.group}_{field.name}: {shown!r}", hint=f"write {field.metadata['like']}")
             if not item.isprintable():
                 raise UsageError(
                     f"{cls.group}_{field.name}: {item!r} contains control characters", hint="write one line of text"

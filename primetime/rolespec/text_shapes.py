@@ -24,4 +24,13 @@ AWS_ENDPOINT = {
     "pattern": rf"(?a)shell|AWS_ENDPOINT_URL(_[A-Z0-9_]+)?=https?://[\w.-]+(:{_PORT})?/?",
     "like": "a variable like AWS_ENDPOINT_URL_KINESIS=https://kinesis.example.org, or shell",
 }
+PROXY = {
+    "pattern": rf"(?a)http://(([\w.~+-]|%[0-9A-Fa-f]{{2}})+@)?[\w.-]+:{_PORT}/?",
+    "like": "a URL like http://proxy.example.org:3128 or http://USER@proxy.example.org:3128, with the password in the "
+    "secret base_proxy_password",
+}
+NO_PROXY = {
+    "pattern": rf"(?a)(\*?\.)?([\w-]+\.)*[A-Za-z][\w-]*\.?|({_BYTE}\.){{3}}{_BYTE}(/(3[0-2]|[12]?\d))?",
+    "like": "one domain like corp.example.org, or one network like 172.16.0.0/12, without a port",
+}
 SHA256 = {"pattern": r"[0-9a-f]{64}", "like": "the output of sha256sum, 64 hexadecimal digits"}

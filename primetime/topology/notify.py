@@ -123,6 +123,10 @@ def _hide_in_messages(value: Value, wanted: str) -> Value:
     return Value(value.hint, value.schema).then(check)
 
 
+def _hint_for_proxy(key: str) -> str:
+    return "write base_proxy under settings" if "proxy" in str(key) or key == "http_config" else ""
+
+
 _HEARTBEAT = replace(values.FLAG, hint="write true; its address is the secret monitoring_heartbeat_url")
 KEYS = {
     name: Value(
@@ -133,8 +137,11 @@ KEYS = {
 KEYS["heartbeat"] = _hide_in_messages(_HEARTBEAT, "true or false")
 KEYS |= {
     name: _hide_in_messages(
-        values.record(keys, f"its keys are {', '.join(keys)}; keys and passwords are secrets"), "a mapping"
+        values.record(
+            keys, f"its keys are {', '.join(keys)}; keys and passwords are secrets", misplaced=_hint_for_proxy
+        ),
+        "a mapping",
     )
     for name, keys in _OPTIONS.items()
 }
-VALUE = values.record(KEYS, "write {page: pagerduty, ticket: slack}").then(_channels)
+VALUE = values.record(KEYS, "write {page: pagerduty, ticket: slack}", misplaced=_hint_for_proxy).then(_channels)

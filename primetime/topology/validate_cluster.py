@@ -102,6 +102,9 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from _check_encryption(source, groups, resolved)
     if source.data.get("provider") == "ec2":
         yield from _scaling(source, groups)
+        if resolved.get("base_proxy"):
+            at = source.at("settings", "base_proxy")
+            yield Problem(f"{at}: base_proxy does not work on EC2", "set it only for topologies of your own servers")
         if sound.get("collector_certificate") == "own":
             yield (
                 Problem(

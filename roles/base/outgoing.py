@@ -31,6 +31,7 @@ def declared_urls(
     groups: Collection[str], data: Any, secret: Callable[[str], Value], aws_endpoints: Mapping[str, str]
 ) -> Iterator[str]:
     """The places that the roles of a host connect to. A setting that is not used gives an empty one."""
+    yield value("base", "proxy", data)  # on every host, since an app or a team's role may use it too
     if "monitoring" in groups:
         yield from _receivers(from_data(Monitoring, data), secret)
     if "monitoring_ready" in groups:

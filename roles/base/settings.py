@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
-from primetime.rolespec import Endpoint, RoleSettings, text_shapes
+from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
 
 
 class Allowed(NamedTuple):
@@ -22,6 +22,15 @@ class Base(RoleSettings):
     group: ClassVar[str] = "base"
     services: ClassVar[tuple[str, ...]] = ("ssh", "primetime-firewall")
     packages: ClassVar[tuple[str, ...]] = ("nftables",)
+    secrets: ClassVar[tuple[Secret, ...]] = (
+        Secret(
+            "base_proxy_password",
+            "the password of the user in `base_proxy`",
+            "Alertmanager restarts, and other services use it for their next request",
+            random_bytes=0,
+            when="has_proxy_login",
+        ),
+    )
 
     ssh_port: int = 22  # port of sshd, which the firewall keeps open
     # True lets root log in with a key, as primetime does, despite your role's PermitRootLogin, AllowUsers or
@@ -52,6 +61,14 @@ class Base(RoleSettings):
     # Endpoints of AWS for the hosts' services, like "AWS_ENDPOINT_URL_KINESIS=https://kinesis.example.org". An empty
     # list means AWS's own. "shell" stands for these variables in the shell that runs `up` or `converge`.
     aws_endpoints: tuple[str, ...] = field(default=("shell",), metadata=text_shapes.AWS_ENDPOINT)
+    # HTTP proxy for alerts, backups and streams, like "http://USER@proxy.example.org:3128"; not on EC2
+    proxy: str = field(default="", metadata=text_shapes.PROXY)
+    # domains and networks that hosts reach without that proxy, besides the cluster's own
+    no_proxy: tuple[str, ...] = field(default=(), metadata=text_shapes.NO_PROXY)
+
+    @property
+    def has_proxy_login(self) -> bool:
+        return "@" in self.proxy
 
     def allowed(self) -> list[Allowed]:
         return [Allowed(way, kind, int(port), where) for way, kind, port, _, where in map(str.split, self.allow)]

@@ -7,7 +7,7 @@ from pyinfra.api import deploy
 from pyinfra.facts.files import File
 from pyinfra.operations import apt, files, server
 
-from primetime.converge import aws_endpoints, this_host
+from primetime.converge import aws_endpoints, proxy, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, system_user, unpack_tar
 from primetime.topology import job_hosts
@@ -33,6 +33,7 @@ def hbase_jobs() -> None:
         )
     system_user(name="Create the user of jobs", user=JOB_USER)
     allow_user(name="Let jobs through the firewall", user=JOB_USER)
+    proxy_variables = proxy.install(JOB_USER, str(Path(PROPERTIES).parent))
     files.template(
         name="Write the limits of jobs",
         src="templates/hbase/job.properties.j2",
@@ -41,7 +42,7 @@ def hbase_jobs() -> None:
         account=JOB_USER,
         bundle=bundle,
         memory_mb=job_hosts.memory_mb(this_host.settings(HbaseJobs).memory_mb, this_host.memory()[0]),
-        environment=aws_endpoints.variables() if _uses_default_s3() else {},
+        environment=(aws_endpoints.variables() if _uses_default_s3() else {}) | proxy_variables,
     )
     files.template(
         name="Write the launcher of jobs",

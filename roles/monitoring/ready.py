@@ -33,6 +33,7 @@ def monitoring_ready() -> None:
         config=msgspec.to_builtins(scheduled.Config(**_config(topology))),
         secrets={scheduled.TOKEN_KEY: this_host.secret("collector_token_key")} if has_tokens else {},
         environment=aws_endpoints.variables() if topology.can(Ability.MANAGE_ACCOUNT) else {},
+        uses_proxy=True,
     )
 
 

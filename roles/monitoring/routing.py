@@ -9,6 +9,7 @@ import yaml
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
+from primetime.core.proxy import Proxy
 from primetime.topology.notify import CHANGE, INTEGRATIONS, has_implicit_tls
 from primetime.topology.secrets.value import Value
 from roles.monitoring import messages
@@ -16,6 +17,7 @@ from roles.monitoring.settings import Monitoring
 
 HEAD = "# Managed by primetime (roles/monitoring); edits are lost\n"
 HEARTBEAT_S = 60
+_DEFAULT_APIS = {"pagerduty": "https://events.pagerduty.com", "opsgenie": "https://api.opsgenie.com"}
 _IF_PAGE = '{{{{ if eq .CommonLabels.severity "page" }}}}{}{{{{ else }}}}{}{{{{ end }}}}'
 # Pagers identify an incident by the group's labels, and two clusters may share a key.
 _GROUPING: dict[str, Any] = {
@@ -37,14 +39,14 @@ _INHIBITIONS: tuple[tuple[list[str], ...], ...] = (  # source, target, and the l
 Secrets = Callable[[str], Value]
 
 
-def configuration(settings: Monitoring, secret: Secrets) -> Value:
+def configuration(settings: Monitoring, secret: Secrets, proxy: Proxy | None = None) -> Value:
     """The text of alertmanager.yml. PrimetimeError if a secret has the wrong form."""
-    people = {"webhook_configs": [{"url": settings.webhook}]} if settings.webhook else {}
+    people = {"webhook_configs": [_with_proxy("webhook", {"url": settings.webhook}, proxy)]} if settings.webhook else {}
     receivers: list[dict[str, Any]] = [{"name": "nobody"}, {"name": "people", **people}]
     routes: list[dict[str, Any]] = []
 
     def send(name: str, channel: str, *matchers: str, ends: bool, **route: Any) -> None:
-        options = {**_options(channel, settings, secret), "send_resolved": ends}
+        options = {**_with_proxy(channel, _options(channel, settings, secret), proxy), "send_resolved": ends}
         receivers.append({"name": name, f"{INTEGRATIONS[channel]}_configs": [options]})
         routes.append({"receiver": name, "matchers": list(matchers), "continue": True, **route})
 
@@ -81,6 +83,13 @@ def configuration(settings: Monitoring, secret: Secrets) -> Value:
         {"route": route, "inhibit_rules": inhibitions, "receivers": receivers}, sort_keys=False, width=1000
     )
     return Value("alertmanager.yml", HEAD + text)
+
+
+def _with_proxy(channel: str, options: dict[str, Any], proxy: Proxy | None) -> dict[str, Any]:
+    """Decides for each receiver, because Alertmanager 0.25 has neither `no_proxy` nor the proxy variables."""
+    target = options.get("url") or options.get("api_url") or options.get("webhook_url") or _DEFAULT_APIS.get(channel)
+    url = proxy and target and proxy.url_for(target)
+    return options | {"http_config": {"proxy_url": url}} if url else options
 
 
 def _options(channel: str, settings: Monitoring, secret: Secrets) -> dict[str, Any]:

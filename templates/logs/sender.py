@@ -24,6 +24,7 @@ from typing import IO
 
 PAUSE_S = (1.0, 30.0)  # shortest and longest pause between attempts while the store is unreachable
 TOLD_S = 1.0  # how often the file for "everything is sent" is touched
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # a server may give all units a proxy
 SEQUENCE = re.compile(rb"s=([0-9a-f]+);i=([0-9a-f]+)")
 
 
@@ -98,7 +99,7 @@ def send(url: str, batch: bytes) -> None:
     while True:
         request = urllib.request.Request(url, batch, {"Content-Type": "application/vnd.fdo.journal"})
         try:
-            with urllib.request.urlopen(request, timeout=30) as answer:
+            with DIRECT.open(request, timeout=30) as answer:
                 answer.read()
             return
         except (OSError, urllib.error.HTTPError) as error:

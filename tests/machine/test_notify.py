@@ -1,4 +1,7 @@
-"""Notifications by the real Alertmanager of a host. ssh forwards the host's loopback to stand-ins of the services."""
+"""Notifications by the real Alertmanager of a host. ssh forwards the host's loopback to stand-ins of the services.
+
+The webhook and mail are direct. Only a company's proxy, beside the host, reaches the other channels.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +10,7 @@ import shlex
 import ssl
 import subprocess
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from urllib.request import Request
 
@@ -20,18 +24,21 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
 from tests.support.monitoring import channels as stand_in
+from tests.support.servers.company_proxy import DOMAIN, PASSWORD, USER, CompanyProxy, company_proxy
 from tests.support.waiting import wait_for
 
 NAME, NODE = "test-notify", "watch-1"
 HTTP_PORT, MAIL_PORT = 8099, 8587
 URL = f"http://127.0.0.1:{HTTP_PORT}"
+OUTSIDE, PLAIN_OUTSIDE = f"https://api.{DOMAIN}", f"http://ping.{DOMAIN}"
 SECRETS = {
+    "base_proxy_password": PASSWORD,
     "monitoring_pagerduty_key": stand_in.PAGERDUTY_KEY,
     "monitoring_opsgenie_key": stand_in.OPSGENIE_KEY,
-    "monitoring_slack_url": URL + stand_in.SLACK_PATH,
-    "monitoring_teams_url": URL + stand_in.TEAMS_PATH,
+    "monitoring_slack_url": OUTSIDE + stand_in.SLACK_PATH,
+    "monitoring_teams_url": OUTSIDE + stand_in.TEAMS_PATH,
     "monitoring_mail_password": stand_in.MAIL_PASSWORD,
-    "monitoring_heartbeat_url": URL + stand_in.HEARTBEAT_PATH,
+    "monitoring_heartbeat_url": PLAIN_OUTSIDE + stand_in.HEARTBEAT_PATH,
 }
 
 
@@ -41,6 +48,7 @@ class Watch:
     channels: stand_in.Channels
     teams: list[str]
     ssh_config: str
+    proxy: CompanyProxy
 
     def shell(self, script: str) -> str:
         return ssh.run(self.ssh_config, NODE, script)
@@ -59,16 +67,17 @@ class Watch:
         return self.channels.texts(channel, part)[0]
 
 
-def topology(release: str, teams: list[str]) -> str:
+def topology(release: str, teams: list[str], proxy: str) -> str:
     mail = {"to": "ops@example.org", "from": "tv@example.org", "server": f"localhost:{MAIL_PORT}"}
     notify = {
         **{"page": ["pagerduty", "opsgenie", "slack"], "ticket": ["opsgenie", "mail", *teams], "changes": "slack"},
         **{"heartbeat": True, "mail": {**mail, "user": stand_in.MAIL_USER}},
-        **{"pagerduty": {"url": f"{URL}/v2/enqueue"}, "opsgenie": {"url": URL}},
+        **{"pagerduty": {"url": f"{OUTSIDE}/v2/enqueue"}, "opsgenie": {"url": OUTSIDE}},
     }
     head = {"name": NAME, "provider": "nspawn", "image": release, "shows": ["rehearsal"], "partial": True}
     settings = {"monitoring_webhook": URL + stand_in.WEBHOOK_PATH, "monitoring_group_wait_s": 1}
     settings |= {"monitoring_resend_s": 3, "monitoring_scrape_interval_s": 1}  # they set the time between two messages
+    settings |= {"base_proxy": f"http://{USER}@{proxy}"}
     groups = {"watch": {"roles": ["monitoring"], "count": 1, "memory_mb": 256}}
     if release == "trixie":  # the long run has an app too
         groups["watch"] |= {"roles": ["monitoring", "app/web"], "memory_mb": 512}
@@ -80,7 +89,7 @@ def topology(release: str, teams: list[str]) -> str:
 def watch(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Watch]:
     folder, teams = tmp_path_factory.mktemp("topology"), ["teams"] if request.param == "trixie" else []
     cli, certificate, key = Cli(folder / f"{NAME}.yml"), folder / "mail.crt", folder / "mail.key"
-    cli.topology.write_text(topology(request.param, teams))
+    cli.topology.write_text(topology(request.param, teams, "localhost:3128"))
     make = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=mail -addext subjectAltName=DNS:localhost"
     subprocess.run([*make.split(), "-out", certificate, "-keyout", key], check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -88,10 +97,15 @@ def watch(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     declared = load(str(cli.topology))
     secrets.store(declared).set({name: SECRETS[name] for name in secrets.declared(declared)})
     try:
-        with stand_in.channels(context) as channels:
+        with stand_in.channels(context) as channels, ExitStack() as stack:
             cli.run("up", "--yes")
-            made = Watch(cli, channels, teams, live(declared).located[NODE].ssh_config)
+            config = live(declared).located[NODE].ssh_config
+            bridge = ssh.run(config, NODE, "echo $SSH_CLIENT").split()[0]  # so the host's firewall must admit the proxy
+            proxy = stack.enter_context(company_proxy(folder, channels.http_port, bridge))
+            cli.topology.write_text(topology(request.param, teams, f"{bridge}:{proxy.port}"))
+            made = Watch(cli, channels, teams, config, proxy)
             made.shell(f"echo {shlex.quote(certificate.read_text())} > /etc/ssl/certs/mail.pem")
+            made.shell(f"echo {shlex.quote(proxy.authority.read_text())} > /etc/ssl/certs/outside.pem")
             ports = {HTTP_PORT: channels.http_port, MAIL_PORT: channels.mail_port}
             forwards = [f"-R127.0.0.1:{there}:127.0.0.1:{here}" for there, here in ports.items()]
             command = ["ssh", "-F", made.ssh_config, "-o", "ControlPath=none", *forwards, NODE, "echo; cat"]
@@ -160,6 +174,17 @@ def test_the_watchdog_of_prometheus_reaches_only_the_heartbeat(watch: Watch) -> 
     assert [name for name in list(watch.channels.got) if watch.channels.texts(name, "Watchdog")] == ["heartbeat"]
 
 
+def test_only_outside_channels_use_the_proxy_and_alertmanager_hides_its_password(watch: Watch) -> None:
+    watch.fire("DiskFull", "page", "It is full.")
+    for channel, part in (("slack", "DiskFull"), ("webhook", "DiskFull"), ("heartbeat", "Watchdog")):
+        watch.wait_for(channel, part)
+    assert set(watch.proxy.passed) == {f"api.{DOMAIN}", f"ping.{DOMAIN}"}
+    address, port = live(load(str(watch.cli.topology))).endpoint("monitoring", "alertmanager")
+    with http_client.urlopen(f"http://{address}:{port}/api/v2/status", 60) as answer:
+        status = answer.read().decode()
+    assert "proxy_url" in status and PASSWORD not in status
+
+
 def test_a_failed_converge_is_announced_in_the_channel_for_changes(watch: Watch) -> None:
     unit = "/etc/primetime/monitoring/pages/consoles"
     watch.shell(f"mv {unit} {unit}.kept && touch {unit}")
@@ -186,7 +211,9 @@ def test_deploys_and_rollbacks_are_announced(watch: Watch) -> None:
 
 
 def test_keys_are_readable_only_by_alertmanager_and_a_second_converge_changes_nothing(watch: Watch) -> None:
-    holders = watch.shell(f"grep -rl {stand_in.PAGERDUTY_KEY} /etc /var/log | xargs stat -c '%n %U %G %a'")
+    holders = watch.shell(
+        f"grep -rl -e {stand_in.PAGERDUTY_KEY} -e {PASSWORD} /etc /var/log | xargs stat -c '%n %U %G %a'"
+    )
     assert holders == "/etc/primetime/monitoring/alertmanager/alertmanager.yml root prometheus 640"
     assert watch.cli.json("converge")["changes"] == []
 

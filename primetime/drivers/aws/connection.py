@@ -9,6 +9,7 @@ import copy
 import logging
 import os
 import random
+import re
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -183,6 +184,10 @@ class AwsConnection(_LibcloudConnection):  # type: ignore[misc]
         refusal = Refusal("no answer", str(error), f"{self.service_name}:{self.called}")
         where = f"{self.host}:{self.port}"
         sent = "could not be reached" if _never_sent(error) else "did not answer"
+        if isinstance(error, requests.exceptions.ProxyError):
+            answer = re.search(r"Tunnel connection failed: ([\w ]+)", str(error))
+            text = f"the proxy for {where} " + (f"answers {answer[1]}" if answer else "does not answer")
+            return Unanswered(refusal, Problem(f"{refusal.action}: {text}", "check its address, login and rules"))
         return Unanswered(refusal, Problem(f"{refusal.action}: {where} {sent} ({_root(error)})", Unanswered.next_step))
 
     def add_default_headers(self, headers: dict[str, str]) -> dict[str, str]:

@@ -61,6 +61,7 @@ TEST = {
     "isql": "unixodbc",
     "strace": "strace",
     "haproxy": "haproxy",
+    "tinyproxy": "tinyproxy-bin",
 }
 TEST_RELEASE = {
     **TEST,

@@ -23,7 +23,10 @@ from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
 
 RETRY_S, RESPONSE_S = 2.0, 5.0
-FETCH = "import sys, urllib.request as r; [print(r.urlopen(url, timeout=%g).read().decode()) for url in sys.argv[1:]]"
+FETCH = (  # a login on a server may have proxy variables
+    "import sys, urllib.request as r; direct = r.build_opener(r.ProxyHandler({})); "
+    "[print(direct.open(url, timeout=%g).read().decode()) for url in sys.argv[1:]]"
+)
 
 
 class LastingProblem(str):

@@ -32,6 +32,7 @@ LEFT_OUT_KEYS = ("backup", "flows", "notify")
 LEFT_OUT_ROLES = ("guard", "jenkins", "stream")  # they need AWS, or third parties
 REPLACED: dict[str, Any] = {
     "base_allow": [],
+    "base_proxy": "",
     "base_ssh_port": 22,
     "base_time_servers": [],
     "balancer_certificate": "own",

@@ -62,6 +62,7 @@ NOT_EDITED = {
     **dict.fromkeys(("balancer_passes_to", "balancer_certificate"), "it needs an app behind the balancer"),
     **dict.fromkeys(("collector_acme_dns", "monitoring_webhook"), "it names a server outside of the cluster"),
     **dict.fromkeys(("shipper_kinesis_keys", "stream_keys"), "it needs keys of AWS"),
+    **dict.fromkeys(("base_proxy", "base_no_proxy"), "it needs a proxy outside of the cluster"),
     "collector_acme_eab": "it needs credentials of an issuer",
     "collector_public_port": "it needs a load balancer outside of the cluster",
     **dict.fromkeys(("collector_renewal", "app_web_proxy_protocol", "base_aws_endpoints"), "it is for EC2"),
