@@ -12,15 +12,12 @@ import traceback
 from collections.abc import Callable
 from contextlib import ExitStack
 from importlib import import_module
-from signal import SIGINT, SIGTERM
-from signal import signal as on_signal  # in this package, `signal` is the module of a command
-from types import FrameType
 from typing import TYPE_CHECKING, NoReturn
 
 from primetime import drivers
 from primetime.cli import environment
 from primetime.cli.parser import Main, in_order
-from primetime.core import confirmation, disk_space, error_text, notices, program, subprocesses, waiting
+from primetime.core import confirmation, disk_space, error_text, interrupts, notices, program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import process_folder
@@ -65,8 +62,7 @@ def main() -> NoReturn:
     console = Console("--json" in own, quiet="-q" in own or "--quiet" in own, verbose="-v" in own or "--verbose" in own)
     at_end: list[_Step] = []
     try:
-        on_signal(SIGINT, lambda *_: _interrupt(console))
-        on_signal(SIGTERM, _terminate)
+        interrupts.install(console.acknowledge_interrupt)
         code = _run(words, console, at_end)
     except BrokenPipeError:
         sys.stderr.close()  # the reader of our output has exited, so no message would arrive
@@ -238,17 +234,6 @@ def _name_of(given: str) -> str:
         return name_in(given)
     except (OSError, UsageError):
         return "".join(letter if letter.isalnum() else "-" for letter in given)[-40:]
-
-
-def _interrupt(console: Console) -> None:
-    console.acknowledge_interrupt()
-    waiting.interrupt_threads()
-    raise KeyboardInterrupt
-
-
-def _terminate(signum: int, frame: FrameType | None) -> None:
-    subprocesses.interrupt()  # `kill` signals one process; Ctrl-C signals the whole group
-    raise KeyboardInterrupt
 
 
 def _parser(words: list[str]) -> Main:

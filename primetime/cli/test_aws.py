@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import re
-import signal
 
 from primetime.core import file_lock
 from primetime.core.console import Console, table
@@ -45,18 +44,11 @@ def _networks(arguments: argparse.Namespace) -> list[str]:
     return [word if "/" in word else f"{word}/32" for word in words]
 
 
-def _hang_up(*_: object) -> None:
-    signal.signal(signal.SIGHUP, signal.SIG_IGN)  # shell and kernel both send it; the second would end the cleanup
-    raise KeyboardInterrupt
-
-
 def run(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.inventory.ec2.resources import aws  # imported late: other tests need no drivers
     from primetime.project.aws_trial import cleanup, declaration, report, run, trial
 
     services = aws(arguments.aws)
-    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # a closed terminal ends it like Ctrl-C, except under nohup
-        signal.signal(signal.SIGHUP, _hang_up)
     with file_lock.locked(trial.folder_of(f"{arguments.aws}.lock"), "test --aws"):
         for name in (abandoned := cleanup.abandoned(services)):
             if arguments.yes:

@@ -12,6 +12,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sys
 import textwrap
 import threading
@@ -150,7 +151,14 @@ class Console:
         with self._one_at_a_time:
             self._wipe()
             print(_escaped(question), end="", file=sys.stderr, flush=True)
-            answer: str = sys.stdin.readline()
+            had_terminal, answer = os.isatty(0), ""
+            try:
+                answer = sys.stdin.readline()
+                is_closed = had_terminal and not os.isatty(0)
+            except OSError:
+                is_closed = True
+            if is_closed:  # the terminal's own signal may come later, in the middle of the cleanup
+                signal.raise_signal(signal.SIGHUP)
         self._note(question + answer.strip(), is_work=False)
         return answer
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from typing import get_type_hints
 
-from primetime.core import job_calls, notices
+from primetime.core import interrupts, job_calls, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress, Reporter
 from primetime.inventory.model import Inventory
@@ -44,7 +44,8 @@ class Follower:
                 connection.channel.send(self._request)
                 outcome = self._read_outcome(connection, node)
             except BaseException:
-                self._stop(connection, node)
+                if self._request.stops_alone or not interrupts.is_hangup():  # a hangup is like a lost network
+                    self._stop(connection, node)
                 raise
             if outcome:
                 connection.channel.send(Stop())

@@ -114,6 +114,8 @@ def _interrupt(*_: object) -> None:
 def main(scratch: Path) -> int:
     signal.signal(signal.SIGINT, _interrupt)
     signal.signal(signal.SIGTERM, _interrupt)
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)  # primetime passes it on as SIGINT, so teardown runs
     project_packages.activate()
     job: Job = pickle.loads((scratch / JOB_FILE).read_bytes())
     job = replace(job, folder=Path(os.path.normpath(job.folder)))  # pytest's paths have no ".."

@@ -16,7 +16,7 @@ from primetime.drivers.nspawn import cgroup
 # Waits without end for a host that accepts connections but never greets, with the handlers of the command line.
 WAITS = """
 import signal, socket, sys, types
-from primetime import cli
+from primetime.core import interrupts
 from primetime.drivers.nspawn import machine, ssh, state
 
 server = socket.create_server(("127.0.0.1", 0))
@@ -25,7 +25,7 @@ class Redirected(socket.socket):
         print("waiting", flush=True)
         super().connect(server.getsockname())
 socket.socket, machine.leader, ssh.FIRST_PROBE_S = Redirected, lambda folder: 1, 86_400
-signal.signal(signal.SIGTERM, cli._terminate)
+interrupts.install()
 try:
     ssh.wait(state.Network("test-waits"), [types.SimpleNamespace(name="a", address="127.0.0.1")], 86_400)
 except KeyboardInterrupt:

@@ -19,10 +19,10 @@ from tests.support.waiting import wait_for
 
 COMMAND = """
 import signal, sys
-from primetime import cli
+from primetime.core import interrupts
 from tests.support import sample_jobs as jobs
-signal.signal(signal.SIGINT, signal.default_int_handler)
-signal.signal(signal.SIGTERM, cli._terminate)
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+interrupts.install()
 jobs.notices.listen(print)
 print(getattr(jobs, sys.argv[1])(jobs.two_hosts(), sys.argv[2]))
 """
@@ -103,8 +103,9 @@ def test_the_next_host_takes_over_from_a_killed_job(start, tmp_path):
     assert "the job on master-1 was lost" in warning and place == "master-2"
 
 
-def test_a_job_waits_for_the_lock_of_its_command_and_the_same_command_continues_it(start, tmp_path):
-    (first := start()).kill()
+@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGHUP])
+def test_a_job_waits_for_the_lock_of_its_command_and_the_same_command_continues_it(start, tmp_path, number):
+    (first := start()).send_signal(number)
     first.wait()
     [pid] = pids_of_jobs(tmp_path)
     wait_for(lambda: len(list(Path(f"/proc/{pid}/task").iterdir())) == 2, "the threads of the connection end")
