@@ -19,13 +19,17 @@ from typing import Any, NamedTuple
 
 from jinja2 import FileSystemLoader
 from pyinfra.api import arguments, command, facts, operations, util
+from pyinfra.api.exceptions import OperationError
 from pyinfra.api.host import Host, HostData
 from pyinfra.api.operation import OperationMeta
 from pyinfra.api.state import State, StateOperationHostData
 from pyinfra.connectors.util import CommandOutput
-from pyinfra.context import ContextObject
+from pyinfra.context import ContextObject, ctx_host
+from pyinfra.facts.server import Command
+from pyinfra.operations import files
 
 from primetime.converge import masked_secrets
+from primetime.core import bind_mount
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
 from primetime.rolespec import project_variables
@@ -44,6 +48,7 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (util, "FileSystemLoader"),
     (util, "get_file_io"),
     (operations, "_run_host_op_with_context"),
+    (files, "_raise_or_remove_invalid_path"),
 )
 # Functions that read `state.cwd` → their variable with the path to read. Others call it `src`. `files.get` writes.
 _PATH_VARIABLES = {
@@ -79,6 +84,23 @@ def install() -> None:
     _replace(facts, "getcallargs", _arguments_by_name)
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
+    _replace(files, "_raise_or_remove_invalid_path", _explaining_links(files._raise_or_remove_invalid_path))
+
+
+def _explaining_links(refuse: Callable[..., Iterator[Any]]) -> Callable[..., Iterator[Any]]:
+    """Add the remedy to pyinfra's refusal of a link in the place of a folder, for the operations of every role."""
+
+    def explained(kind: str, path: str, *options: Any) -> Iterator[Any]:
+        try:
+            yield from refuse(kind, path, *options)
+        except OperationError as error:
+            word = shlex.quote(str(path))
+            resolve = f"test -L {word} && test ! -f {word} && realpath -m {word} || true"
+            if kind == "directory" and (target := ctx_host.get().get_fact(Command, command=resolve)):
+                raise OperationError(f"{error}, but a link: {bind_mount.instead_of_link(str(path), target)}") from None
+            raise
+
+    return explained
 
 
 @contextmanager

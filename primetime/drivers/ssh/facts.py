@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-DATA = "/var/lib"
+DATA, BUNDLES = "/var/lib", "/opt/primetime"
 PROGRAMS = ("systemd-run", "journalctl", "flock", "unshare", "runuser", "ss", "sysctl", "ps", "pgrep")
 SYNCS = 7
 PEER_S = 3.0
@@ -38,8 +38,7 @@ def gather(peers: list[str], ssh_port: int, folders: list[str], kernel_command: 
     return {
         "release": release.get("VERSION_CODENAME") or release.get("PRETTY_NAME", "unknown"),
         "memory_mb": os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") >> 20,
-        "free_mb": shutil.disk_usage(DATA).free >> 20,
-        "sync_ms": _sync_ms(),
+        **read_disks(folders),
         "addresses": re.findall(r"inet ([\d.]+)", _output("ip", "-4", "-o", "address")),
         "listeners": listeners(),
         "services": [line.split()[0].removesuffix(".service") for line in units.splitlines()],
@@ -64,11 +63,46 @@ def gather(peers: list[str], ssh_port: int, folders: list[str], kernel_command: 
     }
 
 
-def _sync_ms() -> float | None:
+def read_disks(folders: list[str]) -> dict[str, Any]:
+    """The file systems of the roles' data and programs, after that of the system, and what stands in their way."""
+    by_device: dict[int, list[str]] = {}
+    for name in (DATA, BUNDLES, *folders):
+        by_device.setdefault(_nearest(name).stat().st_dev, []).append(name)
+    disks = [
+        {
+            "folders": names,
+            "has_data": any(name in folders for name in names),
+            "free_mb": shutil.disk_usage(_nearest(names[0])).free >> 20,
+            "sync_ms": _sync_ms(_nearest(names[0])),
+        }
+        for names in by_device.values()
+    ]
+    real = {name: os.path.realpath(name) for name in folders}
+    absent = _mount_points("--fstab") - _mount_points("--kernel")
+    return {
+        "disks": disks,
+        "unmounted": sorted(
+            point for point in absent if any(Path(path).is_relative_to(point) for path in real.values())
+        ),
+        "links": {name: path for name, path in real.items() if Path(name).is_symlink()},
+    }
+
+
+def _mount_points(table: str) -> set[str]:
+    lines = _output("findmnt", table, "--list", "--noheadings", "--output", "TARGET").splitlines()
+    return {os.path.normpath(line) for line in lines}
+
+
+def _nearest(name: str) -> Path:
+    """The folder, or the existing one in which it will be created."""
+    return next(path for path in (Path(name), *Path(name).parents) if path.exists())
+
+
+def _sync_ms(folder: Path) -> float | None:
     """The median time of a small write that reaches the disk; None if the disk refuses it."""
     times = []
     try:
-        with tempfile.TemporaryFile(dir=DATA, buffering=0) as file:
+        with tempfile.TemporaryFile(dir=folder, buffering=0) as file:
             for _ in range(SYNCS):
                 start = time.perf_counter()
                 file.write(os.urandom(4096))
@@ -109,11 +143,11 @@ def _owner(line: str) -> str:
 def _lacks(folders: list[str]) -> list[str]:
     """A sentence for each missing program, and each mount that does not allow its use."""
     sentences = [f"{name} is missing" for name in PROGRAMS if not shutil.which(name)]
-    for name in ("/etc/primetime", "/opt/primetime", "/tmp", *folders):
-        nearest = next(path for path in (Path(name), *Path(name).parents) if path.exists())
+    for name in ("/etc/primetime", BUNDLES, "/tmp", *folders):
+        nearest = _nearest(name)
         flags = os.statvfs(nearest).f_flag
         sentences += [f"{nearest} is read-only"] if flags & os.ST_RDONLY else []
-        sentences += [f"{nearest} is mounted with noexec"] if name == "/opt/primetime" and flags & os.ST_NOEXEC else []
+        sentences += [f"{nearest} is mounted with noexec"] if name == BUNDLES and flags & os.ST_NOEXEC else []
     if shutil.which("nft") and not _output("sh", "-c", "nft --check add table inet primetime_trial && echo yes"):
         sentences.append("the kernel refuses nftables")
     return list(dict.fromkeys(sentences))

@@ -38,14 +38,20 @@ PROGRAM_S = 1800.0  # includes waiting for another apt
 RETRY_S = 30.0  # each attempt to reach a silent server takes the whole timeout
 SERVERS = "servers"  # the record of all claimed servers
 FREE, OURS, RELEASED, FOREIGN, UNREACHABLE = "free", "ours", "released", "foreign", "unreachable"
+DAMAGED = f"has a damaged file in {on_server.STATE}"
 
+# A data folder counts as occupied only with content, since an empty disk may be mounted there.
 _SURVEY = f"""
 echo "architecture $(dpkg --print-architecture 2>/dev/null)"
 echo "release $( {READ_RELEASE})"
 echo "connection $SSH_CONNECTION"
 echo "python $(command -v python3)"
 test ! -e /etc/primetime/version || echo "converged yes"
-echo occupied $(ls -d {" ".join(deletion.OUR_FOLDERS)} /{" /".join(on_server.OUR_DATA)} 2>/dev/null)
+echo addresses $(ip -4 -o address 2>/dev/null | sed -n 's,.* inet \\([0-9.]*\\).*,\\1,p')
+echo occupied $(ls -d {" ".join(deletion.OUR_FOLDERS)} 2>/dev/null; test -e {on_server.STATE}/claim ||
+    for path in /{" /".join(on_server.OUR_DATA)}; do
+        test -d "$path" && ! ls -A "$path/" 2>&1 | grep -qvxF lost+found || ls -d "$path" 2>/dev/null
+    done)
 for name in claim records; do
     test ! -e {on_server.STATE}/$name || {{ printf '%s ' $name; cat {on_server.STATE}/$name; }} || exit
 done
@@ -66,8 +72,14 @@ class ReachedServer:
     has_python: bool = False
     is_converged: bool = False
     records: Mapping[str, tuple[int, str]] = field(default_factory=dict)  # name → serial number, text
-    is_renamed: bool = False  # FOREIGN, because it is another node of the same topology
+    claim: Mapping[str, Any] = field(default_factory=dict)  # if that makes it FOREIGN
     release: str = ""  # of its distribution
+    claimed_address: str = ""  # of the node in that claim, according to the server's own records
+    addresses: Sequence[str] = ()  # of its interfaces
+
+    @property
+    def has_own_address(self) -> bool:
+        return self.server.address in self.addresses
 
     @property
     def keeps_state(self) -> bool:
@@ -209,17 +221,19 @@ class Site:
             has_python=bool(lines.get("python")),
             is_converged="converged" in lines,
             release=lines.get("release", ""),
+            addresses=lines.get("addresses", "").split(),
         )
         try:
             claim, records = (json.loads(lines.get(name, "{}")) for name in ("claim", "records"))
         except ValueError:
-            return replace(found, state=FOREIGN, problem=f"has a damaged file in {on_server.STATE}")
+            return replace(found, state=FOREIGN, problem=DAMAGED)
         if not claim:  # `down` would delete these
             paths = [path for path in lines.get("occupied", "").split() if path != str(on_server.STATE)]
             return replace(found, state=FOREIGN, problem=f"has {', '.join(paths)} of others") if paths else found
         if problem := on_server.conflict(claim, self.topology, server.name):
-            is_renamed = claim["format"] <= on_server.FORMAT and claim["topology"] == self.topology
-            return replace(found, state=FOREIGN, problem=problem, is_renamed=is_renamed)
+            listed = json.loads(records.get(SERVERS, (0, "[]"))[1]) if claim["format"] <= on_server.FORMAT else []
+            address = next((each["address"] for each in listed if each["name"] == claim["node"]), "")
+            return replace(found, state=FOREIGN, problem=problem, claim=claim, claimed_address=address)
         records = {name: tuple(entry) for name, entry in records.items()}
         return replace(found, state=RELEASED if claim["is_released"] else OURS, records=records)
 

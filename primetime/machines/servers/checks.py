@@ -9,19 +9,16 @@ from ipaddress import IPv4Network, ip_address
 from primetime.core.architectures import AMD64, ARM64
 from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.ssh import facts
 from primetime.drivers.ssh.site import FOREIGN, UNREACHABLE, ReachedServer, in_parallel
 from primetime.inventory.model import advice_for_down
 from primetime.inventory.servers_locator import why_down
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding
-from primetime.machines.servers import effects, new_server_keys
+from primetime.machines.servers import disks, effects, foreign, new_server_keys
 from primetime.machines.servers import subject as subjects
 from primetime.machines.servers.subject import Subject
 from primetime.topology import NodeSpec, Topology
 
 MEMORY_SHARE = 0.9  # the kernel keeps some of a server's memory
-NEW_MB = 2000  # free disk for the packages and jars of a first converge
-SLOW_SYNC_MS = 20.0  # a collector answers a request only after a sync
 CLOCK_S = (1.0, 15.0)  # warning, error: HBase refuses a RegionServer that is 30 s from its master
 _OLD_REDIS = "redis needs Redis 7 for the rights of its users"
 # Release → inventory group → why its package is too old or missing there.
@@ -39,13 +36,10 @@ TOO_OLD = {
 def check(topology: Topology, surveys: Sequence[ReachedServer], is_doctor: bool = False) -> list[Finding]:
     """The findings of all declared servers, each with its node's name in `check`."""
     by_name = {each.server.name: each for each in surveys}
-    answering = [each.server.address for each in surveys if each.state != UNREACHABLE]
     revoked = new_server_keys.read_revoked(topology, surveys)
 
     def of_node(node: NodeSpec) -> list[Finding]:
-        findings = _check_server(
-            topology, node, by_name[node.name], [peer for peer in answering if peer != node.address], is_doctor
-        )
+        findings = _check_server(topology, node, by_name[node.name], surveys, is_doctor)
         findings += new_server_keys.check(by_name[node.name], revoked)
         return [replace(finding, check=f"{node.name} {finding.check}") for finding in findings]
 
@@ -59,18 +53,17 @@ def of_servers(topology: Topology) -> list[Finding]:
 
 
 def _check_server(
-    topology: Topology, node: NodeSpec, server: ReachedServer, peers: list[str], is_doctor: bool
+    topology: Topology, node: NodeSpec, server: ReachedServer, surveys: Sequence[ReachedServer], is_doctor: bool
 ) -> list[Finding]:
     if server.state == UNREACHABLE:
         fix = advice_for_down(topology, {node.name: why_down(server)})
         return [Finding("login", server.problem, BROKEN, fix)]
     if server.state == FOREIGN:
-        fix = "take another server, or run down --purge with its topology"
-        if server.is_renamed:
-            fix = "give it that name again, by its group's name and its number; a new name needs down --purge first"
-        return [Finding("claim", server.problem, BROKEN, fix)]
+        return [foreign.explain(topology, server, surveys)]
     if not server.has_python:
         return [Finding("python", "python3 is missing", BROKEN, "apt-get install python3")]
+    answering = (each.server.address for each in surveys if each.state != UNREACHABLE)
+    peers = [address for address in answering if address != node.address]
     try:
         subject = subjects.read(topology, node, server, peers, is_doctor)
     except PrimetimeError as error:
@@ -80,19 +73,11 @@ def _check_server(
 
 def judge(subject: Subject, is_doctor: bool = False) -> Iterator[Finding]:
     """The findings of a server that answers."""
-    for each in (
-        _check_release,
-        _check_login,
-        _check_address,
-        _check_memory,
-        _check_disk,
-        _check_sync,
-        _check_clock,
-        _check_ports,
-        _check_peers,
-    ):
-        yield each(subject)
-    yield from _later_needs(subject, BROKEN if is_doctor else WARNING)  # a claim works without them
+    verdict = BROKEN if is_doctor else WARNING  # for needs without which a claim works
+    yield from (each(subject) for each in (_check_release, _check_login, _check_address, _check_memory))
+    yield from disks.check(subject, verdict)
+    yield from (each(subject) for each in (_check_clock, _check_ports, _check_peers))
+    yield from _later_needs(subject, verdict)
     yield from effects.warnings(subject)
     yield from effects.changes(subject)
 
@@ -140,21 +125,6 @@ def _check_memory(subject: Subject) -> Finding:
     if has_mb < declared_mb * MEMORY_SHARE:
         return Finding("memory", f"{has_mb} MiB, not {declared_mb}", BROKEN, "lower memory_mb of its group")
     return Finding("memory", f"{has_mb} MiB")
-
-
-def _check_disk(subject: Subject) -> Finding:
-    free_mb, needed_mb = subject.facts["free_mb"], subject.setting("free_disk_mb")
-    needed_mb += 0 if subject.found.is_converged else NEW_MB
-    found = f"{free_mb} MiB free in {facts.DATA}"
-    return Finding("disk", found) if free_mb >= needed_mb else Finding("disk", found, BROKEN, f"free {needed_mb} MiB")
-
-
-def _check_sync(subject: Subject) -> Finding:
-    if (sync_ms := subject.facts["sync_ms"]) is None:
-        return Finding("sync", f"{facts.DATA} cannot be written", BROKEN, "repair its disk")
-    if sync_ms > SLOW_SYNC_MS:
-        return Finding("sync", f"{sync_ms:.1f} ms", WARNING, "each acknowledgement waits for this: use a faster disk")
-    return Finding("sync", f"{sync_ms:.1f} ms")
 
 
 def _check_clock(subject: Subject) -> Finding:

@@ -1,7 +1,9 @@
 """The facts that `plan` and `doctor` read from a server, as data."""
 
+SYSTEM_DISK = {"folders": ["/var/lib"], "has_data": True, "free_mb": 200_000, "sync_ms": 1.0}
 SUITABLE = {
-    **{"release": "bookworm", "memory_mb": 7900, "free_mb": 9000, "sync_ms": 1.0, "addresses": ["10.0.1.5"]},
+    **{"disks": [SYSTEM_DISK], "unmounted": [], "links": {}},
+    **{"release": "bookworm", "memory_mb": 7900, "addresses": ["10.0.1.5"]},
     **{"services": ["ssh"], "has_own_clock": False, "other_firewalls": [], "unreached": []},
     **{"began_s": 130.0, "ended_s": 131.0, "connection": "10.0.3.7 50000 10.0.1.5 22", "image": "bookworm"},
     **{"packages": ["redis-server"], "clocks": [], "before": "", "kernel": "", "hosts": "", "upgrades": "", "java": ""},

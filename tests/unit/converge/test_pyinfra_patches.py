@@ -30,6 +30,7 @@ KNOWN = {
     "api.operations:run_ops": "75f64cfecd91",
     "api.operation:_wrap_operation": "ab90364ac758",
     "api.operation:OperationMeta": "c4a8b13f529a",
+    "operations.files:_raise_or_remove_invalid_path": "93755a1223be",
 }
 
 

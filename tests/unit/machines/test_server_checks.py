@@ -9,18 +9,19 @@ import pytest
 from primetime.drivers.ssh.site import FREE, ReachedServer
 from primetime.machines.servers.checks import Subject, judge
 from primetime.topology import parse
-from tests.support.hosts.server_facts import SUITABLE
+from tests.support.hosts.server_facts import SUITABLE, SYSTEM_DISK
 
 TOPOLOGY = """{name: racks, provider: ssh, network: 10.0.0.0/22, controllers: [10.0.3.7/32], shows: [quiz], image: %s,
 settings: {base_allow: [in tcp 10050 from 10.0.3.7]},
 groups: {store: {roles: [redis], memory_mb: 8192, hosts: [{address: 10.0.1.5}]}}}"""
+DATA_DISK = SYSTEM_DISK | {"folders": ["/var/lib/primetime-redis"]}
 
 
-def problems(**changes: Any) -> dict[str, str]:
+def problems(is_doctor: bool = False, **changes: Any) -> dict[str, str]:
     facts = SUITABLE | changes
     topology = parse(TOPOLOGY % facts["image"], "t.yml")
     found = ReachedServer(topology.servers.site.servers[0], "", FREE, connection=facts["connection"])
-    findings = judge(Subject(topology, topology.nodes[0], found, facts, asked_s=100.0, answered_s=160.0))
+    findings = judge(Subject(topology, topology.nodes[0], found, facts, asked_s=100.0, answered_s=160.0), is_doctor)
     return {each.check: each.verdict for each in findings if each.verdict != "ok"}
 
 
@@ -36,6 +37,11 @@ def test_a_server_of_either_release_can_join(release: str, image: str) -> None:
 def test_the_owner_s_clock_and_a_service_on_another_address_stay() -> None:
     assert problems(has_own_clock=True, clocks=["ntpsec"]) == {}
     assert problems(services=["redis-server"], listeners=[("tcp", "127.0.0.1", 6379, "redis-server")]) == {}
+
+
+def test_doctor_fails_for_a_small_data_disk_and_accepts_a_slow_disk_without_data() -> None:
+    disks = [SYSTEM_DISK | {"has_data": False, "sync_ms": 35.0}, DATA_DISK | {"free_mb": 50}]
+    assert problems(is_doctor=True, disks=disks) == {"disk 2": "broken"}
 
 
 def test_the_roles_own_ports_are_not_used_by_others() -> None:
@@ -54,9 +60,13 @@ def test_the_roles_own_ports_are_not_used_by_others() -> None:
         ({"connection": "fd00::7 50000 fd00::5 22"}, "login", "broken"),
         ({"addresses": ["10.0.1.6"]}, "address", "broken"),
         ({"memory_mb": 7000}, "memory", "broken"),
-        ({"free_mb": 2100}, "disk", "broken"),
-        ({"sync_ms": 35.0}, "sync", "warning"),
-        ({"sync_ms": None}, "sync", "broken"),
+        ({"disks": [SYSTEM_DISK | {"free_mb": 2100}]}, "disk", "broken"),
+        ({"disks": [SYSTEM_DISK | {"sync_ms": 35.0}]}, "sync", "warning"),
+        ({"disks": [SYSTEM_DISK | {"sync_ms": None}]}, "sync", "broken"),
+        ({"disks": [SYSTEM_DISK, DATA_DISK | {"free_mb": 50}]}, "disk 2", "warning"),
+        ({"disks": [SYSTEM_DISK, DATA_DISK | {"sync_ms": 35.0}]}, "sync 2", "warning"),
+        ({"unmounted": ["/var/lib/primetime-redis"]}, "mount", "warning"),
+        ({"links": {"/var/lib/primetime-redis": "/data/redis"}}, "link", "warning"),
         ({"began_s": 97.0}, "clock", "warning"),
         ({"ended_s": 180.0}, "clock", "broken"),
         ({"has_own_clock": True}, "clock", "warning"),

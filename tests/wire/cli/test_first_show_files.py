@@ -47,7 +47,7 @@ def file(request, tmp_path, monkeypatch):
 
 
 def read_new_server(topology, node, server, peers, is_doctor):
-    facts = {"release": "trixie", "memory_mb": node.memory_mb, "free_mb": 200_000, "addresses": [node.address]}
+    facts = {"release": "trixie", "memory_mb": node.memory_mb, "addresses": [node.address]}
     return subject.Subject(topology, node, server, SUITABLE | facts | {"listeners": []}, 100.0, 160.0)
 
 
