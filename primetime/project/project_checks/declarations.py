@@ -20,13 +20,13 @@ from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
-from primetime.project.project_checks import role_checks
+from primetime.project.project_checks import role_checks, unread_settings
 from primetime.project.role_matrix import hosts
 from primetime.rolespec import alerts, project_packages, project_variables, role_folders
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
-from primetime.rolespec.group_data import group_data, own_names
-from primetime.rolespec.settings import problems, setting_names, settings_classes
+from primetime.rolespec.group_data import group_data
+from primetime.rolespec.settings import problems, settings_classes
 from primetime.topology import load, name_in, names, path_of
 from primetime.verify import check_files, collect, drift
 
@@ -89,9 +89,7 @@ def warnings() -> Iterator[str]:
     """A sentence for each variable and package that both the project and primetime have, and for old jars."""
     for file in source_files(project() / "group_data", "*.py"):
         yield from (f"{file}: {text}" for text in project_variables.collisions(group_data()[file.stem]))
-        for name in sorted(own_names(file.stem, group_data()[file.stem])):
-            if similar := suggestion(name, sorted(setting_names()), min_similarity=0.9):
-                yield str(Problem(f"{file}: {name} is no setting, so only your own code reads it", similar))
+        yield from map(str, unread_settings.under_other_names(file))
     yield from project_packages.conflicts()
     yield from jar_pins.warnings()
 
@@ -214,6 +212,7 @@ def _group_data(findings: Findings) -> None:
             known.add(name_in(str(file)))
         except UsageError:  # reported with the topology
             known.add(file.stem)
+    findings.warnings += map(str, unread_settings.in_other_files(known))
     for file in source_files(project(), "group_data/*.py"):
         if file.stem not in known:
             hint = suggestion(file.stem, sorted(known)) or "rename or delete it"

@@ -14,7 +14,7 @@ from primetime.converge.project_code import mistakes
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO
 from primetime.inventory.host_data import check_host_data
-from primetime.project.project_checks import declarations
+from primetime.project.project_checks import declarations, unread_settings
 from primetime.rolespec import group_data, local_packages, project_packages, project_variables, settings
 from tests.support.projects import Project
 
@@ -131,3 +131,34 @@ def test_declarations_import_the_project_s_packages_and_modules(project, file):
     line = "cd roles; python -Pc 'from primetime.rolespec.group_data import *; group_data()'"
     variables = {PROJECT_VARIABLE: str(project.folder), "PYTHONPYCACHEPREFIX": sys.pycache_prefix or ""}
     assert project.shell(line, PYTHONPATH=str(REPO), **variables).stdout == "quiet\n"
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "advice"),
+    [
+        ("group_data/redis.yml", "maxmemory_mb: 64", "group_data/redis.py"),
+        ("group_data/redis", "redis_maxmemory_mb: 64", "group_data/redis.py"),
+        ("group_data/all/redis.py", "redis_maxmemory_mb = 64", "group_data/all.py"),
+        ("group_vars/cache.yml", "---\nredis_maxmemory_mb: 64", "group_data/all.py"),
+        ("group_data/redis.py", "maxmemory_mb = 64", "redis_maxmemory_mb?"),
+        ("group_data/redis.py", "port = 6380", "redis_port?"),
+        ("group_data/redis.py", "REDIS_MAXMEMORY_MB = 64", "redis_maxmemory_mb?"),
+        ("group_data/all.py", "rediss_maxmemory_mb = 64", "redis_maxmemory_mb?"),
+        ("group_data/all.py", "redis = {'maxmemory_mb': 64}", "redis_maxmemory_mb?"),
+        ("group_data/redis.py", "PORT = 6380\nredis_port = PORT", ""),
+        ("group_data/all.py", "port = 1\ncolour = 'red'", ""),
+        ("group_data/README.md", "redis_maxmemory_mb = 64", ""),
+        ("group_vars/all.yml", "ansible_user: ops", ""),
+    ],
+)
+def test_a_setting_that_nothing_reads_causes_a_warning(project, file, text, advice):
+    project.write(file, text)
+    warnings = [*map(str, unread_settings.in_other_files({"all", "redis"})), *declarations.warnings()]
+    assert [warning.split()[-1] for warning in warnings] == advice.split()
+
+
+def test_a_variable_or_file_that_the_project_reads_causes_no_warning(project):
+    project.write("group_data/redis.yml", "redis_port: 6380")
+    project.write("group_data/redis.py", "maxmemory_mb = 64\nsource = 'redis.yml'")
+    project.write("deploy.py", "print(host.data.maxmemory_mb)")
+    assert [*unread_settings.in_other_files({"redis"}), *declarations.warnings()] == []

@@ -1,0 +1,62 @@
+"""Finds settings in group_data/ that have no effect. These are warnings, because a project's code may read them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from pathlib import Path
+
+from primetime.core.errors import Problem
+from primetime.core.files import source_files
+from primetime.core.paths import project
+from primetime.core.suggestions import suggestion
+from primetime.rolespec import project_variables
+from primetime.rolespec.group_data import group_data, own_names
+from primetime.rolespec.settings import setting_names
+
+_FOLDERS = ("group_data", "group_vars", "inventories/group_data", "inventories/group_vars")
+_SUFFIXES = ("", ".py", ".yml", ".yaml", ".json", ".toml", ".ini", ".cfg", ".conf", ".env", ".txt")
+
+
+def in_other_files(groups: Collection[str]) -> Iterator[Problem]:
+    """Files for one of `groups` in another format or place, as Ansible has them."""
+    loaded, settings = source_files(project(), "group_data/*.py"), setting_names()
+    code = "".join(map(_read, loaded))
+    for folder in filter(Path.is_dir, (project() / name for name in _FOLDERS)):
+        for file in (*source_files(folder, "*"), *source_files(folder, "*/*")):
+            group = file.relative_to(folder).parts[0].partition(".")[0].lower()
+            if file in loaded or file.suffix.lower() not in _SUFFIXES:
+                continue
+            if re.search(rf"{re.escape(file.name)}['\"]", code):  # a Python file loads it
+                continue
+            is_meant = folder == project() / "group_data" and group in groups  # Ansible itself may use the others
+            if is_meant or not settings.isdisjoint(re.findall(r"(?m)^\W*?(\w+)\"? *[:=]", _read(file))):
+                right = f"group_data/{group if group in groups else 'all'}.py"
+                yield Problem(f"{file}: primetime does not read this file", f"write NAME = VALUE lines in {right}")
+
+
+def under_other_names(file: Path) -> Iterator[Problem]:
+    """Variables that resemble a setting: without its prefix, in capitals, misspelt, or in a mapping."""
+    variables, settings, code = group_data()[file.stem], sorted(setting_names()), _read(file)
+    for name in sorted(variables.keys() - {*settings}):
+        hint = suggestion(name, settings, min_similarity=0.9) if name in own_names(file.stem, variables) else ""
+        is_helper = len(re.findall(rf"(?m)^[^#\n]*\b{name}\b", code)) > 1 or callable(variables[name])
+        if not (hint or is_helper or project_variables.is_read(name)):
+            keys = list(variables[name]) if isinstance(variables[name], dict) else []
+            spellings = (name, *(f"{name}_{key}" for key in keys), *map(str, keys if name == "settings" else ()))
+            hint = next(filter(None, (_hint_for(each.lower(), file.stem, settings) for each in spellings)), "")
+        if hint:
+            yield Problem(f"{file}: {name} is no setting, so only your own code reads it", hint)
+
+
+def _hint_for(name: str, group: str, settings: list[str]) -> str:
+    ending = [each for each in settings if f"_{each}".endswith(f"_{name}")]
+    of_group = sorted((each for each in ending if each.startswith(f"{group}_")), key=len)
+    if meant := of_group or (ending if len(ending) == 1 and "_" in name else []):
+        return f"did you mean {meant[0]}?"
+    return suggestion(name, settings, min_similarity=0.9)
+
+
+def _read(file: Path) -> str:
+    with file.open(errors="replace") as text:
+        return text.read(1 << 20)
