@@ -8,7 +8,7 @@ SAMPLE = re.compile(r"([a-zA-Z_:][a-zA-Z0-9_:]*(?:\{.*\})?) (\S+)")
 def read(text: str) -> dict[str, float]:
     """Parse samples. Raises ValueError for an invalid line."""
     found = {}
-    for line in text.splitlines():
+    for line in re.split(r"\r?\n", text):  # a label may have Unicode's other line ends
         if not line or line.startswith("#"):
             continue
         matched = SAMPLE.fullmatch(line)

@@ -59,7 +59,8 @@ end
 local function open_polls(lines)
     for number, poll in ipairs(polls.open()) do
         if number == 1 then family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.") end
-        sample(lines, ('open_poll_votes{show="%s",poll="%s"}'):format(poll.show, poll.name), poll.votes)
+        local label = ngx.unescape_uri(poll.name):gsub('[\\"]', "\\%0"):gsub("\n", "\\n")
+        sample(lines, ('open_poll_votes{show="%s",poll="%s"}'):format(poll.show, label), poll.votes)
     end
 end
 

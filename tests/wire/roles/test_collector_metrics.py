@@ -205,12 +205,13 @@ def test_the_public_port_serves_no_metrics() -> None:
 
 def test_invalid_requests_are_counted_by_reason_and_open_polls_have_their_votes() -> None:
     mark = Mark(at_ms=1, spec=PollSpec({'a":7,': "", "b": ""}, '"votes":{"c":9}'), by="a test")
-    opened = Poll("quiz", 'the "final"', mark.spec, mark)
+    opened = Poll("quiz", 'Größe "a\\b" 5%41+\n\u2028', mark.spec, mark)
     lines = [answer_line(poll, {'a":7,': 2, "b": 3}, 1, 9) for poll in (opened, replace(opened, name="x", closed=mark))]
     with collector() as server:
         (server.spool / ANSWERS_FILE).write_text("".join(lines))
         for body in ([event(show="undeclared")], [event(show="undeclared")], b"[{}]"):
             assert server.post(body).status == 400
         expected = {'invalid_requests_total{reason="show"}': 2, 'invalid_requests_total{reason="format"}': 1}
-        found = wait_until_told(server, expected | {'open_poll_votes{show="quiz",poll="the%20%22final%22"}': 5})
+        label = r"Größe \"a\\b\" 5%41+\n" + "\u2028"
+        found = wait_until_told(server, expected | {f'open_poll_votes{{show="quiz",poll="{label}"}}': 5})
         assert sum(name.startswith("open_poll_votes") for name in found) == 1
