@@ -200,7 +200,8 @@ def _environment(place: Place) -> Iterator[Problem]:
         at = source.at("app", key, number) if isinstance(variables, list) else source.key("app", key, name)
         if not isinstance(name, str) or not _VARIABLE.fullmatch(name):
             yield Problem(
-                f"{at}: a variable in {place.label} is {kind(name)}", "write capitals, digits and _, as in MAIL_HOST"
+                f"{at}: a variable in {place.label} is {kind(name)}",
+                "write up to 64 capitals, digits and _, as in MAIL_HOST",
             )
             continue
         if name in _OWN:

@@ -240,7 +240,7 @@ def _addresses(place: Place, declared: DeclaredGroup) -> Iterator[Problem]:
             yield place.child("addresses").problem(f"address {address} is listed twice", hint)
 
 
-_ZONES = values.list_of(Value("", {"type": "string"}), "list two or more, for example [eu-central-1a, eu-central-1b]")
+_ZONES = values.list_of(Value("", {"type": "string"}), "list 2 to 8, for example [eu-central-1a, eu-central-1b]")
 ZONES = _ZONES.where(lambda zones: 2 <= len(zones) <= 8).then(_zones)
 IMAGE = values.text(
     "write trixie or bookworm for Debian's newest image, or the id of a Debian image, such as ami-0123456789abcdef0",

@@ -9,6 +9,7 @@ from datetime import date, datetime
 from typing import Any
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
 from primetime.core.quantities import Ambiguous, count, kind, seconds, span
@@ -18,6 +19,7 @@ from primetime.topology.yaml_source import Source
 
 PEOPLE_S = 15 * 60  # time for people to react before the start if collectors are missing: the alert ShowSoon
 LONGEST = 63  # maximum length of a name
+LONGEST_SERIES = LONGEST - len("-20261121")
 MAX_LEAD_S = 12 * 3600
 REPEATS = {"daily": 1, "weekly": 7}
 SHORTEST_S = 5 * 60
@@ -125,6 +127,11 @@ def _shows(place: Place) -> Iterator[Problem]:
             yield Problem(f"{at}: show {named} is listed twice", "keep one of them")
         else:
             seen.add(named)
+            if isinstance(show, dict) and show.get("repeat") and len(named) > LONGEST_SERIES:
+                notices.send(  # no refusal, since the name without a date works
+                    f"warning: {at}: collectors refuse the dated names of the series {named}, which are too long: "
+                    f"shorten its name to at most {LONGEST_SERIES} characters"
+                )
         if isinstance(show, dict):
             own = place.child(number, f"show {show.get('name', number + 1)}")
             yield from list(_TIMED.problems(own)) or _check_skipped_dates(own)

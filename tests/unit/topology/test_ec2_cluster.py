@@ -20,7 +20,7 @@ from tests.support.aws.valid_topology import GOOD
         (
             "[eu-central-1a, eu-central-1b]",
             "[eu-central-1a]",
-            "4:8: zones is a list: list two or more, for example [eu-central-1a, eu-central-1b]",
+            "4:8: zones is a list: list 2 to 8, for example [eu-central-1a, eu-central-1b]",
         ),
         (
             "eu-central-1b]",

@@ -261,8 +261,8 @@ LIMITS: dict[str, tuple[Probe, Any, Any, str]] = {
     "shortest title": (local("brand", lambda length: {"title": letters(length)}), 1, 0, "1 to 40 characters"),
     "longest title": (local("brand", lambda length: {"title": letters(length)}), 40, 41, "1 to 40 characters"),
     # EC2
-    "fewest zones": (ec2("zones", zones), 2, 1, "zones is"),
-    "most zones": (ec2("zones", zones), 8, 9, "zones is"),
+    "fewest zones": (ec2("zones", zones), 2, 1, "list 2 to 8"),
+    "most zones": (ec2("zones", zones), 8, 9, "list 2 to 8"),
     "largest VPC": (ec2("network", "10.40.0.0/{}".format), 16, 15, "from /16 to /24"),
     "smallest VPC": (ec2("network", "10.40.0.0/{}".format), 24, 25, "from /16 to /24"),
     "shortest image id": (ec2("image", lambda length: f"ami-{letters(length)}"), 8, 7, "image is"),
