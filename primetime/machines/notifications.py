@@ -35,6 +35,7 @@ _COUNTERS = {
     "requests": "alertmanager_notification_requests_total",
     "failed": "alertmanager_notification_requests_failed_total",
 }
+_OF_HEARTBEAT = re.compile(r"receiver=heartbeat |heartbeat/webhook\[")
 _ERROR = re.compile(r' err=(".*")$')
 
 
@@ -130,12 +131,18 @@ class Alertmanager:
             now, earlier = self._counters() - before, dict(states)
             for channel in channels:
                 started, requests, failed = (now[INTEGRATIONS[channel], key] for key in _COUNTERS)
-                is_sent = time.monotonic() > due and requests >= max(len(receivers[channel]), started)
-                states[channel] = "failed" if failed else "accepted" if is_sent else "waiting"
+                is_sent = time.monotonic() > due and requests >= max(len(receivers[channel]) + failed, started)
+                has_failed = failed and not self._has_only_heartbeat_failed(channel)
+                states[channel] = "failed" if has_failed else "accepted" if is_sent else "waiting"
             return states == earlier and "waiting" not in states.values()
 
         wait_for(all_have_answered, self.routes.group_wait_s + scale_by_load(ANSWER_S), every_s=0.5)
         return [Trial(name, obstacles.get(name) or self._problem(name, states[name])) for name in receivers]
+
+    def _has_only_heartbeat_failed(self, channel: str) -> bool:
+        """The webhook shares its counters with the heartbeat, so only the journal tells their failures apart."""
+        is_shared = channel == "webhook" and self.routes.has_heartbeat
+        return is_shared and bool(self.last_error("heartbeat")) and not self.last_error(channel)
 
     def _obstacles(self, receivers: Mapping[str, Mapping[str, str]], alerts: Mapping[str, Any]) -> dict[str, str]:
         """Channel → why one of its alerts will not be sent. Counters cannot tell, since they include other alerts."""
@@ -240,5 +247,6 @@ def _last_error(inventory: Inventory, channel: str) -> str:
     node = inventory.running("monitoring")[0].name
     script = "journalctl --no-pager -o cat -n 200 -u primetime-alertmanager"
     lines = inventory.host(node).run(script).splitlines()
+    lines = [line for line in lines if bool(_OF_HEARTBEAT.search(line)) == (channel == "heartbeat")]
     errors = [found[1] for line in lines if f"{INTEGRATIONS[channel]}[0]" in line and (found := _ERROR.search(line))]
     return visible(masked(errors[-1].replace('\\"', '"')[1:-1])) if errors else ""

@@ -10,9 +10,11 @@ import shlex
 import ssl
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from urllib.request import Request
+from uuid import uuid4
 
 import pytest
 import yaml
@@ -225,7 +227,11 @@ def test_a_trial_reports_for_each_channel_whether_it_was_accepted(watch: Watch) 
     assert {each["channel"]: each["accepted"] for each in result["channels"]} == dict.fromkeys(every, True)
     assert {name for name in every if watch.channels.texts(name, "This is a trial")} == every
     watch.channels.revoked |= {"slack", "heartbeat"}
-    done = watch.cli.run("notify", "test", "--json", check=False)
+    with ThreadPoolExecutor() as pool:
+        trial = pool.submit(watch.cli.run, "notify", "test", "--json", check=False)
+        while not wait([trial], timeout=1).done:  # heartbeats fail during the webhook's trial
+            watch.fire("Watchdog", "none", "Alerts are delivered.", topology=uuid4().hex)
+    done = trial.result()
     problems = {each["channel"]: each["problem"] for each in json.loads(done.stdout.splitlines()[-1])["channels"]}
     assert (done.returncode, problems["pagerduty"], problems["mail"]) == (3, "", "")
     assert problems["webhook"] == ""
