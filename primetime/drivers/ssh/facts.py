@@ -77,15 +77,11 @@ def read_disks(folders: list[str]) -> dict[str, Any]:
         }
         for names in by_device.values()
     ]
-    real = {name: os.path.realpath(name) for name in folders}
     absent = _mount_points("--fstab") - _mount_points("--kernel")
-    return {
-        "disks": disks,
-        "unmounted": sorted(
-            point for point in absent if any(Path(path).is_relative_to(point) for path in real.values())
-        ),
-        "links": {name: path for name, path in real.items() if Path(name).is_symlink()},
-    }
+    real = {str(path): os.path.realpath(path) for name in folders for path in (Path(name), *Path(name).parents)}
+    unmounted = [point for point in absent if any(Path(path).is_relative_to(point) for path in real.values())]
+    links = {name: path for name, path in real.items() if Path(name).is_symlink()}
+    return {"disks": disks, "unmounted": sorted(unmounted), "links": links}
 
 
 def _mount_points(table: str) -> set[str]:

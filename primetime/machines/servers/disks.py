@@ -27,7 +27,7 @@ def check(subject: Subject, verdict: str) -> Iterator[Finding]:
         yield Finding("mount", f"{point} is in /etc/fstab, but not mounted", WARNING, "mount it, or remove that line")
     for link, target in subject.facts["links"].items():
         fix = bind_mount.instead_of_link(link, target)
-        yield Finding("link", f"{link} is a link, and converge needs a folder", WARNING, fix)
+        yield Finding("link", f"{link} is a link, so services cannot wait for its disk", WARNING, fix)
 
 
 def _check_space(name: str, folders: str, free_mb: int, needed_mb: int, verdict: str) -> Finding:

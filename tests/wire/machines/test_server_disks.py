@@ -51,11 +51,11 @@ def test_each_folder_is_measured_on_its_own_disk(tmp_path):
         f"LABEL=a {DATA}/ ext4 nofail\nLABEL=b /var/lib/hdfs xfs nofail\nc /mnt/c xfs noauto\n"
     )
     preparation = f"{DISK}; ln -s {DATA} /var/lib/linked; export LIBMOUNT_FSTAB='{tmp_path}/fstab'"
-    program = site.source_of_call(facts, "read_disks", folders=[f"{DATA}/new", "/var/lib/hdfs", "/var/lib/linked"])
+    program = site.source_of_call(facts, "read_disks", folders=[f"{DATA}/new", "/var/lib/hdfs", "/var/lib/linked/a"])
     found = json.loads(on_new_server(preparation, sys.executable, "-IS", "-", text=program))
     assert [(disk["folders"], disk["free_mb"]) for disk in found["disks"] if disk["has_data"]] == [
         (["/var/lib", "/var/lib/hdfs"], 300),
-        ([f"{DATA}/new", "/var/lib/linked"], 50),
+        ([f"{DATA}/new", "/var/lib/linked/a"], 50),
     ]
     assert (found["unmounted"], found["links"]) == (["/var/lib/hdfs"], {"/var/lib/linked": DATA})
 
