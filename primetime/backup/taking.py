@@ -6,7 +6,6 @@ erasures, or the last restore. What is read is compared with the last backup, ce
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
@@ -36,7 +35,7 @@ from primetime.storage.polls import in_hbase
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import digests, erasures, restored_shows
 from primetime.storage.tables.dead_letters import REPLAYED
-from primetime.storage.tables.ledger import read_merged
+from primetime.storage.tables.ledger import MERGED, read_merged
 from primetime.storage.tables.segment_ranges import SegmentRanges
 
 _STORED = b"stored:"
@@ -73,20 +72,32 @@ def unfinished_file(topology: str) -> str:
 
 
 class _LedgerFacts:
-    """Collects the ledger's share of the shows' states while its cells pass."""
+    """Collects the ledger's share of the shows' states while its cells pass.
+
+    That is the number of a show's events and the time of its latest row, which a merge of rows both keeps. The number
+    alone could repeat after a return to a snapshot.
+    """
 
     def __init__(self) -> None:
-        self.shows = defaultdict[str, list[bytes]](list)
+        self._stored: dict[str, tuple[int, int]] = {}
         self.restored_ms = 0  # the only sign of a restore by a version without `restored_shows`
 
+    @property
+    def shows(self) -> dict[str, list[bytes]]:
+        return {show: [b"%d at %d" % stored] for show, stored in self._stored.items()}
+
     def collect(self, cells: Iterable[StoredCell]) -> Iterator[StoredCell]:
-        for cell in cells:
-            segment, name, number, at_ms = cell
-            if name.startswith(_STORED):
-                self.shows[name.removeprefix(_STORED).decode()].append(segment + b"=" + number)
-            elif name == b"restored":
-                self.restored_ms = max(self.restored_ms, at_ms)
-            yield cell
+        for row in rows(cells):
+            written_ms = max(cell[3] for cell in row)
+            for segment, name, number, at_ms in row:
+                if name.startswith(_STORED):
+                    show = name.removeprefix(_STORED).decode()
+                    events, latest_ms = self._stored.get(show, (0, 0))
+                    stored_ms = at_ms if segment.startswith(MERGED.encode()) else written_ms
+                    self._stored[show] = events + (int(number) if number.isdigit() else 0), max(latest_ms, stored_ms)
+                elif name == b"restored":
+                    self.restored_ms = max(self.restored_ms, at_ms)
+            yield from row
 
 
 class Run:

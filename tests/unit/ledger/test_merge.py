@@ -154,6 +154,16 @@ def test_a_row_is_merged_from_a_certain_age_on(tmp_path, age_ms, early_ms):
     assert ledger_merge.merge_if_due(store, written_ms + age_ms - early_ms, min_rows=1) == (not early_ms)
 
 
+def test_a_backup_reads_a_show_again_after_a_late_event_but_not_after_a_merge(store, vault):
+    show = min(back_up(store, vault).backup.shows)
+    assert merge(store)
+    store.scans.clear()
+    before = back_up(store, vault).backup
+    assert store.events_scans() == []
+    store.ship(show, "late")
+    assert back_up(store, vault).backup.events == before.events + 1
+
+
 def test_a_backup_notices_a_lost_row_that_follows_merged_ones(store, vault):
     store.put("ledger", {(row := f"{SOURCE}-{4:010}".encode()): [(b"state", b"open", 1)]})
     back_up(store, vault)
