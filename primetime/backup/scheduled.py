@@ -18,7 +18,7 @@ import msgspec
 import psycopg
 
 from primetime.archive.places import BucketAccess, Destination, open_destination
-from primetime.backup import drills, earlier_places, history, key_chain, known_places, manifest, snapshot
+from primetime.backup import drills, earlier_places, history, key_chain, known_places, left_out, manifest, snapshot
 from primetime.backup.locations import AccessKey, Location
 from primetime.backup.lock import Busy
 from primetime.backup.pruning import Retention
@@ -102,8 +102,9 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
         warnings += earlier_places.prune_all(
             hbase, vault, result.taken.backup, config.earlier, partial(_open_earlier, folder)
         )
+        notes = left_out.tables(hbase)
     warnings += result.taken.warnings
-    notes = history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
+    notes += history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
     for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *warnings, *notes):
         journal.write(line, logging.WARNING)
     backup = result.taken.backup

@@ -13,7 +13,7 @@ from uuid import uuid4
 
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Bucket
-from primetime.backup import drills, earlier_places, key_chain, known_places, locations, manifest, snapshot
+from primetime.backup import drills, earlier_places, key_chain, known_places, left_out, locations, manifest, snapshot
 from primetime.backup import history as history_copy
 from primetime.backup.completeness import has_every_show
 from primetime.backup.pruning import KEEP, KEEP_DAYS, Retention
@@ -26,6 +26,7 @@ from primetime.core.plurals import plural
 from primetime.core.progress import SILENT, Progress, Reporter
 from primetime.core.verdict import Verdict
 from primetime.inventory import backup_keys, backup_places, guard_record, history
+from primetime.inventory.answering import answering
 from primetime.inventory.contents import FILE
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
@@ -40,6 +41,7 @@ from primetime.topology import Topology, job_hosts
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.keys import new as new_key
+from primetime.workflows.archive import FS_SHELL
 from primetime.workflows.changing import changing
 
 METRIC_FILE = "/etc/primetime/base/exporter/backup.prom"  # read by the monitoring host's exporter
@@ -88,8 +90,18 @@ def back_up(
             result.taken.warnings += earlier_places.prune_all(hbase, vault, result.taken.backup, others, open_other)
         for warning in history_copy.add(vault, topology.name, lambda known: history.read(topology, known=known)):
             reporter.print(f"warning: {warning}")
+        for warning in (*left_out.tables(hbase), *_other_files(inventory)):
+            reporter.print(f"warning: {warning}")
     export_drill(inventory, drills.tested_s(vault, topology.name))
     return result
+
+
+def _other_files(inventory: Inventory) -> list[str]:
+    def shell(arguments: str) -> str:
+        return inventory.host(answering(inventory, "hdfs_namenode")[0].name).run(f"{FS_SHELL} {arguments}")
+
+    has_hosts = any(access.ssh_config for access in inventory.located.values())  # processes have no HDFS
+    return left_out.files(shell) if has_hosts and inventory.topology.in_group("hdfs_namenode") else []
 
 
 @beside_data("warehouse")

@@ -1,7 +1,7 @@
 """The operation that creates missing tables.
 
-It runs on this machine through the Thrift gateway, because hosts have no Thrift library, and HBase's own shell is a
-500 MB Ruby program.
+It runs on this machine through the Thrift gateway, because hosts have no Thrift library, and HBase's own shell is not
+installed.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pyinfra.context import host, state
 from primetime.core import http_client
 from primetime.core.waiting import attempts, load_factor, scale_by_load, stretch, wait_for, wait_while
 from primetime.storage.hbase import HbaseUnavailable, admin
-from primetime.storage.hbase.gateway_api import TableName
+from primetime.storage.hbase.gateway_api import TableName, full_name
 from primetime.storage.hbase.thrift_gateway import Gateway
 from primetime.storage.tables.events import with_retries
 
@@ -138,7 +138,7 @@ def existing(gateway: str, port: int, timeout_s: float) -> list[str]:
     for _ in attempts(timeout_s, 0.2):
         with closing(Gateway(gateway, port, RESPONSE_TIMEOUT_S)) as connection, suppress(HbaseUnavailable):
             names = connection.call("getTableNamesByPattern", regex=".*", system=False)
-            return [name.qualifier.decode() for name in names]
+            return list(map(full_name, names))
     return []
 
 

@@ -191,6 +191,9 @@ class MemoryHbase(Hbase):
             if re.search(hint.pattern.encode(), value)
         )
 
+    def table_names(self):
+        return sorted(self.tables)
+
     def has_table(self, table):
         self._call("get", "hbase:meta")
         return table in self.tables

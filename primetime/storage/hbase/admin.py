@@ -23,6 +23,7 @@ COMPRESSED = {
     # files, so a count would read the whole evening. Above it, only files of similar sizes are joined.
     b"hbase.hstore.compaction.min.size": b"%d" % (256 * 1024),
 }
+FOREVER_S = 2**31 - 1
 POLL_S = 0.3  # each poll scans hbase:meta, which delays the table
 
 
@@ -82,6 +83,18 @@ def compress(host: str, port: int) -> None:
         gateway.call("modifyColumnFamily", table=_table_name(VERSIONED), family=family)
 
 
+def risks_of_loss(host: str, port: int, name: str) -> list[str]:
+    """The attributes of a table with which HBase drops cells, or acknowledges them before they are on disk."""
+    with _gateway(host, port) as gateway:
+        table = gateway.call("getTableDescriptor", table=_table_name(name))
+    lives_s = [int(family.attributes.get(b"TTL", FOREVER_S)) for family in table.columns if family.name == FAMILY]
+    risks = [f"{name} has a time to live (TTL) of {life_s} s" for life_s in lives_s if life_s not in (FOREVER_S, -1)]
+    durability = (table.attributes or {}).get(b"DURABILITY", b"USE_DEFAULT").decode().upper()
+    if durability not in ("USE_DEFAULT", "FSYNC_WAL"):
+        risks.append(f"{name} has the DURABILITY {durability}, which does not wait for the disk")
+    return risks
+
+
 def _family(gateway: Gateway) -> Any:
     families = gateway.call("getTableDescriptor", table=_table_name(VERSIONED)).columns
     return next(family for family in families if family.name == FAMILY)
@@ -128,7 +141,7 @@ def _gateway(host: str, port: int, timeout_s: float = TIMEOUT_S) -> Iterator[Gat
 
 def _tables(gateway: Gateway) -> list[str]:
     names = gateway.call("getTableNamesByPattern", regex=".*", system=False)
-    return sorted(name.qualifier.decode() for name in names)
+    return sorted(map(api.full_name, names))
 
 
 def _is_available(gateway: Gateway, name: str) -> bool:

@@ -108,6 +108,10 @@ class Hbase:
         """Whether hbase:meta knows the table. This needs no master."""
         return bool(self._table_state(table))
 
+    def table_names(self) -> list[str]:
+        """Return the names of all tables but HBase's own. This needs a master."""
+        return sorted(map(api.full_name, self._gateway.call("getTableNamesByPattern", regex=".*", system=False)))
+
     def _table_state(self, table: str) -> Any:
         state = api.Get(table.encode(), [api.Column(b"table", b"state")])
         return self._gateway.call("get", table=META, get=state).columnValues

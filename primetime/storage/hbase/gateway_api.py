@@ -82,7 +82,9 @@ Family = _structure(
         10: ("maxVersions?", I32),
     },
 )
-Table = _structure("Table", {1: ("tableName", TableName), 2: ("columns?", [Family])})
+Table = _structure(
+    "Table", {1: ("tableName", TableName), 2: ("columns?", [Family]), 3: ("attributes?", {BINARY: BINARY})}
+)
 Region = _structure("Region", {3: ("startKey?", BINARY)})
 RegionLocation = _structure("RegionLocation", {2: ("regionInfo", Region)})
 IoError = _structure("IoError", {1: ("message?", TEXT)}, TException)
@@ -136,3 +138,8 @@ for _method, (_result, _arguments) in METHODS.items():
     setattr(Hbase, f"{_method}_args", _structure(f"{_method}_args", _arguments))
     setattr(Hbase, f"{_method}_result", _structure(f"{_method}_result", _outcomes))
     getattr(Hbase, f"{_method}_result").oneway = False
+
+
+def full_name(table: Any) -> str:
+    """A TableName as HBase writes it: `events`, or `team:events` in another namespace."""
+    return str((table.qualifier if table.ns in (None, b"", b"default") else table.ns + b":" + table.qualifier).decode())

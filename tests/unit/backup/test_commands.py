@@ -273,3 +273,10 @@ def test_a_restore_and_a_drill_fail_if_the_store_does_not_return_the_events(clus
     assert drill(cluster, monkeypatch, LeakyStore()) == (3, "failed", False)
     cluster.store = LeakyStore()
     assert cluster.run("restore")["exit"] == 3
+
+
+def test_a_backup_succeeds_and_names_a_table_of_the_team(cluster: Cluster, capfd: pytest.CaptureFixture[str]) -> None:
+    cluster.store.tables["prizes"] = {}
+    line = ["backup", "--to", cluster.place, "-t", str(cluster.file)]
+    assert backup.run(_parser(line).parse_args(line), Console()) == 0
+    assert "no backup or snapshot has these tables of HBase: prizes\n" in "".join(capfd.readouterr())

@@ -1,0 +1,34 @@
+"""Names the data in the store that is not primetime's own, and so is in no backup."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+from primetime.core.errors import PrimetimeError
+from primetime.storage.hbase import Hbase
+
+OWN_TABLES = frozenset(("events", "deadletters", "ledger", "forgotten", "polls", "evidence"))
+OWN_FOLDERS = ("/hbase", "/primetime-snapshot-scans", "/system")  # the last is that of HDFS's balancer
+
+
+def tables(hbase: Hbase) -> list[str]:
+    """A warning that names other tables, if there are any."""
+    return _warnings("tables of HBase", lambda: set(hbase.table_names()) - OWN_TABLES)
+
+
+def files(shell: Callable[[str], str]) -> list[str]:
+    """The same for the top of HDFS, without empty folders. `shell` runs `hdfs dfs` with these arguments."""
+
+    def find() -> list[str]:
+        rows = [line.split(maxsplit=3) for line in shell("-count '/*'").splitlines()]  # folders, files, bytes, path
+        return [row[3] for row in rows if len(row) == 4 and row[1] != "0" and row[3] not in OWN_FOLDERS]
+
+    return _warnings("files in HDFS", find)
+
+
+def _warnings(what: str, find: Callable[[], Iterable[str]]) -> list[str]:
+    try:
+        names = sorted(find())
+    except PrimetimeError as error:
+        return [f"no backup or snapshot has your own {what}, and they could not be listed: {error.message}"]
+    return [f"no backup or snapshot has these {what}: {', '.join(names)}"] if names else []
