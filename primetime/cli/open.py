@@ -12,7 +12,8 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.ssh_forward import Forward
 from primetime.inventory.answering import using
 from primetime.inventory.live import live
-from primetime.inventory.model import HostsDown
+from primetime.inventory.model import HostsDown, Inventory
+from primetime.machines.maintenance.handover import is_active_master
 from primetime.topology import load
 
 LOOPBACK = "127.0.0.1"
@@ -25,12 +26,16 @@ SERVICES = {
     "nagios": ("nagios", "https", "https://{}/"),
     "jenkins": ("jenkins", "https", "https://{}/"),
 }
+PAGES = {"hbase": "http://{}/master-status"}  # for people, where the URL above is for programs
 
 
 def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
     parser.add_argument("service", choices=SERVICES, help="the service to forward")
-    parser.add_argument("--node", help="the host, if several run the service (default: the first that answers)")
+    parser.add_argument(
+        "--node",
+        help="the host, if several run the service (default: the first that answers, or HBase's active master)",
+    )
     parser.add_argument("--port", type=int, default=0, help="the port on this machine (default: a free one)")
 
 
@@ -40,7 +45,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     group, endpoint, url = SERVICES[arguments.service]
     nodes = {node.name: node for node in inventory.topology.in_group(group)}
     inventory = using(inventory, group)
-    node = arguments.node or inventory.running(group)[0].name
+    node = arguments.node or _default_node(inventory, group)
     if node not in nodes:
         inventory.running(group)  # UsageError if no host has it
         raise UsageError(f"{node} does not run {arguments.service}", hint=f"choose from {', '.join(nodes)}")
@@ -48,15 +53,24 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise HostsDown(inventory.topology, down)
     [target] = inventory.endpoints_on([nodes[node]], group, endpoint)
     listen = f"{LOOPBACK}:{port}"
+    url, page = url.format(listen), PAGES.get(arguments.service, url).format(listen)
     try:
         with closing(Forward(inventory.located[node].ssh_config, node, listen, target)) as forward:
             with suppress(KeyboardInterrupt):
-                console.print(f"{arguments.service} of {node}: {url.format(listen)} (until Ctrl-C)")
-                console.result({"service": arguments.service, "node": node, "url": url.format(listen)})
+                console.print(f"{arguments.service} of {node}: {page} (until Ctrl-C)")
+                if page != url:
+                    console.print(f"its metrics: {url}")
+                console.result({"service": arguments.service, "node": node, "url": url, "page": page})
                 raise ConnectionError(forward.wait())
             return 0
     except ConnectionError as error:
         raise PrimetimeError(str(error), hint=f"check {inventory.topology.command('status')}") from None
+
+
+def _default_node(inventory: Inventory, group: str) -> str:
+    """The first host that answers. A standby master of HBase has nothing to show, so the active one comes before it."""
+    first, *others = inventory.running(group)
+    return next((node for node in others if group == "hbase_master" and is_active_master(inventory, node)), first).name
 
 
 def _free_port(port: int) -> int:

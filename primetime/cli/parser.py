@@ -32,6 +32,7 @@ NEWER_OPTIONS = {
     "rehearse": {"--direct": 4},
     "restore": {"--during-show": 4},
     "roll": {"--hotfix": 7},
+    "show": {"--during-show": 9},
     "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5, "--lint": 6},
     "up": {"--hotfix": 7},
     "verify": {"--junit": 5},

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_dry_run
+from primetime.cli.host_options import add_dry_run, add_during_show
 from primetime.cli.parser import reading
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
@@ -131,7 +131,11 @@ def add(parser: argparse.ArgumentParser) -> None:
     sub.add_argument("--old", action="store_true", help="all shows beyond keep_shows or keep_days of the topology")
     add_topology(sub, of_action=True)
     sub.add_argument("--yes", action="store_true", help="delete it")
+    sub.add_argument(
+        "--compact", action="store_true", help="also rewrite HBase's files now, to free the space; not on air"
+    )
     add_dry_run(sub)
+    add_during_show(sub)
 
     sub = actions.add_parser(
         "freeze", help="keep the members of all scaling groups until --end; up and converge refuse meanwhile"

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 
 from primetime.cli.erasure_report import outcome_as_json, print_outcome
+from primetime.cli.host_options import overrides_of
 from primetime.core.console import Console, table
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -36,11 +37,26 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
                 warn_of_empty_show(topology, data.show)
 
     show = None if arguments.old else arguments.show
-    deletion = delete_shows(topology, show, dry=not deletes, announce=announce, reporter=console)
+    deletion = delete_shows(
+        topology,
+        show,
+        dry=not deletes,
+        compact=arguments.compact,
+        overrides=overrides_of(arguments),
+        announce=announce,
+        reporter=console,
+    )
     if outcome := deletion.outcome:
         print_outcome(topology, outcome, f"deleted: {', '.join(data.show for data in deletion.shows)}", console)
     elif not all(data.is_nothing for data in deletion.shows):
         console.print("nothing was deleted: a permanent deletion needs --yes")
+    if deletion.compacted:
+        console.print(
+            f"compacted {plural(deletion.compacted, 'region')}: HBase soon deletes the old files, "
+            f"unless a snapshot in {topology.command('snapshot', 'list')} has them"
+        )
+    elif arguments.compact:
+        console.print("would compact the tables of events and dead letters")
     results = [
         {"show": data.show, "removed": deletes and not data.is_nothing, **counts(data)} for data in deletion.shows
     ]

@@ -1,4 +1,4 @@
-"""`snapshot`: lists and takes snapshots of HBase's tables, and returns to one."""
+"""`snapshot`: lists, takes and deletes snapshots of HBase's tables, and returns to one."""
 
 from __future__ import annotations
 
@@ -26,6 +26,11 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_dry_run(restore)
     add_during_show(restore)
     add_topology(restore, of_action=True)
+    delete = actions.add_parser("delete", help="delete a snapshot before it expires, to free its space")
+    delete.add_argument("name", help="the snapshot, from `snapshot list`")
+    delete.add_argument("--yes", action="store_true", help="delete it; without this, it is only shown")
+    add_dry_run(delete)
+    add_topology(delete, of_action=True)
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
@@ -34,6 +39,9 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         (_preview if arguments.dry else _restore)(topology, arguments, console)
         if arguments.dry:
             warn_if_protected(topology, "snapshot restore")
+        return 0
+    if arguments.action == "delete":
+        _delete(topology, arguments.name, console, dry=arguments.dry or not arguments.yes)
         return 0
     snapshots = snapshot.snapshots_of(live(topology))
     if arguments.action == "take":
@@ -47,6 +55,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(table(rows, head) if rows else f"no snapshots: {topology.command('snapshot', 'take')} takes one")
         console.result({"snapshots": [dict(zip(head, row, strict=True)) for row in rows]})
     return 0
+
+
+def _delete(topology: Topology, name: str, console: Console, *, dry: bool) -> None:
+    what = f"the snapshot {name} of {snapshot.delete(topology, name, dry=dry).taken:%Y-%m-%d %H:%M} UTC"
+    console.print(f"would delete {what}: a permanent deletion needs --yes" if dry else f"deleted {what}")
+    console.result({"name": name, "removed": not dry})
 
 
 def _preview(topology: Topology, arguments: argparse.Namespace, console: Console) -> None:

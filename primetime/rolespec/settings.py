@@ -178,6 +178,8 @@ def _hint_for_unknown(group: str, name: str, names: Collection[str]) -> str:
     hint = f"choose from {', '.join(f'{group}_{known}' for known in names) or 'none'}"
     if "extra_lines" in names:
         return f"{hint}; write any other directive in {group}_extra_lines"
+    if (properties := f"{group.partition('_')[0]}_properties") in setting_names():
+        return f"{hint}; write any other property in {properties}"
     templates = f"templates/{group.partition('_')[0]}/"
     return f"{hint}; or replace a file of {templates} in your project" if (REPO / templates).is_dir() else hint
 
@@ -195,6 +197,8 @@ def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
     if "least" in field.metadata and not (_fits(wanted, value) and value >= field.metadata["least"]):
         raise UsageError(f"{cls.group}_{field.name}: {value!r}", hint=f"write {field.metadata['like']}")
     if _fits(wanted, value):
+        if "find_problem" in field.metadata and (problem := field.metadata["find_problem"](value)):
+            raise UsageError(prefixed(f"{cls.group}_{field.name}: ", problem))
         for item in _texts(value) if value != field.default else ():
             if "pattern" in field.metadata and not re.fullmatch(field.metadata["pattern"], item):
                 shown = re.sub(r"(?s):(?!//).*@", ":***@", item)  # a URL's password

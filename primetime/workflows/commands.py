@@ -156,8 +156,10 @@ COMMANDS = {
             "audience": READ,
             "ready": READ,
             "delete": Policy(DESTROYS, selectors=("show",), previews=True),
+            "delete --compact": Policy(DESTROYS, on_air=REFUSED, selectors=("show",), margin_s=3600, previews=True),
             "freeze": CHANGE,
         },
+        lambda given: "delete --compact" if getattr(given, "compact", False) else named_action(given),
     ),
     "rehearse": Command(
         SHOW,
@@ -290,6 +292,7 @@ COMMANDS = {
         {
             "list": READ,
             "take": CHANGE,
+            "delete": Policy(DESTROYS, CLUSTER, selectors=("name",), previews=True),  # a restore may be reading it
             "restore": Policy(DESTROYS, CLUSTER, WARNS, ("name",), harm=_RESTORE_HARM, deletes_data=True),
         },
     ),
@@ -394,7 +397,7 @@ NEEDS_HOSTS = frozenset(
     for action in POLICIES
     if action.split()[0]
     in ("converge", "verify", "ssh", "exec", "open", "snapshot", "roll", "maintain", "patch", "app")
-    or action in ("down --node", "show ready", "drill", "certificate renew", "restore --drill")
+    or action in ("down --node", "show ready", "drill", "certificate renew", "restore --drill", "show delete --compact")
 )
 
 

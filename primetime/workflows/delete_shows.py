@@ -25,6 +25,8 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.protection import confirm_risk
 from primetime.inventory.warehouse_client import audience_command
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
+from primetime.machines.maintenance import compaction
+from primetime.machines.maintenance.snapshots import on_master
 from primetime.machines.providers import provider_for
 from primetime.rehearsal import show_names
 from primetime.shows import delete, erasure_records, retention
@@ -33,7 +35,8 @@ from primetime.storage.hbase import Hbase
 from primetime.storage.tables import erasures
 from primetime.topology import Topology, series
 from primetime.workflows import erasure
-from primetime.workflows.changing import changing
+from primetime.workflows.changing import Change, changing
+from primetime.workflows.policy import NO_OVERRIDES, Overrides
 
 
 @dataclass(frozen=True)
@@ -42,6 +45,7 @@ class Deletion:
 
     shows: list[ShowData]
     outcome: erasure.Outcome | None = None
+    compacted: int = 0  # regions
 
 
 def delete_shows(
@@ -49,6 +53,8 @@ def delete_shows(
     show: str | None,
     *,
     dry: bool = False,
+    compact: bool = False,
+    overrides: Overrides = NO_OVERRIDES,
     announce: Callable[[Sequence[retention.Past], Sequence[ShowData]], None] = lambda old, shows: None,
     reporter: Reporter = SILENT,
 ) -> Deletion:
@@ -59,7 +65,8 @@ def delete_shows(
         hint = "add for example keep_shows: 20 or keep_days: 330"
         raise UsageError(f"{topology.given} does not say how many shows to keep", hint=hint)
     inventory = using(live(topology), "hbase_thrift", "redis", "warehouse")
-    with changing(topology, "show delete", dry=dry) as change, erasure.connected(inventory) as stores:
+    action = "show delete --compact" if compact else "show delete"
+    with changing(topology, action, overrides, dry=dry) as change, erasure.connected(inventory) as stores:
         survey = partial(_survey, inventory)
         with reporter.stage("look"):
             applied = guard_record.as_applied(topology)
@@ -71,7 +78,7 @@ def delete_shows(
             shows = [survey(past.show) for past in old] if show is None else [survey(show)]
         announce(old, shows)
         if dry or not shows:  # a show without data goes on: backups may have some, or an earlier run was interrupted
-            return Deletion(shows)
+            return Deletion(shows, None, _compact(inventory, change, reporter) if compact and not dry else 0)
         _confirm_if_accepted(inventory, applied, [data.show for data in shows])
         with reporter.stage("delete"):
             erasure_records.create_table(inventory)
@@ -85,7 +92,12 @@ def delete_shows(
                 outcome.checks.append(_deletion_verdict(survey(data.show)))
         erasure.finish(inventory, outcome, reporter)
         change.exit_code = outcome.verdict.exit_code()
-    return Deletion(shows, outcome)
+        return Deletion(shows, outcome, _compact(inventory, change, reporter) if compact else 0)
+
+
+def _compact(inventory: Inventory, change: Change, reporter: Reporter) -> int:
+    with reporter.stage("compact"):
+        return compaction.compact(on_master(inventory, compaction.PROGRAM), change.recheck, reporter.progress)
 
 
 def _survey(inventory: Inventory, show: str) -> ShowData:

@@ -1,4 +1,4 @@
-"""Returns HBase's tables to a snapshot."""
+"""Returns HBase's tables to a snapshot, or deletes one."""
 
 from __future__ import annotations
 
@@ -39,3 +39,13 @@ def restore(topology: Topology, name: str, overrides: Overrides, reporter: Repor
                 hint = "events may wait in the spools until a restore succeeds, so run this command again"
                 raise PrimetimeError(str(error), hint=hint) from error
     return previous
+
+
+def delete(topology: Topology, name: str, *, dry: bool) -> Snapshot:
+    """Delete a snapshot before it expires, and return it. The tables stay as they are."""
+    with changing(topology, "snapshot delete", dry=dry):
+        snapshots = snapshots_of(live(topology))
+        found = find(topology, snapshots, name)
+        if not dry:
+            snapshots.delete(name)
+    return found

@@ -15,6 +15,7 @@ from primetime.core.paths import home
 from primetime.drivers.processes import landlock
 from primetime.drivers.processes.node import Service
 from primetime.machines.processes.setup import NodeSetup
+from primetime.rolespec.java_settings import level_name, text_of
 from primetime.storage.hbase import admin
 from roles.hbase.declared_tables import tables
 from roles.hbase.deploy import NO_WADL
@@ -53,7 +54,10 @@ STANDALONE = {
 def configure(node: NodeSetup) -> None:
     for daemon in ("master", "regionserver", "thrift"):
         node.files[f"conf/hbase-webapps/{daemon}/WEB-INF/web.xml"] = node.render("templates/hbase/web.xml")
-    node.files["conf/log4j.properties"] = node.render("templates/java/log4j.properties.j2", told=[MASTER])
+    levels = {name: level_name(level) for name, level in node.settings(Hbase).log_levels.items()}
+    node.files["conf/log4j.properties"] = node.render(
+        "templates/java/log4j.properties.j2", told=[MASTER], levels=levels
+    )
     node.files["conf/hbase-site.xml"] = _site(node)
     # The built-in ZooKeeper always listens on "localhost".
     node.files["hosts"] = f"{node.address} {node.address} localhost {socket.gethostname()}\n"
@@ -89,10 +93,10 @@ def _site(node: NodeSetup) -> str:
         thrift=node.settings(HbaseThrift),
     )
     site = ElementTree.fromstring(text)
-    for name, value in STANDALONE.items():
+    for name, value in (node.settings(Hbase).properties | STANDALONE).items():
         entry = ElementTree.SubElement(site, "property")
         ElementTree.SubElement(entry, "name").text = name
-        ElementTree.SubElement(entry, "value").text = value
+        ElementTree.SubElement(entry, "value").text = text_of(value)
     return ElementTree.tostring(site, encoding="unicode")
 
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import ClassVar, Literal
+from typing import Any, ClassVar, Literal
 
-from primetime.rolespec import Endpoint, RoleSettings, text_shapes
+from primetime.rolespec import Endpoint, RoleSettings, java_settings, store_properties, text_shapes
 
 JOB_USER = "primetime-job"
 # HBase has no login, so the firewall refuses all other users of the hosts, for example the collector's web server.
@@ -36,6 +36,12 @@ class Hbase(RoleSettings):
     snapshot_days: int = 7  # HBase deletes a snapshot of the tables after this time; 0 turns the daily snapshots off
     # time of the daily snapshot in UTC; choose a time without shows
     snapshot_at: str = field(default="02:30", metadata=text_shapes.CLOCK)
+    # more properties of hbase-site.xml, such as `{hbase.offpeak.start.hour: 2}`
+    properties: dict[str, Any] = field(default_factory=dict, hash=False, metadata=store_properties.HBASE)
+    # more options for the JVM of each service, such as `-Xlog:gc`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
+    # levels by Java package or class, such as `{org.apache.hadoop.hbase: INFO}`; `root` stands for all, and is WARN
+    log_levels: dict[str, str] = field(default_factory=dict, hash=False, metadata=java_settings.LOG_LEVELS)
 
 
 @dataclass(frozen=True)
@@ -50,9 +56,11 @@ class HbaseMaster(RoleSettings):
     validate_memory_mb: ClassVar[int] = 2304
 
     port: int = 16000  # port of its RPC
-    http_port: int = 16010  # port of its metrics
+    http_port: int = 16010  # port of its metrics and its status page
     # time between two balancings of regions, and so how long a restarted RegionServer stays empty
     balancer_period_ms: int = 60_000
+    # for its JVM, after `hbase_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [
@@ -83,6 +91,8 @@ class HbaseRegionserver(RoleSettings):
     log_wait_s: int = 60  # how long it waits for a DataNode for its log; a restarted one is back within ten seconds
     compaction_files: int = 10  # files of a region at which it is compacted: rarely, because that competes with a burst
     compaction_mb_per_s: int = 5  # speed limit of compactions, unless files pile up
+    # for its JVM, after `hbase_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [
@@ -108,6 +118,8 @@ class HbaseThrift(RoleSettings):
     idle_timeout_ms: int = 120_000
     # further system users that may connect, for your own programs on hosts of the store or of a shipper
     users: tuple[str, ...] = field(default=(), metadata=text_shapes.WORD)
+    # for its JVM, after `hbase_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [

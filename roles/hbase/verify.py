@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core.paths import page
 from primetime.core.waiting import wait_for
 from primetime.storage.hbase import admin
 from primetime.verify import LiveNode
@@ -43,9 +44,10 @@ def regionserver_web(node: LiveNode) -> tuple[str, int]:
 
 
 def gateway(node: LiveNode) -> tuple[str, int]:
-    return (node.serving_peers("hbase_thrift") or node.peers("hbase_thrift"))[0].address, node.settings(
-        HbaseThrift
-    ).port
+    host = (
+        node if "hbase_thrift" in node.groups else (node.serving_peers("hbase_thrift") or node.peers("hbase_thrift"))[0]
+    )
+    return host.address, node.settings(HbaseThrift).port
 
 
 @master
@@ -65,12 +67,19 @@ def test_every_regionserver_is_live(node: LiveNode) -> None:
 @master
 def test_tables_have_the_declared_regions(node: LiveNode) -> None:
     """Tables from when there were fewer RegionServers keep their regions, but each server must get some events."""
-    where = (node.address, node.settings(HbaseThrift).port) if "hbase_thrift" in node.groups else gateway(node)
-    there = {table: set(admin.regions(*where, table)) for table in tables(1, 1)}
+    there = {table: set(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
     declared = tables(1, node.settings(Hbase).regions_per_server)
     lacking = {table for table, splits in declared.items() if {b"", *splits} - there[table]}
     assert lacking == set()
     assert len(there["events"]) >= len(node.peers("hbase_regionserver"))
+
+
+@master
+def test_tables_keep_what_they_store(node: LiveNode) -> None:
+    """No table has a time to live, or a durability that does not wait for the disk."""
+    ours = [table for table in admin.tables(*gateway(node)) if table in tables(1, 1)]
+    risks = [risk for table in ours for risk in admin.risks_of_loss(*gateway(node), table)]
+    assert not risks, f"{'; '.join(risks)}: see {page('run/store.md')}#your-own-tables-and-files"
 
 
 @master

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import ClassVar
+from typing import Any, ClassVar
 
-from primetime.rolespec import Endpoint, RoleSettings
+from primetime.rolespec import Endpoint, RoleSettings, java_settings, store_properties
 
 METRICS = "/prom"
 USERS = ("hdfs", "hbase")  # HDFS has no login, so the firewall refuses other users of these hosts
@@ -24,6 +24,12 @@ class Hdfs(RoleSettings):
     replication: int = 3  # copies of each block
     # copies that HBase's log needs to accept writes, so that stored events are always on two disks
     min_replication: int = 2
+    # more properties of hdfs-site.xml, such as `{dfs.datanode.handler.count: 20}`
+    properties: dict[str, Any] = field(default_factory=dict, hash=False, metadata=store_properties.HDFS)
+    # more options for the JVM of each service, such as `-Xlog:gc`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
+    # levels by Java package or class, such as `{org.apache.hadoop.hdfs: INFO}`; `root` stands for all, and is WARN
+    log_levels: dict[str, str] = field(default_factory=dict, hash=False, metadata=java_settings.LOG_LEVELS)
 
 
 @dataclass(frozen=True)
@@ -38,6 +44,8 @@ class HdfsJournalnode(RoleSettings):
 
     rpc_port: int = 8485  # port for the NameNodes' edits
     http_port: int = 8480  # port of its metrics
+    # for its JVM, after `hdfs_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [
@@ -76,6 +84,8 @@ class HdfsNamenode(RoleSettings):
     dead_datanode_recheck_ms: int = (
         15_000  # a DataNode is dead after twice this time and 10 heartbeats; the default is 10 minutes
     )
+    # for its JVM, after `hdfs_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [
@@ -99,6 +109,8 @@ class HdfsZkfc(RoleSettings):
     # if a NameNode does not answer for this time, the other takes over; longer than its garbage collections
     silent_ms: int = 5000
     session_timeout_ms: int = 6000  # the same if its host does not answer; at least two of ZooKeeper's ticks
+    # for its JVM, after `hdfs_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [Endpoint("rpc", self.port, open_to=["hdfs"], protocol="hadoop", users=["hdfs"])]
@@ -126,6 +138,8 @@ class HdfsDatanode(RoleSettings):
     # Hadoop's default is 6 h.
     block_report_s: int = 60
     reserved_disk_mb: int = 1024  # kept free for logs and the system, so that HDFS cannot fill the disk completely
+    # for its JVM, after `hdfs_jvm_options`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
 
     def exposes(self) -> list[Endpoint]:
         return [

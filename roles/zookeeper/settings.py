@@ -1,10 +1,10 @@
 """ZooKeeper: its settings and ports."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
-from typing import ClassVar
+from dataclasses import dataclass, field
+from typing import Any, ClassVar
 
-from primetime.rolespec import Endpoint, RoleSettings
+from primetime.rolespec import Endpoint, RoleSettings, java_settings, store_properties
 
 
 @dataclass(frozen=True)
@@ -28,6 +28,12 @@ class Zookeeper(RoleSettings):
     tick_ms: int = 2000
     init_ticks: int = 10  # time for a new follower to catch up with the leader
     sync_ticks: int = 5  # a follower that is further behind the leader is dropped
+    # more properties of zoo.cfg, such as `{snapCount: 50000}`
+    properties: dict[str, Any] = field(default_factory=dict, hash=False, metadata=store_properties.ZOOKEEPER)
+    # more options for its JVM, such as `-Xlog:gc`
+    jvm_options: tuple[str, ...] = field(default=(), metadata=java_settings.JVM_OPTIONS)
+    # levels by Java package or class, such as `{org.apache.zookeeper: INFO}`; `root` stands for all, and is WARN
+    log_levels: dict[str, str] = field(default_factory=dict, hash=False, metadata=java_settings.LOG_LEVELS)
 
     def exposes(self) -> list[Endpoint]:
         return [

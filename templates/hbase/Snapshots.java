@@ -25,13 +25,14 @@ import org.apache.hadoop.hbase.client.TableSnapshotScanner;
 import org.apache.hadoop.hbase.util.CommonFSUtils;
 
 /**
- * Snapshots of primetime's tables. Java runs this file without a build; HBase's shell would be a 500 MB download.
+ * Snapshots of primetime's tables. Java runs this file without a build.
  *
  * <pre>
  * list                 prints "snapshot NAME TAKEN_MS KEPT_S" for each
  * take DAYS            takes one that HBase keeps for DAYS, and prints "taken NAME"
  * scheduled DAYS       the same, unless another master has just taken one
  * restore NAME DAYS    takes one, prints "taken NAME", and returns the tables to NAME; can be repeated
+ * delete NAME          deletes it; can be repeated
  * </pre>
  *
  * A snapshot NAME consists of HBase's snapshots "primetime-NAME-TABLE". It is complete when it has the table events.
@@ -65,6 +66,7 @@ public class Snapshots {
         case "take" -> snapshots.take(Integer.parseInt(args[1]));
         case "scheduled" -> snapshots.takeUnlessRecent(Integer.parseInt(args[1]));
         case "restore" -> snapshots.restore(args[1], Integer.parseInt(args[2]));
+        case "delete" -> snapshots.delete(args[1]);
         default -> throw new IllegalArgumentException("no command " + args[0]);
       }
     } catch (Exception error) {
@@ -128,6 +130,15 @@ public class Snapshots {
       admin.restoreSnapshot(part(name, table), false); // also creates a missing table
     }
     enableAll();
+  }
+
+  /** The table events goes last, so the snapshot stays in the list until all of it is gone. */
+  void delete(String name) throws IOException {
+    for (String table : SAVED) {
+      for (SnapshotDescription snapshot : admin.listSnapshots(Pattern.compile(Pattern.quote(part(name, table))))) {
+        admin.deleteSnapshot(snapshot.getName());
+      }
+    }
   }
 
   void enableAll() throws IOException {

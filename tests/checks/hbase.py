@@ -4,6 +4,7 @@ from primetime.storage.hbase import admin
 from roles.hbase.settings import HbaseThrift
 from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, outage
 from tests.conftest import Demo
+from tests.support.hbase.tools import set_time_to_live
 
 PORT = HbaseThrift().port
 SITE = "hbase-site.xml"
@@ -48,6 +49,10 @@ LIVE = "hbase/master: every regionserver is live"
 
 MASTER = {
     DIVIDED: Break(drop_a_table, converge, (DROPPED, f"hbase/thrift: {LISTED}")),
+    "tables keep what they store": Break(
+        lambda demo: set_time_to_live(demo.endpoint("thrift"), "polls", 2_000_000_000),
+        lambda demo: set_time_to_live(demo.endpoint("thrift"), "polls"),
+    ),
     "one master is active": renamed("hbase_master", "hbase.master.hostname"),
     "every regionserver is live": renamed(
         "hbase_regionserver",

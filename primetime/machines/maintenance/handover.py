@@ -31,7 +31,7 @@ def find_leaders(inventory: Inventory, node: NodeSpec) -> list[str]:
     found = []
     if "hdfs_namenode" in node.groups and is_active_namenode(inventory, node):
         found.append("hdfs_namenode")
-    if "hbase_master" in node.groups and _is_active_master(inventory, node):
+    if "hbase_master" in node.groups and is_active_master(inventory, node):
         found.append("hbase_master")
     if "zookeeper" in node.groups and "Mode: leader" in _query_zookeeper(inventory, node, "srvr"):
         found.append("zookeeper")
@@ -107,7 +107,7 @@ def is_active_namenode(inventory: Inventory, node: NodeSpec) -> bool:
     return status.get("State") == "active"
 
 
-def _is_active_master(inventory: Inventory, node: NodeSpec) -> bool:
+def is_active_master(inventory: Inventory, node: NodeSpec) -> bool:
     found = health.read_master_state(inventory, node)
     return found is not None and found.is_active
 

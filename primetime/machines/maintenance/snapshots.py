@@ -1,10 +1,11 @@
-"""Lists, takes and restores snapshots of HBase's tables, with templates/hbase/Snapshots.java on a master's host."""
+"""Manages the snapshots of HBase's tables, with templates/hbase/Snapshots.java on a master's host."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import NamedTuple
 
 from primetime.core.errors import PrimetimeError, UsageError
@@ -33,22 +34,25 @@ class Snapshots:
     def list(self) -> list[Snapshot]:
         """Return the complete snapshots, oldest first."""
         snapshots = []
-        for name, taken_ms, kept_s in _lines(self._run("list"), "snapshot"):
+        for name, taken_ms, kept_s in fields_of(self._run("list"), "snapshot"):
             taken = datetime.fromtimestamp(int(taken_ms) // 1000, UTC)
             snapshots.append(Snapshot(name, taken, taken + timedelta(seconds=int(kept_s))))
         return sorted(snapshots)
 
     def take(self) -> str:
         """Take a snapshot, and return its name."""
-        [[name]] = _lines(self._run("take", self._days), "taken")
+        [[name]] = fields_of(self._run("take", self._days), "taken")
         return name
 
     def restore(self, name: str) -> str:
         """Return the tables to a snapshot. The result names a snapshot of their previous state, if they existed."""
-        return "".join(previous for [previous] in _lines(self._run("restore", name, self._days), "taken"))
+        return "".join(previous for [previous] in fields_of(self._run("restore", name, self._days), "taken"))
+
+    def delete(self, name: str) -> None:
+        self._run("delete", name)
 
 
-def on_master(inventory: Inventory) -> Callable[..., str]:
+def on_master(inventory: Inventory, program: str = PROGRAM) -> Callable[..., str]:
     """Return a function that runs the program on the first master's host that answers."""
     topology = inventory.topology
     if not topology.in_group("hbase_master"):
@@ -57,16 +61,18 @@ def on_master(inventory: Inventory) -> Callable[..., str]:
     for node in (each.name for each in inventory.running("hbase_master")):
         host = inventory.host(node)
         try:
-            is_installed = host.run(f"test ! -e {PROGRAM} || echo yes").strip()
+            is_installed = host.run(f"test ! -e {program} || echo yes").strip()
         except PrimetimeError as error:
             errors.append(str(error))
             continue
         if not is_installed:
-            raise PrimetimeError(f"{node} has no program for snapshots", hint=f"run {topology.command('converge')}")
-        return lambda *args: host.run(f"cd /; {TOOL} hbase-master {PROGRAM} {shlex.join(args)}", TIMEOUT_S)
+            raise PrimetimeError(
+                f"{node} has no program for {Path(program).stem.lower()}", hint=f"run {topology.command('converge')}"
+            )
+        return lambda *args: host.run(f"cd /; {TOOL} hbase-master {program} {shlex.join(args)}", TIMEOUT_S)
     raise PrimetimeError("; ".join(errors), hint=f"check {topology.command('status')}")
 
 
-def _lines(output: str, kind: str) -> list[list[str]]:
+def fields_of(output: str, kind: str) -> list[list[str]]:
     """Return the fields of the program's lines of one kind. Its output also has HBase's warnings."""
     return [line.split()[1:] for line in output.splitlines() if line.startswith(f"{kind} ")]

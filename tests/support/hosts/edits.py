@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from primetime.core.errors import UsageError
 from primetime.rolespec.dependencies import label
-from primetime.rolespec.settings import settings_classes
+from primetime.rolespec.settings import setting_names, settings_classes
 from primetime.topology import Topology, parse
 
 Document = dict[str, Any]
@@ -37,6 +37,11 @@ OTHER_VALUES: dict[str, Any] = {
     "collector_origins": ["https://show.example.com"],
     "collector_spool_path": "/var/spool/primetime-2",
     "collector_worker_connections": 8192,  # a container may not be allowed more open files
+    "hbase_properties": {"hbase.offpeak.start.hour": 2, "hbase.offpeak.end.hour": 6},
+    "hdfs_properties": {"dfs.datanode.handler.count": 20},
+    "zookeeper_properties": {"snapCount": 50_000},
+    **{f"{role}_log_levels": {"org.apache.zookeeper": "ERROR"} for role in ("hbase", "hdfs", "zookeeper")},
+    **{name: ["-Xss600k"] for name in setting_names() if name.endswith("_jvm_options")},
     "hbase_snapshot_at": "05:00",
     "hbase_thrift_users": ["nobody"],
     "hdfs_replication": 2,

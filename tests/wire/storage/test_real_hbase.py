@@ -88,7 +88,7 @@ def test_a_conditional_put_changes_only_rows_with_the_expected_value(
 
 
 @pytest.mark.parametrize("daemon", ["master", "thrift"])
-def test_the_web_ports_serve_only_metrics(real_hbase: LoopbackHbase, daemon: str) -> None:
+def test_the_web_ports_refuse_the_pages_for_administration(real_hbase: LoopbackHbase, daemon: str) -> None:
     def status(path: str) -> int:
         try:
             with http_client.urlopen(f"http://{HOST}:{real_hbase.web_ports[daemon]}{path}", timeout=60):
@@ -98,6 +98,11 @@ def test_the_web_ports_serve_only_metrics(real_hbase: LoopbackHbase, daemon: str
 
     expected = {"/prometheus": 200, "/jmx": 200, "/logLevel": 403, "/prof": 403, "/stacks": 403}
     assert {path: status(path) for path in expected} == expected
+
+
+def test_the_master_serves_its_status_page(real_hbase: LoopbackHbase) -> None:
+    with http_client.urlopen(f"http://{HOST}:{real_hbase.web_ports['master']}/master-status", timeout=60) as page:
+        assert b"Region Servers" in page.read()
 
 
 def test_a_table_does_not_get_its_own_coprocessor(real_hbase: LoopbackHbase) -> None:

@@ -1,0 +1,23 @@
+"""Frees the space of deleted events, with templates/hbase/Compactions.java on a master's host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from primetime.core.progress import Progress
+from primetime.machines.maintenance.snapshots import fields_of
+
+PROGRAM = "/opt/primetime/hbase/Compactions.java"
+STEP_S = 60
+
+
+def compact(run: Callable[..., str], before_step: Callable[[], None], progress: Progress) -> int:
+    """Compact all regions, and return their number. `before_step` raises an error if no more may begin."""
+    done = list[str]()
+    while True:
+        before_step()
+        output = run(str(STEP_S), *done)
+        done += [region for [region] in fields_of(output, "compacted")]
+        if not (left := fields_of(output, "left")):
+            return len(done)
+        progress(f"{len(done)} of {len(done) + len(left)} regions")
