@@ -23,6 +23,7 @@ class Result:
     is_error: bool = False  # it failed without an answer: it crashed, timed out, or was not collected
     seconds: float = 0.0
     details: str = ""  # the whole message of a failure
+    note: str = ""  # advice that a built-in check has returned, although it passed
 
 
 def evidence(text: str) -> str:

@@ -55,7 +55,7 @@ class VerifyReport:
     following: tuple[Finding, ...] = ()
     skipped: tuple[Finding, ...] = ()
     results: tuple[Result, ...] = field(default=(), repr=False, compare=False)  # of every check
-    notes: tuple[str, ...] = ()  # about operations that always run
+    notes: tuple[str, ...] = ()  # about operations that always run, and from checks
 
     @property
     def verdict(self) -> Verdict:
@@ -111,7 +111,8 @@ def verify(
     plan = [each for each in drift.result().plan if is_reported(_role(each.operation.partition(" | ")[0], groups))]
     advised = {operation.partition(" | ")[0] for _, operation in _differences(drift.result())}
     plan = [each for each in plan if each.operation.partition(" | ")[0] not in advised]  # their failure has the list
-    return replace(summarise(results), notes=notes(plan))
+    advice = [f"{each.node}: {each.note}" for each in results if each.note]
+    return replace(summarise(results), notes=(*notes(plan), *advice))
 
 
 def group_sizes(inventory: Inventory, wanted: Callable[[str], bool]) -> list[Result]:

@@ -167,8 +167,8 @@ def run_check(node: LiveNode, check: Check, host: Any, network: Future[Network])
     try:
         if "network" in check.arguments:
             given["network"] = network.result()
-        check.function(**{name: value for name, value in given.items() if name in check.arguments})
-        result = replace(result, passed=True)
+        note = check.function(**{name: value for name, value in given.items() if name in check.arguments})
+        result = replace(result, passed=True, note=note if isinstance(note, str) else "")
     except (SkipTest, pytest.skip.Exception, pytest.xfail.Exception) as reason:
         result = replace(result, skipped=True, why=evidence(str(reason)))
     except (AssertionError, pytest.fail.Exception) as failure:  # pytest.raises ends with the second one

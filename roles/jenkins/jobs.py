@@ -6,6 +6,8 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from roles.jenkins.settings import Jenkins
+
 
 @dataclass(frozen=True)
 class Job:
@@ -21,13 +23,27 @@ class Job:
         return f".ci/jenkins/{self.name}.groovy"
 
 
-# In addition, the job `change` builds each branch with the Jenkinsfile in the repository's root.
 JOBS = (
     Job("nightly", "Each role on each distribution, then the slow tests", cron="H 1 * * *"),
     Job("demo", "The demo, from an empty machine to its certificate", cron="H H(6-7) * * *"),
     Job("bake", "Images for new machines, local and on EC2", cron="H 20 * * 0", parameters={"TOPOLOGY": "production"}),
     Job("deploy", "A topology on EC2, after somebody has approved the plan", parameters={"TOPOLOGY": "production"}),
 )
+# In addition, the job `change` builds each branch with the Jenkinsfile in the repository's root. A removed job is
+# recognised on a host by its description, so a new description would leave the jobs of earlier versions running.
+DESCRIPTIONS = {"change": "Each branch: checks, suite, the roles that a change reaches"} | {
+    job.name: job.says for job in JOBS
+}
+
+
+def declared_jobs(settings: Jenkins) -> list[str]:
+    """The names of the jobs that Jenkins must have."""
+    return ["change", *settings.jobs] if settings.jobs_from else []
+
+
+def removed_jobs(settings: Jenkins) -> dict[str, str]:
+    """Name → description of the jobs that earlier settings may have left."""
+    return {name: text for name, text in DESCRIPTIONS.items() if name not in declared_jobs(settings)}
 
 
 def reviewed_jobs_pattern(branch: str) -> str:

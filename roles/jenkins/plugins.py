@@ -16,6 +16,7 @@ import tempfile
 import urllib.request
 from collections.abc import Generator, Iterable, Mapping
 from dataclasses import dataclass
+from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
@@ -30,21 +31,24 @@ from primetime.core.files import write_bytes
 from primetime.core.paths import REPO, cache, page, project
 from primetime.core.waiting import stretch
 from roles.jenkins import manifests
-from roles.jenkins.settings import LOCK
+from roles.jenkins.settings import LOCK, Jenkins
 
 INDEX = "https://updates.jenkins.io/update-center.actual.json?version={version}"
+ARCHIVE = "https://archives.jenkins.io/plugins"  # has every version, without mirrors
 # Plugins that jenkins.yaml and the jobs use; the rest of the lock file are their dependencies.
 ROOTS = (
     "configuration-as-code",
+    "credentials-binding",
     "git",
     "job-dsl",
     "job-restrictions",
     "junit",
     "matrix-auth",
     "timestamper",
-    "workflow-aggregator",
+    "workflow-aggregator",  # with the declarative syntax, which a team's own Jenkinsfile may use
 )
 RESPONSE_TIMEOUT_S = 60
+ATTEMPTS = 3  # for each archive, as in Jenkins' own installer of plugins
 
 
 @dataclass(frozen=True)
@@ -111,18 +115,7 @@ def version(plugins: list[Plugin]) -> str:
 def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
     cached = folder / f"{plugin.name}-{plugin.sha256}"
     if not cached.exists():
-        url = f"{place.rstrip('/')}/{plugin.name}/{plugin.version}/{plugin.name}.hpi"
-        try:
-            with urllib.request.urlopen(url, timeout=stretch(RESPONSE_TIMEOUT_S), context=tls.context()) as answer:
-                content = bytes(answer.read())
-        except OSError as error:
-            if untrusted := tls.refusal(error, url):
-                raise PrimetimeError(untrusted) from None
-            raise PrimetimeError(
-                f"jenkins_plugins: {url} could not be fetched ({error_text.describe(error)})",
-                hint="connect this machine to it once, set a mirror in jenkins_plugins_from, or copy a filled cache "
-                f"to this machine ({page('start/install.md')})",
-            ) from None
+        url, content = _download(plugin, place)
         found = hashlib.sha256(content).hexdigest()
         if found != plugin.sha256:
             raise PrimetimeError(
@@ -133,9 +126,30 @@ def _cached(plugin: Plugin, place: str, folder: Path) -> Path:
     return cached
 
 
+def _download(plugin: Plugin, place: str) -> tuple[str, bytes]:
+    """The URL and content of an archive. Jenkins' site redirects each request to a mirror, which may lack it."""
+    sources = [place] * ATTEMPTS + ([ARCHIVE] if place == Jenkins.plugins_from else [])
+    failures = []
+    for source in sources:
+        url = f"{source.rstrip('/')}/{plugin.name}/{plugin.version}/{plugin.name}.hpi"
+        try:
+            with urllib.request.urlopen(url, timeout=stretch(RESPONSE_TIMEOUT_S), context=tls.context()) as answer:
+                return url, bytes(answer.read())
+        except (OSError, HTTPException) as error:
+            failures.append((url, error))
+    url, first = failures[0]
+    if untrusted := tls.refusal(first, url):
+        raise PrimetimeError(untrusted)
+    raise PrimetimeError(
+        f"jenkins_plugins: {url} could not be fetched ({error_text.describe(first)})",
+        hint="connect this machine to it once, set a mirror in jenkins_plugins_from, or copy a filled cache "
+        f"to this machine ({page('start/install.md')})",
+    )
+
+
 @operation()
 def install_plugins(home: str, lock: str, place: str, core: str) -> Generator[StringCommand | FileUploadCommand]:
-    """Install the plugins of a lock file in Jenkins' home. Others stay: Jenkins unpacks some of its own."""
+    """Install the plugins of a lock file in Jenkins' home. Others stay, since jobs may need them."""
     wanted = locked(lock)
     found = parse_checksums(str(host.get_fact(Command, command=f"{checksum_command(home)} || true") or ""))
     if all(found.get(plugin.file) == plugin.sha256 for plugin in wanted):

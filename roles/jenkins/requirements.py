@@ -13,10 +13,15 @@ FIRST_WITH_JAVA_21 = "2.555"
 WITH_JAVA_17 = ("bookworm", "jammy")
 
 
+def least_java(settings: Jenkins) -> int:
+    """The oldest Java for the controller and its agents. The version of a given war is unknown."""
+    return 17 if settings.war or is_older(settings.version, FIRST_WITH_JAVA_21) else 21
+
+
 def require(settings: Jenkins, release: str) -> None:
     """Raise UsageError, before any host is changed."""
     has_old_java = release in WITH_JAVA_17 and not settings.java
-    if has_old_java and not settings.war and not is_older(settings.version, FIRST_WITH_JAVA_21):
+    if has_old_java and least_java(settings) > 17:
         raise UsageError(
             f"Jenkins {settings.version} needs Java 21, which {DISTRIBUTIONS[release].title} does not have",
             hint="write image: trixie, or set jenkins_java",

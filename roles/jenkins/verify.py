@@ -2,23 +2,28 @@
 
 import base64
 import json
+import re
 import urllib.error
 import urllib.request
+from collections.abc import Iterable
 from typing import Any
 
 from primetime.certificates.trust import Trust
 from primetime.converge.passwords import hashed
 from primetime.core import http_client
+from primetime.core.paths import page
 from primetime.core.waiting import scale_by_load
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
 from roles.jenkins.accounts import MATRIX
+from roles.jenkins.jobs import declared_jobs
 from roles.jenkins.plugins import checksum_command, inactive, locked, parse_checksums
 from roles.jenkins.settings import HOME, Jenkins
 
 GROUP = "jenkins"
 PEM = "/etc/primetime/jenkins-proxy/certificate.pem"
 CONFIGURATION = "/etc/primetime/jenkins/jenkins.yaml"
+RESTART = "run systemctl restart primetime-jenkins on the host, which applies the configuration again"
 PROTECTED_PATHS = ("/", "/api/json", "/manage", "/computer/")  # need an account
 
 
@@ -42,6 +47,17 @@ def _status(host: Host, node: LiveNode, path: str, user: str = "", password: str
 
 def _password(node: LiveNode, user: str) -> str:
     return str(node.secret(f"jenkins_{user}").text)
+
+
+def _api(host: Host, node: LiveNode, path: str, key: str, fields: str) -> Any:
+    with _open(host, node, f"{path}/api/json?tree={key}%5B{fields}%5D", "admin", _password(node, "admin")) as response:
+        return json.load(response)
+
+
+def _configured(host: Host, names: Iterable[str], pattern: str) -> list[str]:
+    """The names that the configuration has. A project's copy of its template may define other jobs and agents."""
+    found = re.findall(pattern, host.file(CONFIGURATION).content_string)
+    return [name for name in names if name in found]
 
 
 def test_answers_over_tls_with_its_certificate(host: Host, node: LiveNode) -> None:
@@ -113,10 +129,28 @@ def test_plugins_match_the_lock_file(host: Host, node: LiveNode) -> None:
     with _open(host, node, "/login") as response:
         is_jenkins = "X-Jenkins" in response.headers  # `jenkins_war` may be another server
     if is_jenkins:
-        path = "/pluginManager/api/json?tree=plugins%5BshortName,active%5D"
-        with _open(host, node, path, "admin", _password(node, "admin")) as response:
-            names = inactive(locked(node.settings(Jenkins).plugins), json.load(response))
+        loaded = _api(host, node, "/pluginManager", "plugins", "shortName,active")
+        names = inactive(locked(node.settings(Jenkins).plugins), loaded)
         assert not names, f"Jenkins has not loaded {', '.join(names)}"
+
+
+def test_has_the_declared_jobs(host: Host, node: LiveNode) -> str:
+    found = {job["name"] for job in _api(host, node, "", "jobs", "name")["jobs"]}
+    wanted = _configured(host, declared_jobs(node.settings(Jenkins)), r"Job\(.(\w+)")
+    missing = [name for name in wanted if name not in found]
+    assert not missing, f"no job {', '.join(missing)}: {RESTART}"
+    return "" if found else "Jenkins has no job: set jenkins_jobs_from to the address of your repository"
+
+
+def test_knows_the_declared_agents(host: Host, node: LiveNode) -> str:
+    """An agent is no host of the topology, so one that is not connected gives only a note."""
+    settings, listed = node.settings(Jenkins), _api(host, node, "/computer", "computer", "displayName,offline")
+    is_offline = {agent["displayName"]: agent["offline"] for agent in listed["computer"]}
+    wanted = _configured(host, settings.agents + settings.deploy_agents, r"name: (\S+)")
+    missing = [name for name in wanted if name not in is_offline]
+    assert not missing, f"no agent {', '.join(missing)}: {RESTART}"
+    offline = ", ".join(name for name in wanted if is_offline[name])
+    return offline and f"builds cannot run on these offline agents: {offline} ({page('test/jenkins.md')}#agents)"
 
 
 def test_the_home_folder_is_backed_up_every_night(host: Host) -> None:

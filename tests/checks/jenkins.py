@@ -14,6 +14,7 @@ LOADED = f"jenkins: {CONVERGED}Load the changed certificate and configuration of
 CONFIGURED = f"jenkins: {CONVERGED}Write Jenkins' configuration"
 RESTARTED = f"jenkins: {CONVERGED}Restart Jenkins on its new configuration"
 RELOAD = "systemctl reload primetime-jenkins-proxy"
+RESTART = "systemctl restart primetime-jenkins"
 ASKED = tuple(
     f"jenkins: {promise}"
     for promise in (
@@ -22,6 +23,8 @@ ASKED = tuple(
         "each account logs in with its own password only",
         "only the administrator can change settings",
         "plugins match the lock file",
+        "has the declared jobs",
+        "knows the declared agents",
     )
 )
 
@@ -39,10 +42,9 @@ def another_certificate(days: int, name: str) -> Break:
 
 def security(edit: str, *also: str) -> Break:
     """Restart the stand-in on other rights than it was given."""
-    return changed(f"{HOME}/hudson-security.xml", edit, *also, reload="systemctl restart primetime-jenkins")
+    return changed(f"{HOME}/hudson-security.xml", edit, *also, reload=RESTART)
 
 
-RELOAD = "systemctl reload primetime-jenkins-proxy"
 NONSENSE = changed(f"{PROXY}/nginx.conf", "$ a nonsense", WRITTEN, LOADED)  # it would not be loaded
 
 BREAKS = {
@@ -72,6 +74,10 @@ BREAKS = {
     "plugins match the lock file": changed(
         f"{HOME}/plugins/standin.jpi", "$ a more", f"jenkins: {CONVERGED}Install the locked plugins", RESTARTED
     ),
+    "has the declared jobs": Break(
+        f"mv {HOME}/jobs/change {HOME}/ && {RESTART}", f"mv {HOME}/change {HOME}/jobs/ && {RESTART}"
+    ),
+    "knows the declared agents": changed(f"{HOME}/config.xml", "s/primetime-1/another/", reload=RESTART),
     "the home folder is backed up every night": Break(
         "systemctl stop primetime-jenkins-backup.timer",
         "systemctl start primetime-jenkins-backup.timer",

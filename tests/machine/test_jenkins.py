@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
-import hashlib
 import json
-import shutil
 import ssl
 import subprocess
 import urllib.error
@@ -19,14 +17,13 @@ from typing import Any
 import pytest
 import yaml
 
-from primetime.artifacts import debs
 from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from roles.jenkins.settings import Jenkins
 from tests.conftest import Cli
-from tests.support.servers import hudson
+from tests.support.servers import hudson, jenkins_package
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
@@ -88,10 +85,6 @@ class Server(Cli):
     def jobs(self) -> list[str]:
         return sorted(job["name"] for job in self.json_of("")["jobs"])
 
-    def copy(self, path: Path, to: str) -> None:
-        config = live(load(str(self.topology))).located["jenkins-1"].ssh_config
-        subprocess.run(["scp", "-q", "-F", config, "-r", path, f"jenkins-1:{to}"], check=True)
-
     def set(self, **settings: Any) -> None:
         """Other settings in its topology; None takes one out."""
         content = yaml.safe_load(self.topology.read_text())
@@ -115,8 +108,16 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
 
 
 @pytest.mark.gate
-def test_all_checks_pass(server: Server) -> None:
-    assert server.json("verify")["failed"] == []
+def test_all_checks_pass_and_the_offline_agent_is_noted(server: Server) -> None:
+    report = server.json("verify")
+    assert report["failed"] == []
+    assert [f"offline agents: {hudson.AGENT} " in note for note in report["notes"]] == [True]
+
+
+@pytest.mark.gate
+def test_the_role_s_own_java_has_what_jenkins_needs_at_its_start(server: Server) -> None:
+    jenkins_package.copy(server, jenkins_package.STAND_IN, "/root/")
+    server.ssh("jenkins-1", "/usr/bin/java -Djava.awt.headless=true /root/StandIn.java")
 
 
 @pytest.mark.gate
@@ -174,6 +175,7 @@ def test_the_job_api_runs_a_job_that_validates_a_role_on_an_agent(server: Server
         )
         server.invoke(f"/computer/{hudson.AGENT}/launchSlaveAgent", "")
         wait_for(lambda: server.json_of(f"/computer/{hudson.AGENT}")["offline"] is False, "the agent", 60)
+        server.build("nightly", 60)  # for the test that removes this job
         server.create("validate", command, "validate.xml")
         found = server.build("validate", 300)
     console = server.invoke("/job/validate/1/consoleText")
@@ -218,43 +220,16 @@ def test_a_damaged_backup_is_refused_without_changes(server: Server) -> None:
     assert "kept" in server.jobs()
 
 
-@pytest.fixture
-def repository(server: Server, tmp_path: Path) -> dict[str, str]:
-    """Settings of a repository in a folder of the host, signed by a key of this test's: its package is Hudson."""
-    folder, home = tmp_path / "jenkins-repository", tmp_path / "gpg"
-    folder.mkdir()
-    home.mkdir(mode=0o700)
-    for version in (Jenkins.version, "9.9"):
-        tree = tmp_path / version
-        for each in ("DEBIAN", "usr/share/java", "lib/systemd/system"):
-            (tree / each).mkdir(parents=True)
-        shutil.copy(hudson.war(), tree / "usr/share/java/jenkins.war")
-        (tree / "lib/systemd/system/jenkins.service").write_text("[Service]\nExecStart=/bin/false\n")
-        (tree / "DEBIAN/control").write_text(
-            f"Package: jenkins\nVersion: {version}\nArchitecture: all\nMaintainer: a test\nDescription: Hudson\n"
-        )
-        deb = folder / f"jenkins_{version}_all.deb"
-        subprocess.run(["dpkg-deb", "--build", "-Znone", tree, deb], check=True, capture_output=True)
-    index, release = folder / "Packages", folder / "Release"
-    index.write_text("\n".join(debs.stanza(deb) for deb in sorted(folder.glob("*.deb"))))
-    digest = hashlib.sha256(index.read_bytes()).hexdigest()
-    release.write_text(f"Origin: a test\nSHA256:\n {digest} {index.stat().st_size} Packages\n")
-    gpg = ["gpg", "--homedir", str(home), "--batch", "--quiet", "--passphrase", ""]
-    subprocess.run([*gpg, "--quick-generate-key", "a test", "ed25519", "sign", "never"], check=True)
-    subprocess.run([*gpg, "--clearsign", "-o", folder / "InRelease", release], check=True)
-    subprocess.run([*gpg, "--armor", "--export", "-o", tmp_path / "key.asc"], check=True)
-    listed = subprocess.run([*gpg, "-k", "--with-colons"], check=True, capture_output=True, text=True).stdout
-    (fingerprint,) = [line.split(":")[9] for line in listed.splitlines() if line.startswith("fpr")]
-    server.copy(folder, "/srv/")
-    return {
-        "jenkins_repository": f"file:/srv/{folder.name}",
-        "jenkins_repository_path": "./",
-        "jenkins_key": str(tmp_path / "key.asc"),
-        "jenkins_key_fingerprint": fingerprint,
-    }
+def test_a_removed_job_is_disabled_and_keeps_its_builds(server: Server) -> None:
+    server.set(jenkins_jobs=["demo"])
+    server.run("converge")
+    enabled = [job for job in ("change", "demo", "kept", "nightly") if server.json_of(f"/job/{job}")["buildable"]]
+    assert enabled == ["change", "demo", "kept"]
+    assert server.json_of("/job/nightly/1")["result"] == "SUCCESS"
 
 
-def test_the_package_comes_from_a_repository_whose_key_is_pinned(server: Server, repository: dict[str, str]) -> None:
+def test_the_package_comes_from_a_repository_whose_key_is_pinned(server: Server, tmp_path: Path) -> None:
+    repository = jenkins_package.publish(server, hudson.war(), tmp_path)
     server.set(jenkins_war=None, jenkins_war_sha256=None, **repository)
     stranger = "0" * 40
     server.set(jenkins_key_fingerprint=stranger)

@@ -1,7 +1,7 @@
 """Hudson 3.3.2 on Java 8, used instead of Jenkins where Jenkins is not available.
 
 It is Jenkins' predecessor with the same job API. It has no Configuration as Code, no pipelines and no crumbs, so its
-accounts are written to files of its own, with the same names and passwords.
+accounts, agent and jobs are written to files of its own, with the same names and passwords.
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from primetime.drivers.nspawn import apt_sources
 from primetime.inventory.live import live
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
+from roles.jenkins.jobs import DESCRIPTIONS
 from tests.conftest import Cli
 
 # The same rights as roles/jenkins/accounts.py gives, in Hudson's words.
@@ -91,6 +92,7 @@ while answered := agent.recv(65536):
 """
 # What its agent of Java 8's time reaches into, by reflection, on Java 17.
 OPENED = ("java.lang", "java.util", "java.net", "java.io")
+JOB = "<project><description>{description}</description><assignedNode>primetime</assignedNode></project>"
 USER = """<?xml version="1.0" encoding="UTF-8"?>
 <user>
   <fullName>{user}</fullName>
@@ -240,6 +242,8 @@ def home(password: Callable[[str], str]) -> bytes:
     found["hudson-security.xml"] = SECURITY.format(permissions="\n    ".join(permissions))
     for user in RIGHTS:
         found[f"users/{user}/config.xml"] = USER.format(user=user, hash=hashed(password(user)))
+    for job, description in DESCRIPTIONS.items():
+        found[f"jobs/{job}/config.xml"] = JOB.format(description=description)
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w") as archive:
         for name, text in found.items():

@@ -24,7 +24,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 from roles.jenkins import verify
 from roles.jenkins.accounts import MATRIX
-from roles.jenkins.jobs import JOBS, reviewed_jobs_pattern
+from roles.jenkins.jobs import DESCRIPTIONS, JOBS, reviewed_jobs_pattern
 from roles.jenkins.local_file import verified_path
 from roles.jenkins.requirements import require
 from roles.jenkins.settings import Jenkins
@@ -39,6 +39,7 @@ def configuration(**settings: Any) -> dict[str, Any]:
         hashes={user: f"hash-of-{user}" for user in MATRIX},
         matrix=MATRIX,
         jobs=JOBS,
+        descriptions=DESCRIPTIONS,
         token='to"k${en}',
         reviewed=reviewed_jobs_pattern(Jenkins(**settings).jobs_branch),
         jenkins=Jenkins(**settings),
