@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -36,10 +35,10 @@ class Source(BuildHookInterface[Any]):
         if version == "editable":
             return
         sys.path.insert(0, self.root)
-        from primetime.core.version import revision
+        from primetime.core.version import origin, revision
 
         self.making = Path(tempfile.mkdtemp())
-        for name, text in (("revision", revision()), ("origin", self._origin())):
+        for name, text in (("revision", revision()), ("origin", origin())):
             (self.making / name).write_text(text + "\n")
             inside = name if self.target_name == "sdist" else f"primetime/_share/{name}"
             build_data["force_include"][str(self.making / name)] = inside
@@ -47,15 +46,3 @@ class Source(BuildHookInterface[Any]):
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         if version != "editable":
             shutil.rmtree(self.making)
-
-    def _origin(self) -> str:
-        """The repository's address without a password, or this folder when it has none."""
-        noted = Path(self.root) / "origin"  # in a package of the source
-        if noted.is_file():
-            return noted.read_text().strip()
-        command = ["git", "-c", "safe.directory=*", "-C", self.root, "remote", "get-url", "origin"]
-        try:
-            found = subprocess.run(command, capture_output=True, text=True).stdout.strip()
-        except FileNotFoundError:
-            found = ""
-        return re.sub(r"(?<=://)[^/]*@", "", found) or self.root

@@ -25,16 +25,26 @@ def is_newer(other: str) -> bool:
 
 def revision() -> str:
     """The git commit, with `-dirty` if files have changed since, or `not known`."""
-    noted = REPO / "revision"  # written by the build of a package
-    if noted.is_file():
-        return noted.read_text().strip()
-    command = ["git", "-c", "safe.directory=*", "-C", str(REPO), "describe", "--always", "--dirty", "--abbrev=12"]
+    return _recorded_or_git("revision", "describe", "--always", "--dirty", "--abbrev=12") or UNKNOWN
+
+
+def origin() -> str:
+    """The address of primetime's repository without credentials, or its folder. The user of ssh is no credential."""
+    address = _recorded_or_git("origin", "remote", "get-url", "origin") or str(REPO)
+    return re.sub(r"(?i)^(https?://)[^/]*@|(://[^/:]*):[^/]*(@)", r"\1\2\3", address)
+
+
+def _recorded_or_git(name: str, *arguments: str) -> str:
+    """A file that the build of a package has written, or else git's output. Empty without both."""
+    if (REPO / name).is_file():
+        return (REPO / name).read_text().strip()
     if not (REPO / ".git").exists():  # otherwise git might use a repository in a parent folder
-        return UNKNOWN
+        return ""
+    command = ["git", "-c", "safe.directory=*", "-C", str(REPO), *arguments]
     try:
         done = subprocess.run(
             command, env=tool_environment(), capture_output=True, text=True, timeout=15, stdin=subprocess.DEVNULL
         )
     except (OSError, subprocess.TimeoutExpired):
-        return UNKNOWN
-    return done.stdout.strip() or UNKNOWN
+        return ""
+    return done.stdout.strip()
