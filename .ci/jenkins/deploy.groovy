@@ -6,14 +6,16 @@ if (!(topology ==~ /[a-z][a-z0-9-]{0,30}/)) {
 def commit
 def converges
 stage('plan') {
-    node('primetime-deploy') {
-        commit = checkout(scm).GIT_COMMIT
-        sh 'rm -rf reports/plan && mkdir -p reports/plan'
-        sh "bin/primetime plan -t ${topology} --save reports/plan/up.json"
-        // It fails while hosts are missing. Then only `up` is approved, and `verify` shows whether that was enough.
-        def dryRun = "bin/primetime converge -t ${topology} --dry-run --save reports/plan/converge.json"
-        converges = sh(script: dryRun, returnStatus: true) == 0
-        stash name: 'plan', includes: 'reports/plan/*'
+    timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
+        node('primetime-deploy') {
+            commit = checkout(scm).GIT_COMMIT
+            sh 'rm -rf reports/plan && mkdir -p reports/plan'
+            sh "bin/primetime plan -t ${topology} --save reports/plan/up.json"
+            // It fails while hosts are missing. Then only `up` is approved, and `verify` shows whether that was enough.
+            def dryRun = "bin/primetime converge -t ${topology} --dry-run --save reports/plan/converge.json"
+            converges = sh(script: dryRun, returnStatus: true) == 0
+            stash name: 'plan', includes: 'reports/plan/*'
+        }
     }
 }
 stage('approve') {
@@ -24,17 +26,23 @@ stage('approve') {
     }
 }
 stage('deploy') {
-    node('primetime-deploy') {
-        // The branch may have moved since the plan.
-        checkout scm
-        sh "git checkout -q --detach ${commit}"
-        unstash 'plan'
-        timeout(time: 2, unit: 'HOURS') {
-            sh "bin/primetime up -t ${topology} --plan reports/plan/up.json --yes"
-            if (converges) {
-                sh "bin/primetime converge -t ${topology} --plan reports/plan/converge.json"
+    def queued = System.currentTimeMillis()
+    timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
+        node('primetime-deploy') {
+            if (System.currentTimeMillis() - queued > 15 * 3600 * 1000) {  // the outer limit could interrupt the change
+                error 'no deploy agent was free for 15 hours'
             }
-            sh "bin/primetime verify -t ${topology}"
+            // The branch may have moved since the plan.
+            checkout scm
+            sh "git checkout -q --detach ${commit}"
+            unstash 'plan'
+            timeout(time: 2, unit: 'HOURS') {
+                sh "bin/primetime up -t ${topology} --plan reports/plan/up.json --yes"
+                if (converges) {
+                    sh "bin/primetime converge -t ${topology} --plan reports/plan/converge.json"
+                }
+                sh "bin/primetime verify -t ${topology}"
+            }
         }
     }
 }

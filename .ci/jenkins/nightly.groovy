@@ -1,20 +1,22 @@
 // Every night: each role on each distribution that is proved, then the test files whose last pass is oldest.
-node('primetime') {
-    timestamps {
-        checkout scm
-        try {
-            stage('matrix') {
-                timeout(time: 60, unit: 'MINUTES') {
-                    sh 'bin/primetime validate --on bookworm,trixie --junit reports/validate.xml'
+timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
+    node('primetime') {
+        timestamps {
+            checkout scm
+            try {
+                stage('matrix') {
+                    timeout(time: 60, unit: 'MINUTES') {
+                        sh 'bin/primetime validate --on bookworm,trixie --junit reports/validate.xml'
+                    }
                 }
-            }
-            stage('all') {
-                timeout(time: 6, unit: 'HOURS') {
-                    sh '.ci/run --all --seed=$BUILD_NUMBER --minutes 240 --junit reports'
+                stage('all') {
+                    timeout(time: 6, unit: 'HOURS') {
+                        sh '.ci/run --all --seed=$BUILD_NUMBER --minutes 240 --junit reports'
+                    }
                 }
+            } finally {
+                junit allowEmptyResults: true, testResults: 'reports/*.xml'
             }
-        } finally {
-            junit allowEmptyResults: true, testResults: 'reports/*.xml'
         }
     }
 }

@@ -25,3 +25,26 @@ jobs:
         with:
           name: reports-all
           path: reports/*.xml
+
+  # The tests have only stand-ins. This starts Jenkins itself, with today's plugins and all jobs.
+  jenkins:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - run: |
+          sudo apt-get update -q
+          sudo apt-get install -qy systemd-container mmdebstrap nftables maven debian-archive-keyring gpg
+          python3 -m venv .venv
+          .venv/bin/pip install -q -r requirements/run.lock
+      - name: Lock the plugins, and declare jobs and a deploy agent
+        run: |
+          .venv/bin/python -m roles.jenkins.plugins
+          echo "jenkins_jobs_from = '$GITHUB_SERVER_URL/$GITHUB_REPOSITORY'" >>group_data/jenkins.py
+          echo "jenkins_deploy_agents = ['deploy-1']" >>group_data/jenkins.py
+      - run: sudo bin/primetime validate jenkins --on trixie --junit validate.xml
+      - uses: actions/upload-artifact@v6
+        if: always()
+        with:
+          name: reports-jenkins
+          path: validate.xml

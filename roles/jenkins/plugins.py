@@ -1,7 +1,7 @@
 """Jenkins' plugins: pinned by a lock file of the project, fetched and checked by this machine.
 
-A line of the lock file has a name, a version and the SHA-256 of the archive. `python -m roles.jenkins.plugins INDEX
-[LOCK]` writes it, from the URL or file of an update center's index.
+A line of the lock file has a name, a version and the SHA-256 of the archive. `python -m roles.jenkins.plugins [INDEX
+[LOCK]]` writes it, from the URL or file of an update center's index: by default, that of the role's version.
 """
 
 from __future__ import annotations
@@ -213,4 +213,5 @@ def write_lock(index: str, lock: Path) -> None:
 
 
 if __name__ == "__main__":
-    write_lock(sys.argv[1], project() / (sys.argv[2] if sys.argv[2:] else LOCK))
+    given = sys.argv[1] if sys.argv[1:] else INDEX.format(version=Jenkins.version)
+    write_lock(given, project() / (sys.argv[2] if sys.argv[2:] else LOCK))

@@ -43,7 +43,7 @@ def test_a_tag_runs_the_release_gate() -> None:
 
 def test_a_tag_that_passes_the_gate_gets_boxes_of_every_release(tmp_path: Path) -> None:
     job = WORKFLOW_JOBS["boxes"]
-    assert job["needs"] == "release" and ".ci/boxes " in job["steps"][-2]["run"] and ".ci/boxes " in JENKINSFILE
+    assert job["needs"] == "release" and ".ci/boxes " in job["steps"][-2]["run"]
     (tmp_path / "sh").symlink_to("/bin/echo")
     path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     assert subprocess.check_output([REPO / ".ci/boxes", "URL"], env=path, text=True).splitlines() == [
@@ -77,8 +77,9 @@ def test_both_validate_roles_on_every_tested_distribution() -> None:
         *commands("quick"),
         *commands("suite"),
         *commands("all"),
+        *commands("jenkins"),
         *commands("validate"),
-        *re.findall(r"sh ['\"](?!\.ci/boxes )(.*)['\"]", JENKINSFILE),
+        *re.findall(r"sh ['\"](.*)['\"]", JENKINSFILE),
         *(word for text in JOBS for word in re.findall(r"(?:sh|=) ['\"]([.b].*)['\"]", text)),
         *(hook["entry"] for repo in HOOKS for hook in repo["hooks"]),
     ],

@@ -8,6 +8,7 @@ import re
 from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 import bcrypt
 import pytest
@@ -24,7 +25,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 from roles.jenkins import verify
 from roles.jenkins.accounts import MATRIX
-from roles.jenkins.jobs import DESCRIPTIONS, JOBS, reviewed_jobs_pattern
+from roles.jenkins.jobs import DESCRIPTIONS, JOBS, removed_jobs, reviewed_jobs_pattern
 from roles.jenkins.local_file import verified_path
 from roles.jenkins.requirements import require
 from roles.jenkins.settings import Jenkins
@@ -230,3 +231,29 @@ def test_the_redirect_that_every_reader_gets_is_no_permission(monkeypatch, admin
     monkeypatch.setattr(verify, "_password", lambda node, user: "")
     with nullcontext() if administrators == ["admin"] else pytest.raises(AssertionError):
         verify.test_only_the_administrator_can_change_settings(None, None)
+
+
+@pytest.mark.parametrize(
+    ("settings", "disabled"),
+    [
+        ({"jobs_from": "https://a"}, []),
+        ({"jobs_from": "https://a", "jobs": ("demo", "bake")}, ["nightly"]),
+        ({}, ["change", "nightly", "demo", "bake", "change/branches/main"]),
+    ],
+)
+def test_removed_jobs_are_disabled_but_not_a_user_s_job_of_the_same_name(tmp_path, settings, disabled):
+    jobs = DESCRIPTIONS | {"deploy": "Our own", "change/branches/main": "Zoë's branch"}
+    for name, text in jobs.items():
+        (tmp_path / "jobs" / name).mkdir(parents=True)
+        flag = "<disabled>false</disabled>" * (name != "demo")  # Job DSL leaves it out
+        xml = f"<?xml version='1.1' encoding='UTF-8'?>\n<flow-definition><description>{text}</description>{flag}"
+        (tmp_path / "jobs" / name / "config.xml").write_text(f"{xml}</flow-definition>")
+    program = rendered(
+        "templates/jenkins/jenkins-disable-jobs.py.j2", home=tmp_path, removed=removed_jobs(Jenkins(**settings))
+    )
+
+    exec(program.text, {"__name__": "__main__"})
+
+    found = {name: ElementTree.parse(tmp_path / "jobs" / name / "config.xml") for name in jobs}
+    assert [name for name in jobs if found[name].findtext("disabled") == "true"] == disabled
+    assert {name: found[name].findtext("description") for name in jobs} == jobs

@@ -10,7 +10,10 @@ import os
 import subprocess
 import tarfile
 import zipfile
+from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from threading import Thread
 from typing import Any
 
 import pytest
@@ -170,3 +173,30 @@ def test_a_lock_that_was_written_reads_the_same(tmp_path: Path, monkeypatch: pyt
     assert [plugin.name for plugin in locked(str(tmp_path / "lock"))] == ["a", "b"]
     write_lock((tmp_path / "index.json").as_uri(), tmp_path / "other")
     assert (tmp_path / "other").read_text() == (tmp_path / "lock").read_text()
+
+
+@pytest.mark.parametrize(("failures", "is_default", "last"), [(2, False, "site"), (3, True, "archive"), (3, False, "")])
+def test_a_download_is_repeated_and_only_jenkins_site_falls_back_on_its_archive(
+    mirror, monkeypatch, failures, is_default, last
+):
+    asked = []
+
+    class CutsAnswers(BaseHTTPRequestHandler):
+        def do_GET(self):
+            asked.append(self.path.split("/")[1])
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(ARCHIVES["b"])))
+            self.end_headers()
+            self.wfile.write(ARCHIVES["b"][: 10 if len(asked) <= failures else None])
+
+    with HTTPServer(("127.0.0.1", 0), CutsAnswers) as server, ExitStack() as stack:
+        Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        stack.callback(server.shutdown)
+        url = f"http://127.0.0.1:{server.server_port}"
+        monkeypatch.setenv("no_proxy", "127.0.0.1")
+        monkeypatch.setattr("roles.jenkins.plugins.ARCHIVE", f"{url}/archive")
+        monkeypatch.setattr("roles.jenkins.settings.Jenkins.plugins_from", f"{url}/site" if is_default else url)
+        if not last:
+            stack.enter_context(pytest.raises(PrimetimeError, match="could not be fetched"))
+        assert content(ensure([B], f"{url}/site")) == {"b.jpi": ARCHIVES["b"]}
+    assert asked == ["site"] * failures + [last] * bool(last)
