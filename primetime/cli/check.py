@@ -34,7 +34,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             *findings.warnings,
         )
     )
-    for warning in [*pipelines.missing_approval(), *warnings]:
+    for warning in [*pipelines.outdated(), *warnings]:
         console.print(f"warning: {warning}".replace(f"{project()}/", ""))
     for problem in problems:
         console.print(problem.replace(f"{project()}/", ""), colour="red")

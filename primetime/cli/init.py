@@ -73,13 +73,19 @@ def _update_schema(console: Console) -> None:
 
 def _add_pipeline(arguments: argparse.Namespace, console: Console) -> int:
     topology = pipelines.topology_to_deploy(arguments.deploys)
-    files = pipelines.files(arguments.ci, topology) | new_project.drill_topology()
+    deploys = bool(arguments.deploys) or not pipelines.is_local(topology)
+    files = pipelines.files(arguments.ci, topology, deploys) | new_project.drill_topology()
     made = _write_all(project(), files, console)
     if pipelines.SCRIPT in made and not outputs.try_chmod(project() / pipelines.SCRIPT, 0o755):
         console.print(f"warning: this file system has no modes: run git add --chmod=+x {pipelines.SCRIPT}")
-    for warning in pipelines.warnings(arguments.ci, topology):
+    if pipelines.SYSTEMS[arguments.ci] in made:
+        branch = "GitLab's default branch" if arguments.ci == "gitlab" else " or ".join(pipelines.main_branches())
+        does = f"deploys {topology.name}" if deploys else "only validates, because all topologies are local"
+        console.print(f"the pipeline {does}; its main branch is {branch}")
+    for warning in pipelines.warnings(arguments.ci, topology, deploys):
         console.print(f"warning: {warning}")
-    console.print(f"next: set up approvals and credentials as in {page('test/ci.md')}")
+    needs = "approvals and credentials" if deploys else "runners, and a token if primetime's repository is private,"
+    console.print(f"next: set up {needs} as in {page('test/ci.md')}")
     console.result({"folder": str(project()), "made": made})
     return 0
 

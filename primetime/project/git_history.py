@@ -10,6 +10,8 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.tool_environment import tool_environment
 
+USUAL_MAIN_BRANCHES = ("main", "master")
+
 
 @dataclass(frozen=True)
 class Base:
@@ -67,6 +69,19 @@ def merge_base(folder: Path, revision: str, option: str, tracked: str) -> Base:
             hint="fetch the whole history with git fetch --unshallow",
         )
     return Base(folder, done.stdout.strip())
+
+
+def main_branch(folder: Path) -> str:
+    """The origin's default branch, a usual name that exists, or the current branch. Before `git init`, its setting."""
+    if not shutil.which("git"):
+        return ""
+    if default := _git(folder, "symbolic-ref", "-q", "refs/remotes/origin/HEAD").stdout.strip():
+        return default.removeprefix("refs/remotes/origin/")
+    configured = _git(folder, "config", "init.defaultBranch").stdout.strip()
+    for name in filter(None, (*USUAL_MAIN_BRANCHES, configured, "trunk")):
+        if _git(folder, "show-ref", f"refs/heads/{name}", f"refs/remotes/origin/{name}").stdout:
+            return name
+    return _git(folder, "branch", "--show-current").stdout.strip() or configured
 
 
 def _git(folder: Path, *words: str, **variables: str) -> subprocess.CompletedProcess[str]:

@@ -11,11 +11,20 @@ class Run extends BasePipelineTest {
         super.setUp()
         helper.registerAllowedMethod('sh', [String]) { if (it == failing) { throw new Exception("exit code 3: $it") } }
         helper.registerAllowedMethod('junit', [Map], null)
-        helper.registerAllowedMethod('timeout', [Map, Closure]) { limits, body -> body() }
+        def limits = 0, now = 0L
+        helper.registerAllowedMethod('timeout', [Map, Closure]) { limit, body -> limits++; body(); limits-- }
+        helper.registerAllowedMethod('node', [String, Closure]) { label, body ->
+            if (!limits) { throw new Exception("it could wait for an agent $label without a limit") }
+            now += (environment.QUEUED_HOURS ?: '0').toLong() * 3600000
+            body()
+        }
+        System.metaClass.static.currentTimeMillis = { -> now }
+        helper.registerAllowedMethod('usernamePassword', [Map]) { it }
+        helper.registerAllowedMethod('withCredentials', [List, Closure]) { bindings, body -> body() }
         helper.registerAllowedMethod('timestamps', [Closure]) { body -> body() }
         helper.registerAllowedMethod('sh', [Map]) { it.script == failing ? 3 : 0 }
         def checkouts = 0  // the branch moves between any two
-        helper.registerAllowedMethod('checkout', [Object]) { [GIT_COMMIT: "commit${++checkouts}", GIT_PREVIOUS_COMMIT: 'before'] }
+        helper.registerAllowedMethod('checkout', [Object]) { [GIT_COMMIT: "commit${++checkouts}"] }
         helper.registerAllowedMethod('stash', [Map], null)
         helper.registerAllowedMethod('unstash', [String], null)
         helper.registerAllowedMethod('cron', [String]) { it }
@@ -26,7 +35,7 @@ class Run extends BasePipelineTest {
         helper.registerAllowedMethod('withEnv', [List, Closure]) { set, body -> body() }
         helper.registerAllowedMethod('error', [String]) { throw new Exception(it) }
         helper.registerAllowedMethod('input', [Map]) { if (failing == 'input') { throw new Exception('aborted') } }
-        binding.setVariable('scm', 'the repository')
+        binding.setVariable('scm', [userRemoteConfigs: [[url: environment.URL, credentialsId: environment.CREDENTIAL]]])
         binding.setVariable('env', environment)
         binding.setVariable('params', environment)
         def failed = null

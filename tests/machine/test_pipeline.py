@@ -95,7 +95,7 @@ def test_undeclared_things_that_stay_after_a_removal_are_listed(project: Project
 
 
 def test_a_branch_that_changes_no_role_validates_none(project: Project) -> None:
-    done = project.shell(project.steps("jenkins", "validate"), BASE="main")
+    done = project.shell(project.steps("jenkins", "validate"), TARGET_BRANCH="main master")
     assert "nothing to validate: changes since origin/main affect no role" in done.stdout
 
 

@@ -32,7 +32,12 @@ def test_a_job_creates_hosts(tmp_path, job):
     before = yaml.safe_load((project.folder / ".gitlab-ci.yml").read_text())["default"]["before_script"]
     options = ["--rm", "--privileged", *LIMITS, "--network", "slirp4netns", "-w", FOLDER]
     options += ["-v", f"{tmp_path}:/builds", "-v", f"{cache()}:/root/.cache/primetime"]
-    options += ["-e", f"CI_PROJECT_DIR={FOLDER}", "-e", f"CI_COMMIT_BEFORE_SHA={project.git('rev-parse', 'HEAD~')}"]
+    options += [
+        "-e",
+        f"CI_PROJECT_DIR={FOLDER}",
+        "-e",
+        f"CI_MERGE_REQUEST_DIFF_BASE_SHA={project.git('rev-parse', 'HEAD~')}",
+    ]
     script = "\n".join([*before, project.steps("gitlab", job), "true"])  # the shell stays the first process
     with with_base("runner") as podman:
         podman.run("run", *options, "localhost/base", "bash", "-ec", script)

@@ -15,6 +15,15 @@ from primetime.project.scaffolds.pipelines import SYSTEMS
 from tests.support.installed import CHECKOUT_S
 
 NOT_INHERITED = (*CHECKOUT_S, "PYTHONDONTWRITEBYTECODE")  # an installation would compile its modules at each start
+# Like sudo-rs, it ignores -E, and passes on only the variables that are named. Like sudo, it logs their values.
+SUDO_RS = """#!/bin/bash
+while [[ $1 == -* ]]; do
+    [[ $1 != --preserve-env=* ]] || for name in $(tr , ' ' <<<"${1#*=}"); do kept+=("$name=${!name}"); done
+    shift
+done
+echo "ENV=${kept[*]} COMMAND=$*" >>sudo.log
+exec env -i "${kept[@]}" "$@"
+"""
 
 
 @dataclass(frozen=True)
@@ -56,7 +65,7 @@ class Project:
         text = (self.folder / SYSTEMS[system]).read_text()
         if system == "jenkins":
             [stage] = [part for part in re.split(r"\bon\('[\w-]+', ", text) if part.startswith(f"'{job}'")]
-            return "\n".join(re.findall(r"\bsh '(ci/run .*|BASE.*)'", stage))
+            return "\n".join(re.findall(r"\bsh '(ci/run .*)'", stage))
         pipeline = yaml.safe_load(text)
         if system == "github":
             steps = [step["run"] for step in pipeline["jobs"][job]["steps"] if "run" in step]

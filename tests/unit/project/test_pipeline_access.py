@@ -10,10 +10,10 @@ import yaml
 from primetime.core.paths import REPO
 from primetime.project.scaffolds import pipelines
 from primetime.topology import load
-from tests.support.projects import Project
+from tests.support.projects import SUDO_RS, Project
 from tests.support.waiting import wait_for
 
-MAIN, HASH = "refs/heads/main", "a" * 40
+MAIN, HASH = "refs/heads/live", "a" * 40
 FIRST_WITH_NODE_24 = {"checkout": 5, "upload-artifact": 6, "download-artifact": 7, "configure-aws-credentials": 6}
 
 
@@ -22,8 +22,8 @@ def text_of(system, file=""):
 
 
 def holds(condition, **names):
-    python = re.sub(r"!(?!=)", " not ", re.sub(r"[${}]", "", condition)).replace("&&", "and").replace("||", "or")
-    return eval(python.strip(), {"cancelled": bool, "failure": bool, **names})
+    python = re.sub(r"!(?!=)", " not ", re.sub(r"\$|{{|}}", "", condition)).replace("&&", "and").replace("||", "or")
+    return eval(python.strip(), {"cancelled": bool, "failure": bool, "format": str.format, **names})
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,8 @@ def holds(condition, **names):
 def test_on_github_only_main_reaches_hosts_and_only_a_person_deploys(event, ref, inputs, expected):
     jobs = yaml.safe_load(text_of("github"))["jobs"]
     given = SimpleNamespace(**{"apply": "", "review": "", **inputs})
-    names = {"github": SimpleNamespace(event_name=event, ref=ref), "inputs": given}
+    payload = SimpleNamespace(repository=SimpleNamespace(default_branch="live"))
+    names = {"github": SimpleNamespace(event_name=event, ref=ref, event=payload), "inputs": given}
     check = SimpleNamespace(result="success" if holds(jobs["check"]["if"], **names) else "skipped")
     reaching = [name for name, job in jobs.items() if re.search("id-token|PRIMETIME_RUNNER", str(job))]
     assert [
@@ -65,6 +66,14 @@ def test_on_gitlab_only_main_reaches_hosts_and_only_a_person_deploys(source, bra
     jobs = {name: job for name, job in yaml.safe_load(text_of("gitlab")).items() if "extends" in job}
     rules = [(name, rule) for name, job in jobs.items() for rule in job["rules"]]
     assert {name: rule.get("when") for name, rule in rules if holds(rule["if"], **names)} == expected
+
+
+@pytest.mark.parametrize("source", ["push", "web", "api", "schedule", "merge_request_event"])
+@pytest.mark.parametrize("job", ["validate", "drill"])
+def test_on_gitlab_a_pipeline_is_tested_however_it_was_started(source, job):
+    rules = yaml.safe_load(text_of("gitlab"))[job]["rules"]
+    matching = [rule for rule in rules if holds(rule.get("if", "True"), CI_PIPELINE_SOURCE=source, REVIEW="")]
+    assert matching[0]["when"] == "on_success"
 
 
 @pytest.fixture
@@ -92,7 +101,7 @@ def test_a_failed_drill_fails_the_job_and_its_hosts_are_deleted(project, system)
     project.write(pipelines.SYSTEMS[system], text_of(system))
     assert "ci/run drill" in project.steps(system, "drill").splitlines()
     project.write("primetime", '#!/bin/sh\necho "$@"; [ "$1" != drill ] || exit 3')
-    project.write("sudo", '#!/bin/sh\n"$@"')
+    project.write("sudo", SUDO_RS)
     assert project.shell("chmod +x primetime sudo; ci/run drill").stdout == "this project has no drills\n"
     project.write("drills/a.feature", "")
     calls = re.findall(r"(\w+) .*-t (\S+)", project.shell("ci/run drill", 3).stdout)
@@ -110,16 +119,6 @@ def test_a_github_job_that_reaches_hosts_has_the_history_and_the_key(job):
     checkout, *steps = yaml.safe_load(text_of("github"))["jobs"][job]["steps"]
     assert checkout["with"]["fetch-depth"] == 0
     assert [step["run"] for step in steps if "CI_SSH_KEY" in step.get("env", {})] == [f"ci/run {job}"]
-
-
-# Like sudo-rs, it ignores -E, and passes on only the variables that are named.
-SUDO_RS = """#!/bin/bash
-while [[ $1 == -* ]]; do
-    [[ $1 != --preserve-env=* ]] || for name in $(tr , ' ' <<<"${1#*=}"); do kept+=("$name=${!name}"); done
-    shift
-done
-exec env -i "${kept[@]}" "$@"
-"""
 
 
 @pytest.mark.needs("ssh-agent")
@@ -140,6 +139,7 @@ def test_a_step_has_the_key_in_an_agent_that_ends_with_it(project, step, value):
 
     held, public, socket = ((project.folder / name).read_text() for name in ("held", "key.pub", "socket"))
     assert held == public
+    assert step != "restore" or socket not in (project.folder / "sudo.log").read_text()
     wait_for(lambda: not Path(socket).exists(), "the agent's end")
 
 

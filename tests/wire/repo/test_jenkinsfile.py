@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 import subprocess
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,8 @@ import pytest
 
 from primetime.artifacts import jars
 from primetime.core.paths import REPO
-from primetime.project.scaffolds import filled
+from primetime.project.scaffolds import pipelines
+from primetime.topology import load
 
 pytestmark = pytest.mark.long  # Maven brings the library the first time
 
@@ -62,13 +64,6 @@ def test_it_checks_runs_each_shard_and_validates(library: Path) -> None:
         ".ci/run --lint",
         *(f".ci/run --shard {shard} --junit reports/{shard}" for shard in SHARDS),
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
-    ]
-
-
-def test_a_tag_runs_the_release_gate_and_builds_the_boxes(library: Path) -> None:
-    assert shells(run(library, TAG_NAME="v1"))[-2:] == [
-        ".ci/run --release --junit reports/release",
-        '.ci/boxes "${BUILD_URL}artifact/boxes"',
     ]
 
 
@@ -181,7 +176,16 @@ def test_a_converge_that_fails_ends_a_deploy(library: Path) -> None:
 INSTALL = ("ci/run packages", "ci/run install")
 CHECK = ("primetime", *INSTALL, "ci/run check")
 DRILL = ("primetime", *INSTALL, "ci/run drill")
-ON_BRANCH = 'BASE="origin/${CHANGE_TARGET:-main}" ci/run'
+
+
+@pytest.fixture
+def jenkinsfile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Path]:
+    def write(deploys: bool = True, branch: str = "main") -> Path:
+        monkeypatch.setattr(pipelines, "main_branch", lambda _: branch)
+        (tmp_path / "Jenkinsfile").write_text(pipelines.files("jenkins", load("production"), deploys)["Jenkinsfile"])
+        return tmp_path / "Jenkinsfile"
+
+    return write
 
 
 @pytest.mark.parametrize(
@@ -191,15 +195,18 @@ ON_BRANCH = 'BASE="origin/${CHANGE_TARGET:-main}" ci/run'
             {"BRANCH_NAME": "new"},
             [
                 *CHECK,
-                f"{ON_BRANCH} validate",
+                "ci/run validate",
                 *DRILL,
                 "primetime",
                 *INSTALL,
-                f"{ON_BRANCH} upgrade",
+                "ci/run upgrade",
                 "archiveArtifacts",
             ],
         ),
-        ({"BRANCH_NAME": "main", "TIMER": "yes"}, ["primetime-deploy", *INSTALL, "ci/run drift"]),
+        (
+            {"BRANCH_NAME": "main", "TIMER": "yes"},
+            ["primetime-deploy", *INSTALL, "ci/run drift", *CHECK, "ci/run validate", *DRILL],
+        ),
         (
             {"BRANCH_NAME": "main"},
             [
@@ -212,10 +219,9 @@ ON_BRANCH = 'BASE="origin/${CHANGE_TARGET:-main}" ci/run'
     ids=["branch", "night", "main"],
 )
 def test_a_project_s_pipeline_reaches_the_hosts_from_main_only(
-    library: Path, tmp_path: Path, environment: dict[str, str], steps: list[str]
+    library: Path, jenkinsfile: Callable[..., Path], environment: dict[str, str], steps: list[str]
 ) -> None:
-    (tmp_path / "Jenkinsfile").write_text(filled("ci/jenkins.txt", topology="production"))
-    found = run(library, job=tmp_path / "Jenkinsfile", **environment)
+    found = run(library, job=jenkinsfile(), **environment)
     assert (found["failed"], course(found)) == (None, steps)
 
 
@@ -224,3 +230,33 @@ def test_a_project_s_pipeline_reaches_the_hosts_from_main_only(
 def test_a_parameter_cannot_inject_a_command(library: Path, job: str, topology: str) -> None:
     found = run(library, job=job, TOPOLOGY=topology)
     assert (shells(found), found["failed"].startswith(f"TOPOLOGY is {topology}:")) == ([], True)
+
+
+def arguments_of(step, found):
+    return {words[0] for name, words in found["steps"] if name == step}
+
+
+@pytest.mark.parametrize(
+    ("main", "built", "target"),
+    [("", "master", ""), ("live", "live", ""), ("live", "main", "live"), ("", "new", "main master")],
+)
+def test_a_local_project_needs_only_the_default_agent_and_compares_only_other_branches(
+    library, jenkinsfile, main, built, target
+):
+    found = run(library, job=jenkinsfile(False, main), BRANCH_NAME=built)
+    assert (found["failed"], arguments_of("node", found)) == (None, {"primetime"})
+    assert arguments_of("withEnv", found) == {f"[TARGET_BRANCH={target}]"}
+    assert not {"input", "cron", "usernamePassword"} & {*names(found)}
+
+
+@pytest.mark.parametrize("url", ["https://git.example/show", "git@git.example:show"])
+def test_the_steps_get_the_checkout_s_credential_unless_it_is_an_ssh_key(library, jenkinsfile, url):
+    found = run(library, job=jenkinsfile(False), BRANCH_NAME="main", URL=url, CREDENTIAL="reader")
+    [bound] = arguments_of("withCredentials", found)
+    assert ("reader" in bound and "ORIGIN_TOKEN" in bound) == url.startswith("https")
+
+
+@pytest.mark.parametrize("job", ["", "deploy", "bake"])
+def test_no_change_starts_so_late_that_the_limit_of_its_wait_could_interrupt_it(library, jenkinsfile, job):
+    found = run(library, job=job or jenkinsfile(), TOPOLOGY="production", QUEUED_HOURS="16" if job else "10")
+    assert "was free for" in found["failed"] and "unstash" not in names(found)

@@ -18,7 +18,7 @@ from tests.support import conda_forge
 pytestmark = pytest.mark.long  # the first run installs both programs
 
 ACTIONLINT, CHECK_JSONSCHEMA = "1.7.12", "0.40.0"
-TOPOLOGIES = ("production", "demo")  # with and without credentials for AWS
+TOPOLOGIES = ("production", "demo", "ha")  # with and without credentials for AWS, and one that is not deployed
 
 
 def actionlint(*files: Path) -> subprocess.CompletedProcess[str]:
@@ -39,8 +39,8 @@ def gitlab_schema(*files: Path) -> subprocess.CompletedProcess[str]:
 
 def written(system: str, folder: Path, old: str, new: str) -> list[Path]:
     """The pipeline of each topology, then a copy with a mistake."""
-    texts = {name: pipelines.files(system, load(name))[pipelines.SYSTEMS[system]] for name in TOPOLOGIES}
-    assert ["aws" in text.lower() for text in texts.values()] == [True, False]
+    texts = {name: pipelines.files(system, load(name), name != "ha")[pipelines.SYSTEMS[system]] for name in TOPOLOGIES}
+    assert ["aws" in text.lower() for text in texts.values()] == [True, False, False]
     for name, text in {**texts, "mistake": texts["demo"].replace(old, new)}.items():
         (folder / f"{name}.yml").write_text(text)
     return [folder / f"{name}.yml" for name in (*TOPOLOGIES, "mistake")]

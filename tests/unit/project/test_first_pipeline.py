@@ -1,0 +1,156 @@
+"""The pipeline of a new project: its jobs, its main branch, and the address of primetime."""
+
+import re
+
+import pytest
+import yaml
+
+from primetime.cli import _parser, init
+from primetime.core import program, version
+from primetime.core.console import Console
+from primetime.core.errors import UsageError
+from primetime.core.paths import PROJECT_VARIABLE
+from primetime.project.scaffolds import pipelines
+from tests.support.projects import SUDO_RS, Project
+
+TOPOLOGY = """\
+name: show
+provider: nspawn
+image: trixie
+shows: [quiz]
+groups: {a: {roles: [redis], count: 1, memory_mb: 256}}
+"""
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    """Its steps call a `primetime` that prints its arguments."""
+    project = Project(tmp_path, tmp_path)
+    project.write("primetime.toml", 'topology = "show"')
+    project.write("inventories/show.yml", TOPOLOGY)
+    project.write("primetime", '#!/bin/sh\necho "$@"')
+    project.write("sudo", SUDO_RS)
+    project.shell("chmod +x primetime sudo")
+    monkeypatch.setenv(PROJECT_VARIABLE, str(tmp_path))
+    monkeypatch.setenv("GIT_CONFIG_GLOBAL", str(tmp_path / "gitconfig"))
+    monkeypatch.setattr(program, "_at_work_on", [])
+    return project
+
+
+def add_pipeline(project, system, *options):
+    words = ["init", "--ci", system, *options]
+    assert init.run(_parser(words).parse_args(words), Console()) == 0
+    return (project.folder / pipelines.SYSTEMS[system]).read_text()
+
+
+@pytest.mark.parametrize("system", pipelines.SYSTEMS)
+@pytest.mark.parametrize(
+    ("provider", "options"), [("nspawn", ()), ("processes", ()), ("nspawn", ("--deploys", "show"))]
+)
+def test_a_local_topology_is_deployed_only_if_it_is_named(project, system, provider, options):
+    project.edit("inventories/show.yml", "nspawn", provider)
+    text = add_pipeline(project, system, *options)
+    assert [step in text for step in ("plan", "apply", "drift")] == [bool(options)] * 3
+    assert "ci/run validate" in text and not re.search(r"(?m)^@|@\w+@", text)
+    assert list(pipelines.outdated()) == []
+
+
+def test_init_says_when_existing_files_do_not_deploy_the_named_topology(project, capsys):
+    add_pipeline(project, "gitlab")
+    project.write("inventories/other.yml", TOPOLOGY.replace("name: show", "name: other"))
+    add_pipeline(project, "gitlab", "--deploys", "other")
+    add_pipeline(project, "jenkins", "--deploys", "other")
+    output = "".join(capsys.readouterr())
+    assert ".gitlab-ci.yml only validates" in output and "ci/run deploys another topology" in output
+    assert "set jenkins_deploy_agents" in output
+
+
+@pytest.mark.parametrize("is_set", [False, True])
+def test_jenkins_gets_only_the_project_s_job_unless_the_project_has_chosen(project, is_set):
+    project.write("group_data/all.py", "jenkins_jobs = ['demo']" if is_set else "# jenkins_jobs = ['demo']")
+    add_pipeline(project, "jenkins")
+    assert (project.folder / "group_data/jenkins.py").exists() != is_set
+
+
+@pytest.mark.parametrize(
+    ("commands", "expected"),
+    [
+        ("", ["main", "master"]),
+        ("config --global init.defaultBranch live", ["live"]),
+        ("init -b master; commit --allow-empty -m a; checkout -b add-ci", ["main", "master"]),
+        ("init -b release/1.0", ["release/1.0"]),
+        ("init -b c++", [r"c\+\+"]),
+        ("init -b main; symbolic-ref refs/remotes/origin/HEAD refs/remotes/origin/on", ["on"]),
+    ],
+)
+def test_the_main_branch_comes_from_git(project, commands, expected):
+    for command in filter(None, commands.split(";")):
+        project.git(*command.split())
+    assert yaml.safe_load(add_pipeline(project, "github"))[True]["push"]["branches"] == expected
+
+
+def test_a_branch_name_does_not_become_code(project):
+    project.git("init", "-b", "it's-$now")
+    with pytest.raises(UsageError, match="cannot name the branch"):
+        add_pipeline(project, "jenkins")
+
+
+def test_a_branch_is_compared_with_the_main_branch_that_exists(project):
+    add_pipeline(project, "jenkins")
+    project.git("init")
+    project.commit()
+    assert "no branch main or master" in project.shell("ci/run validate", 2, TARGET_BRANCH="main master").stderr
+    project.git("update-ref", "refs/remotes/origin/master", "HEAD")
+    assert "--changed-since origin/master" in project.shell("ci/run validate", TARGET_BRANCH="main master").stdout
+    assert "--upgrade-from origin/master" in project.shell("ci/run upgrade").stdout
+
+
+@pytest.mark.parametrize("system", ["gitlab", "jenkins"])
+def test_the_main_branch_validates_all_roles_whatever_was_built_before(project, system):
+    add_pipeline(project, system)
+    steps = project.steps(system, "validate").replace("ci/run container", "")
+    done = project.shell(steps, CI_COMMIT_BEFORE_SHA="a", GIT_PREVIOUS_COMMIT="a", TARGET_BRANCH="")
+    assert done.stdout.splitlines()[-1] == "validate --on trixie --junit ci/out/validate.xml"
+
+
+def test_on_github_only_a_pull_request_has_a_base(project):
+    assert set(re.findall(r"BASE: (.*)", add_pipeline(project, "github"))) == {
+        "${{ github.event.pull_request.base.sha }}"
+    }
+
+
+def test_each_job_has_a_time_limit(project):
+    github, gitlab = (yaml.safe_load(add_pipeline(project, name, "--deploys", "show")) for name in ("github", "gitlab"))
+    assert {"timeout-minutes" in job for job in github["jobs"].values()} == {True}
+    assert {"timeout" in job for job in gitlab.values() if "script" in job} == {True}
+
+
+@pytest.mark.parametrize(
+    ("system", "line"),
+    [
+        ("jenkins", """withEnv(["BASE=${checkedOut.GIT_PREVIOUS_COMMIT ?: ''}"]) {"""),
+        ("github", "BASE: ${{ github.event.pull_request.base.sha || github.event.before || github.sha }}"),
+        ("gitlab", '- BASE="${CI_MERGE_REQUEST_DIFF_BASE_SHA:-$CI_COMMIT_BEFORE_SHA}" ci/run validate'),
+    ],
+)
+def test_a_released_pipeline_gets_a_warning(project, system, line):
+    project.write(pipelines.SYSTEMS[system], line)
+    [warning] = pipelines.outdated()
+    assert warning.endswith(f"init --ci {system}")
+
+
+@pytest.mark.parametrize(
+    ("remote", "url"),
+    [
+        ("ssh://git@git.example:2222/a", "ssh://git@git.example:2222/a"),
+        ("ssh://git:password@git.example/a", "ssh://git@git.example/a"),
+        ("git@git.example:tv/a.git", "ssh://git@git.example/tv/a.git"),
+        ("https://user:to@ken@git.example:8443/a", "https://git.example:8443/a"),
+        ("http://token@git.example/a", "http://git.example/a"),
+    ],
+)
+def test_primetime_s_address_keeps_the_user_of_ssh_and_no_credential(project, monkeypatch, remote, url):
+    project.git("init")
+    project.git("remote", "add", "origin", remote)
+    monkeypatch.setattr(version, "REPO", project.folder)
+    assert pipelines.requirement() == f"primetime @ git+{url}"
