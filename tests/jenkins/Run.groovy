@@ -24,7 +24,7 @@ class Run extends BasePipelineTest {
         helper.registerAllowedMethod('timestamps', [Closure]) { body -> body() }
         helper.registerAllowedMethod('sh', [Map]) { it.script == failing ? 3 : 0 }
         def checkouts = 0  // the branch moves between any two
-        helper.registerAllowedMethod('checkout', [Object]) { [GIT_COMMIT: "commit${++checkouts}"] }
+        helper.registerAllowedMethod('checkout', [Map]) { [GIT_COMMIT: "commit${++checkouts}"] }
         helper.registerAllowedMethod('stash', [Map], null)
         helper.registerAllowedMethod('unstash', [String], null)
         helper.registerAllowedMethod('cron', [String]) { it }
