@@ -45,7 +45,7 @@ class Check:
 
     group: str
     text: str
-    function: Callable[..., None]
+    function: Callable[..., str | None]  # returns a note for the operator, if it has one
     given: Mapping[str, Any]
 
     @property

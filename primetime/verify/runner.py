@@ -168,7 +168,7 @@ def run_check(node: LiveNode, check: Check, host: Any, network: Future[Network])
         if "network" in check.arguments:
             given["network"] = network.result()
         note = check.function(**{name: value for name, value in given.items() if name in check.arguments})
-        result = replace(result, passed=True, note=note if isinstance(note, str) else "")
+        result = replace(result, passed=True, note=note or "")
     except (SkipTest, pytest.skip.Exception, pytest.xfail.Exception) as reason:
         result = replace(result, skipped=True, why=evidence(str(reason)))
     except (AssertionError, pytest.fail.Exception) as failure:  # pytest.raises ends with the second one
