@@ -7,6 +7,7 @@ import hashlib
 import re
 from contextlib import nullcontext
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from xml.etree import ElementTree
 
@@ -33,9 +34,8 @@ from roles.jenkins.settings import Jenkins
 AS_JENKINS_READS_IT = re.compile(r"\$2a\$\d\d\$[./A-Za-z0-9]{53}")
 
 
-def configuration(**settings: Any) -> dict[str, Any]:
-    """What the template makes, as YAML."""
-    text = rendered(
+def configuration_text(**settings: Any) -> str:
+    return rendered(
         "templates/jenkins/jenkins.yaml.j2",
         hashes={user: f"hash-of-{user}" for user in MATRIX},
         matrix=MATRIX,
@@ -46,7 +46,10 @@ def configuration(**settings: Any) -> dict[str, Any]:
         jenkins=Jenkins(**settings),
         url="https://10.0.0.10:443/",
     ).text
-    found = yaml.safe_load(text)
+
+
+def configuration(**settings: Any) -> dict[str, Any]:
+    found = yaml.safe_load(configuration_text(**settings))
     assert isinstance(found, dict)
     return found
 
@@ -257,3 +260,22 @@ def test_removed_jobs_are_disabled_but_not_a_user_s_job_of_the_same_name(tmp_pat
     found = {name: ElementTree.parse(tmp_path / "jobs" / name / "config.xml") for name in jobs}
     assert [name for name in jobs if found[name].findtext("disabled") == "true"] == disabled
     assert {name: found[name].findtext("description") for name in jobs} == jobs
+
+
+@pytest.mark.parametrize(
+    ("check", "message"),
+    [
+        (verify.test_has_the_declared_jobs, "no job change, demo:"),
+        (verify.test_knows_the_declared_agents, "no agent d:"),
+    ],
+)
+def test_a_missing_job_or_agent_fails_unless_a_project_s_template_leaves_it_out(monkeypatch, check, message):
+    settings = {"jobs_from": "https://a", "jobs": ("demo", "bake"), "deploy_agents": ("d",)}
+    listed = {"jobs": [{"name": "bake"}], "computer": [{"displayName": "primetime-1", "offline": False}]}
+    monkeypatch.setattr(verify, "_api", lambda *_: listed)
+    file = SimpleNamespace(content_string=configuration_text(**settings))
+    host, node = SimpleNamespace(file=lambda _: file), SimpleNamespace(settings=lambda cls: cls(**settings))
+    with pytest.raises(AssertionError, match=message):
+        check(host, node)
+    file.content_string = configuration_text()
+    assert check(host, node) == ""
