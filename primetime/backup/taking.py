@@ -6,6 +6,7 @@ erasures, or the last restore. What is read is compared with the last backup, ce
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
@@ -80,6 +81,7 @@ class _LedgerFacts:
 
     def __init__(self) -> None:
         self._stored: dict[str, tuple[int, int]] = {}
+        self.rows = defaultdict[str, list[bytes]](list)  # in the place of `shows` up to version 0.8.0
         self.restored_ms = 0  # the only sign of a restore by a version without `restored_shows`
 
     @property
@@ -92,6 +94,7 @@ class _LedgerFacts:
             for segment, name, number, at_ms in row:
                 if name.startswith(_STORED):
                     show = name.removeprefix(_STORED).decode()
+                    self.rows[show].append(segment + b"=" + number)
                     events, latest_ms = self._stored.get(show, (0, 0))
                     stored_ms = at_ms if segment.startswith(MERGED.encode()) else written_ms
                     self._stored[show] = events + (int(number) if number.isdigit() else 0), max(latest_ms, stored_ms)
@@ -133,9 +136,9 @@ class Run:
         cells = ledger.collect(scanned(self._hbase, "ledger"))
         tables = {"ledger": self._store("ledger", "", cells, last.tables.get("ledger"))}
         letters = list(scanned(self._hbase, "deadletters"))
-        states = self._states(ledger, letters)
+        states, former_states = self._states(ledger, letters)
         tables["deadletters"] = self._store("deadletters", "", letters, last.tables.get("deadletters"))
-        shows = self._shows(states, progress)
+        shows = self._shows(states, former_states, progress)
         tables |= self._polls(states)
         for kind in (given_up_spools, given_up_events):
             if given_up := kind.read_cells(self._hbase):
@@ -165,12 +168,14 @@ class Run:
             if name == unfinished_file(backup.topology):
                 self._vault.place.remove(name)
 
-    def _shows(self, states: dict[str, str], progress: Progress) -> dict[str, Part]:
+    def _shows(self, states: dict[str, str], former_states: dict[str, str], progress: Progress) -> dict[str, Part]:
         shows, unfinished = dict[str, Part](), self._resumable_parts()
         for show, state in states.items():
             before = self._last.shows.get(show)
             parts = (before if self._has_same_key else None, unfinished.get(show))
-            known = [part for part in parts if part and part.state == state]
+            known = [
+                replace(part, state=state) for part in parts if part and part.state in (state, former_states[show])
+            ]
             part = None if self._options.full else next(filter(self._pieces.is_reusable, known), None)
             if part is None:
                 progress(f"reading {show}")
@@ -210,9 +215,12 @@ class Run:
             return {}
         return so_far.shows if so_far.began_ms == self._last.began_ms else {}
 
-    def _states(self, ledger: _LedgerFacts, letters: Iterable[StoredCell]) -> dict[str, str]:
-        """Return {show: digest}. A show that the store does not know any more gets another digest too."""
-        facts: dict[str, list[bytes]] = {show: [] for show in self._last.shows} | ledger.shows
+    def _states(self, ledger: _LedgerFacts, letters: Iterable[StoredCell]) -> list[dict[str, str]]:
+        """Return {show: digest}, and the same as versions up to 0.8.0 computed it.
+
+        A show that the store does not know any more gets another digest too.
+        """
+        facts: dict[str, list[bytes]] = {show: [] for show in (*self._last.shows, *ledger.shows)}
         for row in rows(letters):
             values = {name: value for _, name, value, _ in row}
             if REPLAYED in values and not isinstance(event := select(values.get(b"event", b"")), Rejected):
@@ -224,10 +232,15 @@ class Run:
         for show, write_off in digests.write_offs(self._hbase):
             facts.setdefault(show, []).append(write_off)
         common = b"".join([b"%d" % ledger.restored_ms, *sorted(unswept)])
-        return {
-            show: sha256(b"\n".join([common, b"%d" % self._erased.shows.get(show, -1), *lines])).hexdigest()
-            for show, lines in sorted(facts.items())
-        }
+        return [
+            {
+                show: sha256(
+                    b"\n".join([common, b"%d" % self._erased.shows.get(show, -1), *stored.get(show, ()), *lines])
+                ).hexdigest()
+                for show, lines in sorted(facts.items())
+            }
+            for stored in (ledger.shows, ledger.rows)
+        ]
 
     def _store_show(self, show: str, before: Part | None, state: str) -> Part:
         if before is None and not self._erased:  # no cell needs a look
