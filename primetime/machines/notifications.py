@@ -36,6 +36,7 @@ _COUNTERS = {
     "failed": "alertmanager_notification_requests_failed_total",
 }
 _OF_HEARTBEAT = re.compile(r"receiver=heartbeat |heartbeat/webhook\[")
+_NOT_DELIVERED = re.compile(r'Post "|deadline exceeded|status code 407')  # the channel itself has not answered
 _ERROR = re.compile(r' err=(".*")$')
 
 
@@ -195,7 +196,7 @@ class Alertmanager:
         problem = "" if state == "accepted" else self.last_error(channel) or "the request failed"
         if "'require_tls' is true" in problem:  # Alertmanager's key, which no topology has
             return "the server offers no STARTTLS: use its port 465 or 587, or tls: false for a relay without a login"
-        if channel != "mail" and re.search(r"dial tcp|deadline exceeded|Proxy Authentication|\b407\b", problem):
+        if channel != "mail" and _NOT_DELIVERED.search(problem):
             return f"{problem}; behind a proxy, check base_proxy and its password ({page('hosts/proxy.md')})"
         return problem
 

@@ -6,6 +6,7 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.core.proxy import Proxy
+from primetime.machines.notifications import Alertmanager, Routes
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
@@ -72,3 +73,11 @@ def test_ec2_refuses_a_proxy():
     data = yaml.safe_load((REPO / "inventories/production.yml").read_text())
     with pytest.raises(UsageError, match="base_proxy does not work on EC2"):
         parse(yaml.safe_dump(data | {"settings": {"base_proxy": "http://proxy:3128"}}), "t.yml")
+
+
+@pytest.mark.parametrize(
+    ("error", "is_named"), [('Post "<redacted>": Unauthorized', True), ("unexpected status code 403: no_token", False)]
+)
+def test_a_failed_trial_names_the_proxy_unless_the_channel_has_answered(error, is_named):
+    alertmanager = Alertmanager("tv", ("", 0), Routes(), str, lambda _: error)
+    assert ("check base_proxy" in alertmanager._problem("slack", "failed")) == is_named
