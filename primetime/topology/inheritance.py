@@ -26,6 +26,7 @@ _NOT_INHERITED = {
     "dns": "this cluster would take over the other one's DNS record",
     "flows": "this cluster would use the other one's streams",
 }
+_PARKED = "parked"  # the state of one cluster, so it applies only to the file that has it
 _NULL = "tag:yaml.org,2002:null"
 
 
@@ -40,13 +41,15 @@ def source(text: str, where: str, children: tuple[Path, ...] = ()) -> Source:
         raise UsageError(f"{own.at(KEY)}: {path} is not a topology", hint="name another file")
     assert isinstance(base.root, yaml.MappingNode) and isinstance(own.root, yaml.MappingNode)
     root = _merged(base.root, own.root)
-    root.value = [pair for pair in root.value if pair[0].value != KEY]
+    dropped = (KEY, _PARKED) if own.data.get(_PARKED) is None else (KEY,)
+    root.value = [pair for pair in root.value if pair[0].value not in dropped]
     merged = Source(where, yaml_text.construct(root), root, (base, *base.bases))
     namesakes = [other for other in base.bases if other.data.get("name") == merged.data.get("name")]
     if problems := [problem for other in (base, *namesakes) for problem in _shared(own, merged, other)]:
         raise UsageError(joined(problems))
     if not children:
         _warn_of_inherited_names(own, merged)
+        _warn_of_inherited_shows(own, merged)
     return merged
 
 
@@ -77,6 +80,8 @@ def read_data(name: str, read: Callable[[str], str]) -> Any:
         base = next((re.sub(r"\.ya?ml$", "", value.value) for key, value in root.value if key.value == KEY), "")
         texts.append(base and (read(f"{base}.yml") or read(f"{base}.yaml")))
     data = yaml_text.construct(reduce(_merged, reversed(roots))) if roots else {}
+    if roots and all(key.value != _PARKED or value.tag == _NULL for key, value in roots[0].value):
+        data.pop(_PARKED, None)
     return {key: value for key, value in data.items() if key != KEY}
 
 
@@ -118,6 +123,16 @@ def _warn_of_inherited_names(own: Source, merged: Source) -> None:
         notices.send(
             f"warning: {own.where} inherits collector_names, so it requests certificates for the names of "
             f"{merged.bases[0].where}: write its own collector_names under settings"
+        )
+
+
+def _warn_of_inherited_shows(own: Source, merged: Source) -> None:
+    shows = merged.data.get("shows")
+    has_times = isinstance(shows, list) and any(isinstance(show, dict) for show in shows)
+    if has_times and "shows" not in own.data and merged.data.get("provider") == "ec2":
+        notices.send(
+            f"warning: {own.where} inherits the shows of {merged.bases[0].where}, so both clusters grow at the same "
+            "time, and may compete for one quota of vCPUs: write its own shows, such as shows: [drill]"
         )
 
 

@@ -21,7 +21,7 @@ from primetime.core.paths import REPO
 from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2 import config_bundle
 from primetime.machines.ec2.policies import iam_policy, operator_policy
-from primetime.topology import load, parse
+from primetime.topology import inheritance, load, parse
 from primetime.workflows.changing import changing
 from tests.support.aws.policies import Need, allows
 from tests.support.production import PRODUCTION
@@ -186,3 +186,17 @@ def test_inherited_names_of_certificates_get_a_warning(tmp_path: Path, monkeypat
     base = yaml.safe_load(BASE) | {"settings": {"collector_names": ["vote.test"], "collector_acme_dns": "route53"}}
     load(write(tmp_path, f"extends: base\nname: x\nsettings: {{{own}}}\n", yaml.safe_dump(base)))
     assert sum("inherits collector_names" in text for text in sent) == warnings
+
+
+@pytest.mark.parametrize(("own", "is_parked"), [("", False), ("parked: null", False), ("parked: true", True)])
+def test_parked_applies_only_to_its_own_file(tmp_path, own, is_parked):
+    topology = load(write(tmp_path, f"extends: base\nname: own\n{own}\n", PRODUCTION + "parked: true\n"))
+    in_history = inheritance.read_data("own.yml", lambda name: (tmp_path / name).read_text())
+    assert topology.cloud.is_parked == ("parked" in topology.text) == ("parked" in in_history) == is_parked
+
+
+@pytest.mark.parametrize("own", ["", "shows: [drill]"])
+def test_inherited_shows_with_times_get_a_warning(tmp_path, own):
+    notices.listen((sent := []).append)
+    load(write(tmp_path, f"extends: base\nname: own\n{own}\n", PRODUCTION))
+    assert any("inherits the shows" in text for text in sent) == (not own)
