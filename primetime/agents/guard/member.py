@@ -19,6 +19,7 @@ _RECEIVING_STATES = {
     "initial",
     "healthy",
     "unhealthy",
+    "unhealthy.draining",
 }  # a load balancer uses unhealthy targets when it has no healthy ones
 
 
