@@ -19,7 +19,7 @@ from libcloud.common.types import LibcloudError
 from primetime.certificates import external_account, pem, renewal, serving
 from primetime.core import files, journal
 from primetime.core.errors import PrimetimeError
-from primetime.core.recurrence import instants
+from primetime.core.recurrence import stored_instants
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ssm_parameters import MAX_BYTES, ParametersDriver
 from primetime.drivers.aws.tags import OWNER, is_frozen
@@ -102,8 +102,7 @@ def _obstacle(config: Config) -> str | None:
     """Why phones must not be disconnected now; None if they may."""
     now = datetime.now(UTC)
     for show in config.shows:
-        start = datetime.fromisoformat(show["start"])
-        for _, begins in instants(start, show["time_zone"], show["repeat_days"], show.get("skip", ())):
+        for _, begins in stored_instants(show):
             if now < begins - timedelta(seconds=show["lead_s"]):
                 break
             if now < begins + timedelta(seconds=show["lasts_s"]):

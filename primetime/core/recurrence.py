@@ -2,26 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Collection, Container, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
+from typing import Any
 from zoneinfo import ZoneInfo
 
 
 def instants(
-    start: datetime, time_zone: str, repeat_days: int | None, skip: Container[str] = ()
+    start: datetime,
+    time_zone: str,
+    repeat_days: int | None,
+    skip: Container[str] = (),
+    weekdays: Collection[int] = (),
+    last_date: str = "",
 ) -> Iterator[tuple[datetime, datetime]]:
-    """(what the clock of its zone shows, the instant in UTC) of each broadcast in order; a series has no end.
+    """(what the clock of its zone shows, the instant in UTC) of each broadcast in order.
 
     A series keeps its wall clock's time: 20:35 stays 20:35 when daylight saving begins or ends. A time that a clock
-    skips is taken an hour later, one that it shows twice is the first. `skip` has local dates as YYYY-MM-DD.
+    skips is taken an hour later, one that it shows twice is the first. `skip` and `last_date` are local dates as
+    YYYY-MM-DD. Without `last_date`, a series has no end. In `weekdays`, Monday is 0, and none means all.
     """
     zone = ZoneInfo(time_zone)
-    while True:
-        if start.date().isoformat() not in skip:
+    while not last_date or start.date().isoformat() <= last_date:
+        if start.date().isoformat() not in skip and (not weekdays or start.weekday() in weekdays):
             yield start, start.replace(tzinfo=zone).astimezone(UTC)
         if repeat_days is None:
             return
         start += timedelta(days=repeat_days)
+
+
+def stored_instants(show: Mapping[str, Any]) -> Iterator[tuple[datetime, datetime]]:
+    """`instants` of a show in a host's calendar file. Files of earlier versions lack some keys."""
+    limits = {key: show[key] for key in ("skip", "weekdays", "last_date") if key in show}
+    return instants(datetime.fromisoformat(show["start"]), show["time_zone"], show["repeat_days"], **limits)
 
 
 def broadcast_name(name: str, clock: datetime, repeat_days: int | None) -> str:

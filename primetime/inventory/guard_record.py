@@ -165,7 +165,10 @@ def _decode(data: dict[str, Any], name: str) -> GuardRecord:
         raise PrimetimeError(f"a newer primetime wrote the guard record of {name}", hint="update primetime")
     timed = (
         from_known_keys(
-            Show, show | {"start": datetime.fromisoformat(show["start"]), "skip": tuple(show.get("skip", ()))}
+            Show,
+            show
+            | {"start": datetime.fromisoformat(show["start"])}
+            | {key: tuple(show.get(key, ())) for key in ("skip", "weekdays")},
         )
         for show in data["timed"]
     )

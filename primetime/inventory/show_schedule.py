@@ -19,9 +19,12 @@ def showtimes(topology: Topology) -> dict[str, Any]:
                 "time_zone": time_zones.current(show.time_zone),
                 "repeat_days": show.repeat_days,
                 "skip": list(show.skip),
+                "weekdays": list(show.weekdays),
+                "last_date": show.last_date,
                 "lead_s": show.lead_s,
                 "lasts_s": show.lasts_s + show.overrun_s,
                 "collectors": needed[show.name],
+                "fixed_collectors": 0 if topology.scaling_collectors else len(topology.in_group("collector")),
             }
             for show in topology.timed
         ],

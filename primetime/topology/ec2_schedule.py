@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 
-from primetime.drivers.aws.autoscaling_types import ScheduledAction
+from primetime.drivers.aws.autoscaling_types import AutoScaleGroup, ScheduledAction
 from primetime.topology.capacity import capacity
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.schedule import Broadcast, Change, broadcasts, changes, load_of
-from primetime.topology.shows import MAX_LEAD_S
+from primetime.topology.shows import MAX_LEAD_S, Show
 
-PUT_DAYS = 28  # how far ahead actions are created; AWS allows 125 per group
-DUE_DAYS = 14  # how far ahead they must exist; less than PUT_DAYS, so that plans do not change every day
+PUT_DAYS = 365  # how far ahead actions are created, if so many fit
+STACK_DAYS = 28  # the same for CloudFormation, which creates new actions before it deletes the old ones
+DUE_DAYS = 14  # how far ahead they must exist; much less, so that plans do not change every day
+# AWS allows 125 actions in a group. The spare ones complete the last evening, and three stay free for late ones.
+MOST_ACTIONS, SPARE_ACTIONS = 116, 6
+TOLERANCE = timedelta(minutes=2)  # AWS runs an action up to two minutes late, and clocks differ
+LONGEST_LEAD = timedelta(seconds=MAX_LEAD_S + 1)
 
 
 @dataclass(frozen=True)
@@ -27,21 +32,29 @@ class Calendar:
 def calendar(cloud: Cloud, group: CloudGroup, since: datetime, until: datetime) -> Calendar:
     """The broadcasts between two instants, and the group's size over time, if it follows shows."""
     every, needs = broadcasts(cloud.shows, since, until), _needs(cloud, group)
-    if not needs:
+    if not (needs and every):
         return Calendar(tuple(every), ())
     assert group.least is not None and group.most is not None
     workers = min(group.most, group.scale_by.shows) if group.scale_by else 0  # the same for any number of shows
+    first, last = min(each.since for each in every), max(each.until for each in every)
+    # Earlier broadcasts may have left their members to these, and later ones may take them over.
+    around = broadcasts(cloud.shows, datetime.min.replace(tzinfo=UTC), last + LONGEST_LEAD)
     sizes = [
-        replace(change, collectors=max(change.collectors, workers)) if change.broadcasts else change
-        for change in changes(every, needs, group.least, group.most)
+        change if change.broadcasts else replace(change, collectors=group.least)
+        for change in changes(around, needs, max(group.least, workers), group.most)
+        if first <= change.at <= last
     ]
     return Calendar(tuple(every), tuple(sizes))
 
 
 def size_at(cloud: Cloud, group: CloudGroup, at: datetime) -> int:
     """The members that the calendar gives a group at an instant: its `min` between shows, and at most its `max`."""
-    every = calendar(cloud, group, at, at + timedelta(seconds=MAX_LEAD_S + 1)).changes
+    every = calendar(cloud, group, at, at + LONGEST_LEAD).changes
     return next((change.collectors for change in reversed(every) if change.at <= at), group.least or 0)
+
+
+def follows_shows(cloud: Cloud, group: CloudGroup) -> bool:
+    return bool(_needs(cloud, group))
 
 
 def _needs(cloud: Cloud, group: CloudGroup) -> dict[str, int]:
@@ -70,24 +83,50 @@ def _web_hosts(cloud: Cloud, group: CloudGroup) -> dict[str, int]:
     return cloud.arrivals.hosts(len(cloud.zones)) if cloud.arrivals.per_host and group == serving_page(cloud) else {}
 
 
-def actions(cloud: Cloud, group: CloudGroup, now: datetime) -> list[ScheduledAction]:
-    """A scheduled action for each future change.
+def actions(cloud: Cloud, group: CloudGroup, now: datetime, days: int = PUT_DAYS) -> list[ScheduledAction]:
+    """The scheduled actions of the next days, as far as AWS's limit allows. A later list only adds later ones.
 
-    Growth sets only the minimum, so it removes no member that was added by hand. The end of a show also sets the
-    desired size, because a lower minimum shrinks nothing. A queue's idle workers leave by themselves.
+    A lead sets only the minimum, so it removes no member that was added by hand. The end of the last show on air also
+    sets the desired size, because a lower minimum shrinks nothing. A queue's idle workers leave by themselves.
     """
-    found, before = [], Change(now, -1, 0, ())
-    for change in calendar(cloud, group, now, now + timedelta(days=PUT_DAYS)).changes:
-        size, time = change.collectors, f"{change.at:%Y%m%dT%H%MZ}"
-        if group.scale_by and size != before.collectors:
-            found.append(ScheduledAction(f"work-{time}", size, start=change.at))
-        elif not group.scale_by and change.needed != before.needed:
-            desired = size if change.needed < before.needed else None
-            found.append(ScheduledAction(f"show-{time}", size, desired=desired, start=change.at))
+    found: list[ScheduledAction] = []
+    until, before, spare = now + timedelta(days=days), Change(now, -1, 0, ()), SPARE_ACTIONS
+    for change in calendar(cloud, group, now, until + timedelta(days=2)).changes:
+        is_full = len(found) >= MOST_ACTIONS or change.at >= until
+        if is_full and not (before.broadcasts and spare):  # otherwise the group would stay large after the last one
+            break
+        if change.at > now and (action := _action(group, before, change)):
+            found.append(action)
+            spare -= is_full
         before = change
-    return [action for action in found if action.start and action.start > now]
+    return found
 
 
-def due(wanted: Sequence[ScheduledAction], now: datetime) -> list[ScheduledAction]:
-    """The actions that must already exist today."""
-    return [each for each in wanted if each.start and each.start < now + timedelta(days=DUE_DAYS)]
+def _action(group: CloudGroup, before: Change, change: Change) -> ScheduledAction | None:
+    size, time = change.collectors, f"{change.at:%Y%m%dT%H%MZ}"
+    if group.scale_by:
+        return ScheduledAction(f"work-{time}", size, start=change.at) if size != before.collectors else None
+    if change.broadcasts and set(change.broadcasts) <= set(before.broadcasts):
+        return None
+    return ScheduledAction(f"show-{time}", size, desired=None if change.broadcasts else size, start=change.at)
+
+
+def due_until(shows: Sequence[Show], now: datetime) -> datetime:
+    """The time before which all actions must exist. In a dense calendar, that is half as far as `up` can reach."""
+    until = now + timedelta(days=DUE_DAYS)
+    times = sorted({at for each in broadcasts(shows, now, until) for at in (each.since, each.until) if at > now})
+    return min([until, *times[MOST_ACTIONS // 2 :]])
+
+
+def scheduled_size(
+    group: AutoScaleGroup, existing: Iterable[ScheduledAction], now: datetime, at: datetime, has_queue: bool = False
+) -> int:
+    """The size that a group will have at an instant, by its present size and the actions that exist at AWS."""
+    size, coming = group.desired, {each.start: each for each in existing if each.start and now < each.start <= at}
+    for _, action in sorted(coming.items()):
+        if action.desired is not None:
+            size = action.desired
+        elif action.min_size is not None:
+            size = action.min_size if has_queue else max(size, action.min_size)
+        size = size if action.max_size is None else min(size, action.max_size)
+    return size

@@ -79,7 +79,7 @@ def size_season(topology: Topology, show: Show) -> Season:
     )
     is_endless = show.repeat_days and not (limit or topology.keep_days)
     ballot_days = value("redis", "ballot_days", settings)
-    earlier = (ballot_days // show.repeat_days if ballot_days else len(stored) - 1) if show.repeat_days else 0
+    earlier = (show.repeats_within(ballot_days) if ballot_days else len(stored) - 1) if show.repeat_days else 0
     return Season(
         evening,
         None if is_endless else len(stored),
@@ -147,7 +147,7 @@ def _kept_events(topology: Topology, shows: list[Show], limit: int | None) -> li
     """The events of the largest broadcasts that can be stored at once. Old ones are deleted after a new one."""
     events = []
     for show in shows:
-        by_age = topology.keep_days // (show.repeat_days or 1) + 1 if topology.keep_days else limit or 0
+        by_age = show.repeats_within(topology.keep_days) + 1 if topology.keep_days else limit or 0
         events += [size_evening(show, all_votes(topology)).events] * (by_age + 1 if show.repeat_days else 1)
     return sorted(events, reverse=True)[: limit + 1 if limit else None]
 

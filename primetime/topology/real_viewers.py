@@ -50,7 +50,8 @@ def of_shows(topology: Topology) -> dict[str, Comparison]:
     return found
 
 
-def sentence(show: str, found: Comparison) -> str:
-    """What `plan` says about a show."""
-    text = f"show {show} gets {plural(found.planned, 'collector')}; {found}"
+def sentence(show: str, found: Comparison, shared: int = 0) -> str:
+    """The line of `plan` for a show. `shared`: the group's size, if other shows are on air with it."""
+    size = plural(shared or found.planned, "collector")
+    text = f"show {show} {f'shares {size} with other shows' if shared else f'gets {size}'}; {found}"
     return f"warning: {text}: declare its `phones`" if found.is_short else text

@@ -35,6 +35,7 @@ class Change:
     collectors: int
     needed: int  # the required number, which may exceed the group's maximum
     broadcasts: tuple[str, ...]
+    kept: int = 0  # those of `collectors` that stay from an earlier show, because another one is on air
 
 
 def broadcasts(shows: Iterable[Show], since: datetime, until: datetime) -> list[Broadcast]:
@@ -44,7 +45,9 @@ def broadcasts(shows: Iterable[Show], since: datetime, until: datetime) -> list[
 
 
 def _series(show: Show, until: datetime) -> Iterator[Broadcast]:
-    for clock, begins in instants(show.start, show.time_zone, show.repeat_days, show.skip):
+    for clock, begins in instants(
+        show.start, show.time_zone, show.repeat_days, show.skip, show.weekdays, show.last_date
+    ):
         if begins >= until:
             return
         ends = begins + timedelta(seconds=show.lasts_s)
@@ -68,7 +71,8 @@ def load_of(show: Show, zones: int = Load.zones, cores: int = Load.cores) -> Loa
 def changes(every: Sequence[Broadcast], needs: Mapping[str, int], least: int, most: int) -> list[Change]:
     """The number of collectors from each start of a lead and each end of an overrun. `needs`: show → collectors.
 
-    Overlapping broadcasts, including lead time and overrun, need the sum. The group's limits apply.
+    Overlapping broadcasts, including lead time and overrun, need the sum. The group's limits apply. The balancer
+    spreads each show's phones over all collectors, so their number falls only when no show is on air.
     """
     found: list[Change] = []
     begin = sorted(every, key=lambda each: each.since)
@@ -82,7 +86,9 @@ def changes(every: Sequence[Broadcast], needs: Mapping[str, int], least: int, mo
             next_one += 1
         needed = sum(needs[each.show.name] for each in on)
         names = tuple(each.name for each in sorted(on, key=lambda each: place[id(each)]))
-        found.append(Change(at, max(least, min(most, needed)), needed, names))
+        size = max(least, min(most, needed))
+        kept = max(0, found[-1].collectors - size) if on and found else 0
+        found.append(Change(at, size + kept, needed, names, kept))
     return found
 
 

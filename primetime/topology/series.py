@@ -1,7 +1,7 @@
 """Maps the `show` of an event to a declared show. A series has its bare name, and `name-YYYYMMDD` for each broadcast.
 
 The date is the local one of the start, so a broadcast keeps its name past midnight. A skipped date keeps its name
-too, because phones may have sent events before the show was cancelled.
+too, because phones may have sent events before the show was cancelled. So does a date outside `weekdays` or `until`.
 templates/collector/lua/shows.lua is the collector's half.
 """
 
@@ -116,7 +116,9 @@ def _calendar_entry(show: Show) -> CalendarEntry:
 
 def _broadcast_on(show: Show, day: date) -> Broadcast:
     start = datetime.combine(day, show.start.time())
-    (single,) = broadcasts([replace(show, start=start, repeat_days=None, skip=())], *_ALL_TIME)
+    (single,) = broadcasts(
+        [replace(show, start=start, repeat_days=None, skip=(), weekdays=(), last_date="")], *_ALL_TIME
+    )
     return replace(single, name=broadcast_name(show.name, start, show.repeat_days), show=show)
 
 
@@ -124,7 +126,7 @@ def _until_next(topology: Topology, name: str, now: datetime) -> list[Broadcast]
     """The broadcasts of a declared show, up to at least one that begins after `now`."""
     for show in topology.timed:
         if show.name == name:
-            days = (show.repeat_days or 0) * (1 + len(show.skip)) + 1
+            days = (7 if show.weekdays else show.repeat_days or 0) * (1 + len(show.skip)) + 1
             until = max(now, show.start.replace(tzinfo=UTC)) + timedelta(days=days)
             return broadcasts([show], _ALL_TIME[0], until)
     return []

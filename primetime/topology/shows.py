@@ -13,6 +13,7 @@ from primetime.core import notices
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
 from primetime.core.quantities import Ambiguous, count, kind, seconds, span
+from primetime.core.recurrence import instants
 from primetime.topology import time_zones, values
 from primetime.topology.values import Place, Value
 from primetime.topology.yaml_source import Source
@@ -22,6 +23,7 @@ LONGEST = 63  # maximum length of a name
 LONGEST_SERIES = LONGEST - len("-20261121")
 MAX_LEAD_S = 12 * 3600
 REPEATS = {"daily": 1, "weekly": 7}
+WEEKDAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 SHORTEST_S = 5 * 60
 _ZONED = re.compile(r"\d{4}-\d\d-\d\d[ T]\d\d:\d\d.*(Z|[+-]\d\d:?\d\d)$")
 _START = re.compile(r"(\d{4})[-/](\d\d)[-/](\d\d)[ T](\d\d:\d\d)(?::00)?")
@@ -40,6 +42,8 @@ _SHOW_EXAMPLES = {
     "repeat": "weekly",
     "events": "5e7",
     "skip": "[2026-12-26]",
+    "weekdays": "[mon-thu, sat]",
+    "until": "2027-06-26",
 }
 
 
@@ -61,6 +65,14 @@ class Show:
     connecting_s: float = 0  # time in which all phones connect; 0: long before the burst
     events: int = 0  # of a whole broadcast; 0: unknown
     skip: tuple[str, ...] = ()  # local dates without a broadcast, as YYYY-MM-DD
+    weekdays: tuple[int, ...] = ()  # limits a daily series; Monday is 0
+    last_date: str = ""  # of a series, in the form of `skip`
+
+    def repeats_within(self, days: int) -> int:
+        """The most broadcasts of a series that can follow one within so many days."""
+        weeks, rest = divmod(days, 7)
+        per_week = len(self.weekdays)
+        return weeks * per_week + min(rest, per_week) if per_week else days // (self.repeat_days or 1)
 
     @property
     def crowd(self) -> int:
@@ -93,8 +105,10 @@ def _read(show: dict[str, Any]) -> Show:
         events=count(str(show["events"])) if "events" in show else 0,
         connecting_s=seconds(str(show["connecting"])) if "connecting" in show else 0,
         lead_s=seconds(str(show.get("lead", "30m"))),
-        repeat_days=REPEATS.get(str(show.get("repeat", "")).lower()),
+        repeat_days=1 if "weekdays" in show else REPEATS.get(str(show.get("repeat", "")).lower()),
         skip=_dates(show.get("skip", [])),
+        weekdays=_weekdays(show["weekdays"]) if "weekdays" in show else (),
+        last_date=_date(show["until"]) if "until" in show else "",
     )
 
 
@@ -109,7 +123,24 @@ def _start(value: Any) -> datetime:
 def _dates(value: Any) -> tuple[str, ...]:
     """One date or a list of them, as YYYY-MM-DD. ValueError for anything else."""
     given = value if isinstance(value, list) else [value]
-    return tuple(sorted({date.fromisoformat(str(day).replace("/", "-")).isoformat() for day in given}))
+    return tuple(sorted(set(map(_date, given))))
+
+
+def _date(value: Any) -> str:
+    return date.fromisoformat(str(value).replace("/", "-")).isoformat()
+
+
+def _weekdays(value: Any) -> tuple[int, ...]:
+    """The numbers of days and ranges, such as `[mon-thu, Saturday]`. ValueError for anything else."""
+    days: set[int] = set()
+    for part in (",".join(map(str, value)) if isinstance(value, list) else str(value)).split(","):
+        ends = [_weekday(name.strip().title()) for name in part.split("-", 1)]
+        days |= {(ends[0] + offset) % 7 for offset in range((ends[-1] - ends[0]) % 7 + 1)}
+    return tuple(sorted(days))
+
+
+def _weekday(name: str) -> int:
+    return [len(name) > 1 and day.startswith(name) for day in WEEKDAYS].index(True)
 
 
 def _shows(place: Place) -> Iterator[Problem]:
@@ -134,7 +165,17 @@ def _shows(place: Place) -> Iterator[Problem]:
                 )
         if isinstance(show, dict):
             own = place.child(number, f"show {show.get('name', number + 1)}")
-            yield from list(_TIMED.problems(own)) or _check_skipped_dates(own)
+            yield from list(_TIMED.problems(own)) or list(_check_series(own)) or _check_skipped_dates(own)
+
+
+def _check_series(place: Place) -> Iterator[Problem]:
+    show = _read({"name": "", **place.value})
+    for key in (key for key in ("weekdays", "until") if key in place.value):
+        at = f"{place.source.at(*place.path, key)}: {place.label}"
+        if "repeat" not in place.value:
+            yield Problem(f"{at} has {key}, but does not repeat", "add repeat: weekly or repeat: daily")
+        elif key == "until" and not any(instants(show.start, "UTC", 1, (), show.weekdays, show.last_date)):
+            yield Problem(f"{at} ends on {show.last_date}, before its first broadcast", "write a later date")
 
 
 def _check_skipped_dates(place: Place) -> Iterator[Problem]:
@@ -146,6 +187,9 @@ def _check_skipped_dates(place: Place) -> Iterator[Problem]:
         if days < 0 or (days % show.repeat_days if show.repeat_days else days):
             dates = {1: f"a date from {first} on", 7: f"a {first:%A} from {first} on"}.get(show.repeat_days or 0, first)
             yield Problem(f"{at}: {place.label} has no broadcast on {day} to skip", f"write {dates}, or remove it")
+        elif show.weekdays and (weekday := date.fromisoformat(day).weekday()) not in show.weekdays:
+            problem = f"{at}: {place.label} has no broadcast on {day} to skip, which is a {WEEKDAYS[weekday]}"
+            yield Problem(problem, "write a date on one of its weekdays, or remove it")
 
 
 def _check_seeded(seeded: Place) -> Iterator[Problem]:
@@ -175,7 +219,11 @@ def _has_name(show: Any) -> bool:
 
 def _problem(key: str, value: Any, written: str) -> Problem | None:
     """The problem of a show's value and what to write; None if it is valid."""
-    if key == "skip" and isinstance(value, list) and not any(isinstance(day, list) for day in value):
+    if (
+        (key == "skip" or (key == "weekdays" and value))
+        and isinstance(value, list)
+        and not any(isinstance(day, list) for day in value)
+    ):
         return next(filter(None, (_problem(key, day, written) for day in value)), None)
     instead = Problem(f" is {kind(value)}: write for example {key}", _SHOW_EXAMPLES[key])
     try:
@@ -185,6 +233,10 @@ def _problem(key: str, value: Any, written: str) -> Problem | None:
             ZoneInfo(time_zones.spelled(value) if isinstance(value, str) else value)
         elif key == "skip":
             _dates(value)
+        elif key == "until":
+            _date(value)
+        elif key == "weekdays":
+            _weekdays(value)
         elif key == "repeat":
             return None if str(value).lower() in REPEATS else instead
         elif key in ("updates", "batch", "phones", "events"):

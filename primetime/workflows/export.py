@@ -23,7 +23,7 @@ def cloudformation(topology: Topology) -> Exported:
     from primetime.machines.ec2.cloudformation import notes, template
     from primetime.machines.ec2.resources.desired_state import desired_resources
 
-    return template(topology, desired_resources(topology, datetime.now(UTC))), list(notes(topology))
+    return template(topology, desired_resources(topology, datetime.now(UTC), is_stack=True)), list(notes(topology))
 
 
 def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_divided: bool) -> Exported:

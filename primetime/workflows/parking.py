@@ -21,7 +21,7 @@ from primetime.inventory.ec2 import members, parking_record
 from primetime.inventory.ec2.parking_record import Phase
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory, NoHostUp
-from primetime.machines.ec2 import lock, orphaned_spools, parking, preview
+from primetime.machines.ec2 import emptying, lock, orphaned_spools, parking, preview, reservations
 from primetime.machines.ec2.provider import Ec2Provider
 from primetime.machines.maintenance import drain, health, shutdown, silences
 from primetime.machines.provider import Created, UpOptions
@@ -35,13 +35,17 @@ STORED_S = 120.0
 BOOT_S = 300.0
 SILENCE_S = 3600.0  # if the command is killed, alerts reach people again after this time
 RETRY_S = 5.0
+MARGIN = timedelta(hours=1)  # before a show's lead: too little to park and wake again
 
 
 def park_or_wake(options: UpOptions, change: Change, reporter: Reporter) -> Created:
     provider = change.provider
     assert isinstance(provider, Ec2Provider)
     cluster = Parking(provider, change, reporter)
-    return cluster.park(options) if cloud_of(provider.topology).is_parked else cluster.wake(options)
+    if not cloud_of(provider.topology).is_parked:
+        return cluster.wake(options)
+    with emptying.stating_on_failure(cluster.describe_votes):
+        return cluster.park(options)
 
 
 class Parking:
@@ -61,6 +65,8 @@ class Parking:
             preview.note_unfinished(topology, saved)
         for refusal in parking.refusals(topology, planned.found):
             raise refusal
+        for text in parking.missed_shows(topology):
+            notices.send(f"warning: {text}")
         if planned.plan.steps and self._may_hold_events():
             self._store_events()
         with self._reporter.stage("stop"):
@@ -73,8 +79,17 @@ class Parking:
         self._change.record_commit()
         preview.note_finished(topology)
         changed = len(planned.plan.steps)
-        lines = [*parking.consequences(topology), f"{topology.name} is parked: {plural(changed, 'change')}"]
+        lines = [f"warning: {text}" for text in reservations.warnings(services, topology, planned.found.values())]
+        lines += [*parking.consequences(topology), f"{topology.name} is parked: {plural(changed, 'change')}"]
         return Created(changed=changed, lines=lines, details={"parked": True, "calls": len(services.calls)})
+
+    def describe_votes(self) -> str:
+        """The effect of a failed parking on phones."""
+        if self._phase is Phase.AWAKE:
+            return "the collectors are as before, so this parking refuses no votes"
+        is_partial = self._phase in (Phase.DRAINING, Phase.WAKING)
+        state = "collectors may be refusing votes" if is_partial else "no collector serves, so all votes are refused"
+        return f"warning: {state}: to serve again, {parking_record.waking_advice(self._topology)}"
 
     def wake(self, options: UpOptions) -> Created:
         """The ordinary `up` starts the hosts and fills the groups. Without `wait`, the next one finishes the rest."""
@@ -148,6 +163,10 @@ class Parking:
     def _require_idle(self) -> None:
         topology = self._topology
         self._require_off_air()
+        strictest = guard_record.strictest(topology)
+        for show in shows_within(strictest, MARGIN) if strictest.protect_shows else ():
+            problem = f"{show.name} is on air from {show.since:%H:%M} UTC, so protect_shows refuses parking"
+            raise ShowOnAir(problem, "park after the show; if it is cancelled, first apply only that change")
         lock.require_free(self._services.ec2, topology.name, "up", lock.REHEARSAL)
         for name, window in maintenance.windows(topology).items():
             raise PrimetimeError(f"{name} {window}", f"end that with {topology.command('maintain', name, '--end')}")
@@ -222,8 +241,6 @@ class Parking:
             problem = wait_while(lambda: self._find_unstored(tolerated_age_s), within_s, RETRY_S, self._progress)
         if problem:
             hint = f"see {self._topology.command('ledger')}, repair the cause, and run the command again"
-            if self._phase is Phase.EMPTYING:
-                hint += f". No collector serves now: to get them back, {parking_record.waking_advice(self._topology)}"
             raise NotAsDeclared(f"{self._topology.name} was not parked, because {problem}", hint)
 
     def _find_unstored(self, tolerated_age_s: float) -> str:

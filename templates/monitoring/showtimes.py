@@ -3,7 +3,7 @@
 """showtimes ADDRESS PORT FILE: serves each show's next start and the number of collectors that it needs, as metrics.
 
 FILE has the declared shows. A show that is running, or may still overrun, counts as the next one. Overlapping shows
-need the sum of their collectors. FILE is read at each request, so a new schedule needs no restart.
+need the sum of their collectors while they overlap. FILE is read at each request, so a new schedule needs no restart.
 """
 
 import json
@@ -12,25 +12,25 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from series import broadcast_name, instants
+from series import broadcast_name, stored_instants
 from telling import Teller
 
 PREFIX = "primetime_show_"
+READY_BEFORE = timedelta(minutes=15)  # earlier in its lead, the collectors of a show may still be starting
 
 
 def next_one(show: dict[str, Any], now: datetime) -> tuple[str, datetime] | None:
     """Return (name, start) of the first broadcast that is not over, or None if there are no more."""
-    start = datetime.fromisoformat(show["start"])
-    for clock, begins in instants(start, show["time_zone"], show["repeat_days"], show.get("skip", ())):
+    for clock, begins in stored_instants(show):
         if begins + timedelta(seconds=show["lasts_s"]) > now:
             return broadcast_name(show["name"], clock, show["repeat_days"]), begins
     return None
 
 
 def is_on(show: dict[str, Any], at: datetime) -> bool:
-    """Whether a show needs its collectors at an instant, from before a broadcast to its end."""
+    """Whether a show needs ready collectors at an instant."""
     following = next_one(show, at)
-    return following is not None and following[1] - timedelta(seconds=show["lead_s"]) <= at
+    return following is not None and following[1] - READY_BEFORE <= at
 
 
 def rendered(declared: dict[str, Any], now: datetime) -> str:
@@ -39,7 +39,9 @@ def rendered(declared: dict[str, Any], now: datetime) -> str:
     for show in shows:
         if following := next_one(show, now):
             name, begins = following
-            needed = sum(other["collectors"] for other in shows if other is show or is_on(other, begins))
+            at = max(now, begins - READY_BEFORE)
+            needed = sum(other["collectors"] for other in shows if other is show or is_on(other, at))
+            needed = min(needed, show.get("fixed_collectors") or needed)
             lines.append(f'{PREFIX}begins_timestamp_seconds{{show="{name}"}} {begins.timestamp():.0f}\n')
             lines.append(f'{PREFIX}collectors{{show="{name}"}} {needed}\n')
             lead = begins.timestamp() - show["lead_s"]

@@ -41,9 +41,7 @@ def walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Walk]:
         yield made
 
 
-def test_the_trial_passes_with_a_new_address_a_member_lost_on_air_and_a_restarted_store(
-    walk: Walk, tmp_path: Path
-) -> None:
+def test_the_trial_passes_with_a_new_address_a_member_lost_on_air_and_a_parking(walk: Walk, tmp_path: Path) -> None:
     aws = walk.aws
     walk.create_project(with_two_hosts)  # fills the cache
     command = [*aws.laptop.enter(REPO, outside=True), sys.executable, "-m", "tests.support.simulated_ec2.small_trial"]

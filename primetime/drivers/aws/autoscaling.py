@@ -210,18 +210,15 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_put_scheduled_action(self, group: Group, action: ScheduledAction) -> None:
         """Create a scheduled action, or change the one of this name."""
-        self._invoke(
-            "PutScheduledUpdateGroupAction",
-            AutoScalingGroupName=group,
-            ScheduledActionName=action.name,
-            MinSize=action.min_size,
-            MaxSize=action.max_size,
-            DesiredCapacity=action.desired,
-            StartTime=_instant(action.start),
-            EndTime=_instant(action.end),
-            Recurrence=action.recurrence,
-            TimeZone=action.time_zone,
+        self._invoke("PutScheduledUpdateGroupAction", AutoScalingGroupName=group, **_action_values(action))
+
+    def ex_put_scheduled_actions(self, group: Group, actions: Sequence[ScheduledAction]) -> list[str]:
+        """Create or change up to 50 actions. Returns the names of those that AWS has refused."""
+        values = [_action_values(action) for action in actions]
+        answer = self._invoke(
+            "BatchPutScheduledUpdateGroupAction", AutoScalingGroupName=group, ScheduledUpdateGroupActions=values
         )
+        return [each["ScheduledActionName"] for each in answer.get("FailedScheduledUpdateGroupActions") or []]
 
     def ex_list_scheduled_actions(self, group: Group | None = None) -> dict[tuple[str, str], ScheduledAction]:
         """(group, name) → action, of one group or of all."""
@@ -233,6 +230,13 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_delete_scheduled_action(self, group: Group, name: str) -> None:
         self._invoke("DeleteScheduledAction", AutoScalingGroupName=group, ScheduledActionName=name)
+
+    def ex_delete_scheduled_actions(self, group: Group, names: Sequence[str]) -> list[str]:
+        """Delete up to 50 actions. Returns the names of those that AWS has not deleted."""
+        answer = self._invoke(
+            "BatchDeleteScheduledAction", AutoScalingGroupName=group, ScheduledActionNames=list(names)
+        )
+        return [each["ScheduledActionName"] for each in answer.get("FailedScheduledActions") or []]
 
     def ex_put_hook(self, group: Group, hook: LifecycleHook) -> None:
         """Create a hook, or change the one of this name."""
@@ -322,3 +326,16 @@ def launch_definition(launch_template: str, sizes: Sequence[str], spot_share: fl
 
 def _instant(time: datetime | None) -> str | None:
     return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if time else None
+
+
+def _action_values(action: ScheduledAction) -> dict[str, Any]:
+    return {
+        "ScheduledActionName": action.name,
+        "MinSize": action.min_size,
+        "MaxSize": action.max_size,
+        "DesiredCapacity": action.desired,
+        "StartTime": _instant(action.start),
+        "EndTime": _instant(action.end),
+        "Recurrence": action.recurrence,
+        "TimeZone": action.time_zone,
+    }

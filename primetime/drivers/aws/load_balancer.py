@@ -194,6 +194,11 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     def ex_delete_listener(self, listener: str | Listener) -> None:
         self._invoke("DeleteListener", ListenerArn=listener)
 
+    def ex_reserved_units(self, balancer: str) -> int:
+        """The capacity units that are reserved at the balancer with this ARN."""
+        found = self._invoke("DescribeCapacityReservation", LoadBalancerArn=balancer)
+        return int((found.get("MinimumLoadBalancerCapacity") or {}).get("CapacityUnits") or 0)
+
     def ex_target_health(self, target_group: str | TargetGroup) -> dict[str, str]:
         """Instance → healthy, unhealthy, initial, draining, unused."""
         found = self._invoke("DescribeTargetHealth", TargetGroupArn=target_group)

@@ -15,14 +15,32 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import tags
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, ScheduledAction
-from primetime.drivers.aws.tags import BY_HAND, ENDED, FROZEN, FROZEN_AT, NAME, OWNER, RESUMED, SUSPENDED, is_held
+from primetime.drivers.aws.tags import (
+    BY_CALENDAR,
+    BY_HAND,
+    ENDED,
+    FROZEN,
+    FROZEN_AT,
+    NAME,
+    OWNER,
+    RESUMED,
+    SUSPENDED,
+    is_held,
+)
 from primetime.inventory import guard_record
 from primetime.inventory.ec2.resources import Aws
 from primetime.inventory.ec2.state import BucketState
-from primetime.machines.ec2.group_sizes import TOLERANCE, hold, release, scaled_tag, size_by_hand
-from primetime.machines.ec2.resources.make_sizes import delete_action, read_group, record_scaled, schedule
+from primetime.machines.ec2.group_sizes import hold, release, scaled_tag, size_by_hand
+from primetime.machines.ec2.resources.make_sizes import (
+    delete_actions,
+    is_distant,
+    read_group,
+    record_scaled,
+    schedule_all,
+)
 from primetime.topology import Topology, cloud_of, ec2_names, ec2_schedule
 from primetime.topology.ec2_cluster import Cloud
+from primetime.topology.ec2_schedule import TOLERANCE
 
 
 def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
@@ -34,8 +52,12 @@ def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
     if not groups:
         raise PrimetimeError(f"{topology.name} is not up", hint=f"start it with {topology.command('up', '--yes')}")
     cloud = _applied_calendar(services, topology)
+    guarded = {group.name for group in cloud.groups if "guard" in group.roles}
     for group in groups:
-        (_begin if frozen else _end)(services.scaling, group, _calendar_size(cloud, group))
+        if frozen:
+            _begin(services.scaling, group, _calendar_size(cloud, group))
+        else:
+            _end(services.scaling, group, _calendar_size(cloud, group), group.tags.get(NAME) in guarded)
     return [group.name for group in groups if (not is_held(group.tags) if frozen else is_frozen(group))]
 
 
@@ -51,7 +73,7 @@ def _applied_calendar(services: Aws, topology: Topology) -> Cloud:
 
 
 def _calendar_size(cloud: Cloud, group: AutoScaleGroup) -> int | None:
-    """None if the group follows a queue, or is not declared."""
+    """0 between shows. None if the group follows a queue, or is not declared."""
     for declared in cloud.groups:
         if declared.name == group.tags.get(NAME) and not declared.scale_by:
             return ec2_schedule.size_at(cloud, declared, datetime.now(UTC))
@@ -77,15 +99,17 @@ def _begin(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int
             notices.send(f"warning: {problem}: delete it on AWS")
 
 
-def _end(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int | None) -> None:
-    """The minimum has followed the calendar meanwhile. If it was lowered at AWS, a show still keeps its members."""
+def _end(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int | None, has_guards: bool) -> None:
+    """The minimum has followed the calendar meanwhile. On air, all members stay, and the guards take over."""
     _rewrite(scaling, group, _list_actions(scaling, group), release)
     if is_held(group.tags) and calendar_size is not None:
         group = read_group(scaling, group.name)
         least = max(group.min_size, min(calendar_size, group.desired))
-        desired = max(least, size_by_hand(group, least, datetime.now(UTC)))
+        desired = None if calendar_size else max(least, size_by_hand(group, least, datetime.now(UTC)))
         scaling.update_auto_scale_group(group.name, MinSize=least, DesiredCapacity=desired)
-    if is_frozen(group):
+    if is_held(group.tags) and calendar_size and has_guards:
+        scaling.ex_tag_auto_scale_group(group.name, {FROZEN: BY_CALENDAR, FROZEN_AT: ""}, propagate=False)
+    elif is_frozen(group):
         scaling.ex_tag_auto_scale_group(group.name, {FROZEN: ENDED, FROZEN_AT: ""}, propagate=False)
         scaling.ex_resume(group.name, RESUMED)
 
@@ -104,16 +128,16 @@ def _rewrite(
     change: Callable[[ScheduledAction], ScheduledAction],
 ) -> None:
     """AWS allows one action for each time, so the old one goes first."""
-    for action in actions:
-        if (new := change(action)) != action:
-            try:
-                delete_action(scaling, group.name, action.name)
-                schedule(scaling, group.name, new)
-            except BaseException:
-                notices.send(
-                    f"warning: group {group.name} may now lack the action {new.name}, which `up` creates again"
-                )
-                raise
+    changing = [action for action in actions if change(action) != action]
+    distant = [action for action in changing if is_distant(action.start)]
+    for batch in filter(None, [*([action] for action in changing if action not in distant), distant]):
+        try:
+            delete_actions(scaling, group.name, [action.name for action in batch])
+            schedule_all(scaling, group.name, [change(action) for action in batch])
+        except BaseException:
+            lacking = change(batch[0]).name + (" and later ones" if batch[1:] else "")
+            notices.send(f"warning: group {group.name} may now lack the action {lacking}, which `up` creates again")
+            raise
 
 
 def is_frozen(group: AutoScaleGroup) -> bool:

@@ -14,7 +14,7 @@ from primetime.machines.ec2.prices import MONTH_H, Bill, prices
 from primetime.machines.ec2.resources.desired_state import ROOT_GB, balanced_endpoints, exposed_endpoints
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_cluster import Cloud
-from primetime.topology.ec2_schedule import calendar, size_at
+from primetime.topology.ec2_schedule import LONGEST_LEAD, calendar, size_at
 from primetime.topology.schedule import Broadcast, broadcasts
 
 if TYPE_CHECKING:
@@ -49,6 +49,7 @@ class Costs:
     broadcasts: int  # in that month
     is_parked: bool
     has_queues: bool
+    month_needed: Sequence[tuple[float, Bill]]  # `month` without the members that stay for a following show
 
     @property
     def priced_items(self) -> list[str]:
@@ -60,7 +61,8 @@ class Costs:
         return {
             "now_per_hour": round(self._per_hour(self.now), 4),
             "idle_per_hour": round(idle, 4),
-            "month": round(sum(hours * self._per_hour(bill) for hours, bill in self.month), 2),
+            "month": round(self._total(self.month), 2),
+            "month_kept": round(self._total(self.month) - self._total(self.month_needed), 2),
             "parked_month": round(self._per_hour(self.parked) * MONTH_H, 2),
             "shows": {show.name: round((self._per_hour(show.bill) - idle) * show.hours, 2) for show in self.shows},
             "unknown": [each.size for each in prices(self.priced_items, self.region) if each.per_hour is None],
@@ -73,6 +75,8 @@ class Costs:
         yield f"cost: {self._per_hour(self.now):.2f}/h → {self._per_hour(after):.2f}/h (US dollars; {state})"
         at_least = "at least " if sums["unknown"] else ""
         yield f"  a month awake, with {plural(self.broadcasts, 'show')}: {at_least}{sums['month']:,.2f}"
+        if sums["month_kept"]:
+            yield f"    of that, for members that stay until no show is on air: {at_least}{sums['month_kept']:,.2f}"
         for show in self.shows:
             groups = ", ".join(f"{count} in group {name}" for name, count in show.members.items()) or "no group grows"
             rate = f"{self._per_hour(show.bill):.2f}/h for {show.hours:.3g} h"
@@ -87,6 +91,9 @@ class Costs:
             ask = program.command("plan", "--refresh-prices")
             yield f"  not included, because the price is unknown for {unknown}: {ask} asks AWS"
         yield f"  not included: {NOT_INCLUDED}; spot instances and savings plans cost less"
+
+    def _total(self, periods: Sequence[tuple[float, Bill]]) -> float:
+        return sum(hours * self._per_hour(bill) for hours, bill in periods)
 
     def _per_hour(self, bill: Bill) -> float:
         return bill.cost(self.region).per_hour
@@ -123,6 +130,7 @@ def estimate(topology: Topology, found: Mapping[Key, ExistingResource], now: dat
         broadcasts=len(broadcasts(cloud.shows, now, end)),
         is_parked=cloud_of(topology).is_parked,
         has_queues=bool(queued),
+        month_needed=[(hours, bill(members)) for hours, members in _periods(cloud, now, end, with_kept=False)],
     )
 
 
@@ -134,15 +142,18 @@ def next_broadcasts(topology: Topology, now: datetime) -> list[Broadcast]:
     return sorted(upcoming, key=lambda broadcast: broadcast.since)
 
 
-def _periods(cloud: Cloud, since: datetime, until: datetime) -> Iterator[tuple[float, dict[str, int]]]:
+def _periods(
+    cloud: Cloud, since: datetime, until: datetime, with_kept: bool = True
+) -> Iterator[tuple[float, dict[str, int]]]:
     """(hours, group → members) for each period in which no group changes its size."""
     groups = [group for group in cloud.groups if group.scales]
-    members = {group.name: size_at(cloud, group, since) for group in groups}
+    members = {group.name: group.least or 0 for group in groups}
     changes: dict[datetime, dict[str, int]] = {since: {}, until: {}}
     for group in groups:
-        for change in calendar(cloud, group, since, until).changes:
-            if since < change.at < until:
-                changes.setdefault(change.at, {})[group.name] = change.collectors
+        for change in calendar(cloud, group, since, until + LONGEST_LEAD).changes:
+            if change.at < until:
+                size = change.collectors - (0 if with_kept else change.kept)
+                changes.setdefault(max(since, change.at), {})[group.name] = size
     for begin, end in pairwise(sorted(changes)):
         members = members | changes[begin]
         yield (end - begin) / HOUR, members

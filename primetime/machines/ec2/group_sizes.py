@@ -1,23 +1,23 @@
 """Compares a scaling group's present size and processes with the calendar. Pure functions.
 
 The calendar owns the minimum. Members above it were added by hand, or are held by a freeze. A raised minimum hides
-those that were added by hand, so a tag remembers their number until the next show has ended.
+those that were added by hand, so a tag remembers their number until the shows have ended.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
+from datetime import datetime
 
 from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling_types import NEEDED_PROCESSES, AutoScaleGroup, ScheduledAction
 from primetime.drivers.aws.tags import SCALED, SUSPENDED, is_held
 from primetime.topology import ec2_schedule
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
+from primetime.topology.ec2_schedule import TOLERANCE
 
 HELD = "held-"  # before the name of an action from which a freeze has taken the desired size
-TOLERANCE = timedelta(minutes=2)  # AWS runs an action up to two minutes late, and clocks differ
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ machine uploads to the topology's bucket from its first attempt on; it outlives 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,6 +16,7 @@ from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory.ec2.resources import Aws
+from primetime.inventory.model import Inventory
 from primetime.topology import Topology, cloud_of, ec2_names
 
 COMING = ("Pending", "Pending:Wait", "Pending:Proceed")
@@ -123,3 +124,14 @@ def member_problems(
     for latest in failed_launches(name, recent)[:1]:
         found.append(f"{explained(services, topology.name, latest)}: {next_step(topology, latest)}")
     return found
+
+
+def lost_nodes(topology: Topology, inventory: Inventory) -> Iterator[str]:
+    up = topology.command("up", "--yes")
+    for name in (node.name for node in topology.nodes):
+        if not (access := inventory.located.get(name)):
+            yield f"node {name} does not exist: launch it with {up}"
+        elif name in inventory.down:
+            yield f"node {name} is stopped: start it with {up}"
+        elif access.disk_gb and not access.disk_volume:
+            yield f"the data disk of {name} is not attached: attach it with {up}"

@@ -3,40 +3,48 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
+from primetime.drivers.aws.tags import OWNER
 from primetime.inventory import backup_places
 from primetime.inventory.ec2 import live, parking_record
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.parking_record import ClusterParked, Phase
-from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
-from primetime.machines.ec2 import stacks
+from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find, find_balancers
+from primetime.machines.ec2 import emptying, reservations, show_risks, stacks
 from primetime.machines.ec2.costs import next_broadcasts
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources.desired_state import Resource
-from primetime.machines.ec2.resources.make_sizes import delete_action
+from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.provider import Status
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2_names import EXPIRY_ACTION
 
 EMPTY_S = 900.0
 STOPPED_S = 900.0  # EC2 powers off an instance that does not shut down, but that takes minutes
 POLL_S = 2.0
+WAKE_BEFORE = timedelta(hours=48)  # a nightly check then has two chances before the lead of a show
 
 Resources = Mapping[Key, ExistingResource]
 
 
 def steps(found: Resources) -> list[Step]:
     """The steps that are left until no machine runs, and none can start."""
-    groups = [group for group in of_kind(found, "group") if group.extra.max_size or group.extra.members]
+    groups = [group for group in of_kind(found, "group") if emptying.may_launch(group.extra) or group.extra.members]
     nodes = [node for node in of_kind(found, "node") if node.extra != "stopped"]
     return [
-        *(Step("remove", Resource(*action.key)) for action in of_kind(found, "action")),
+        *(Step("remove", Resource(*action.key, action.values)) for action in _actions(found)),
         *(Step("change", Resource(*group.key), "will be drained and emptied") for group in groups),
         *(Step("change", Resource(*node.key), "will be stopped") for node in nodes),
     ]
+
+
+def _actions(found: Resources) -> list[ExistingResource]:
+    """Without the action that ends a trial, which starts no member."""
+    return [action for action in of_kind(found, "action") if action.id != EXPIRY_ACTION]
 
 
 def of_kind(found: Resources, kind: Kind) -> list[ExistingResource]:
@@ -56,6 +64,21 @@ def refusals(topology: Topology, found: Resources) -> Iterator[PrimetimeError]:
         )
     elif steps(found) and (others := ", ".join(sorted(existing ^ declared))):
         yield PrimetimeError(f"{topology.name} cannot be parked, because it differs from its file in {others}", first)
+    for group in topology.scaling_groups:
+        if thing := found.get(("group", group.name)):
+            has_agent = any(role.partition("/")[0] in ("guard", "app") for role in group.roles)
+            yield from emptying.obstacles(thing.extra, topology.region, lifts_protection=has_agent)
+
+
+def missed_shows(topology: Topology) -> list[str]:
+    """For a parked cluster: a sentence for each show that is near or on air."""
+    now = datetime.now(UTC)
+    return [
+        f"{show.name} needs its machines from {show.since:%a %Y-%m-%d %H:%M} UTC, and a parked cluster has none: "
+        + parking_record.waking_advice(topology)
+        for show in next_broadcasts(topology, now)
+        if show.since < now + WAKE_BEFORE
+    ]
 
 
 def consequences(topology: Topology) -> list[str]:
@@ -91,8 +114,11 @@ def status(services: Aws, topology: Topology) -> Status | None:
     """The status of a parked cluster; None if it is awake, or a machine runs."""
     if not is_parked(services, topology):
         return None
-    lines = [f"{topology.name} is parked", *consequences(topology)]
-    return Status(inventory=None, is_complete=False, lines=lines, details={"parked": True})
+    groups = services.scaling.list_auto_scale_groups(ex_tags={OWNER: topology.name})
+    risks = [*missed_shows(topology), *map(str, show_risks.check_images(services.ec2, groups, topology.command))]
+    warnings = [*risks, *reservations.warnings(services, topology, find_balancers(services, topology.name))]
+    lines = [f"{topology.name} is parked", *consequences(topology), *(f"warning: {text}" for text in warnings)]
+    return Status(inventory=None, is_complete=False, lines=lines, details={"parked": True, "shows_at_risk": risks})
 
 
 def describe_unfinished(services: Aws, topology: Topology) -> list[str]:
@@ -115,19 +141,16 @@ def require_awake(services: Aws, topology: Topology) -> None:
 
 
 def empty_groups(services: Aws, topology: Topology, progress: Progress) -> None:
-    """Let all members leave through their hooks. With a maximum of 0, no queue can start another one."""
+    """Delete the actions of shows, and let all members leave through their hooks."""
     from primetime.machines.ec2.undeclared import await_no_members  # imported late: it loads HBase's clients
 
     found = find(services, topology.name)
-    for action in of_kind(found, "action"):
-        delete_action(services.scaling, action.extra, action.id)
     groups = of_kind(found, "group")
     for group in groups:
-        if "Terminate" in group.extra.suspended:
-            services.scaling.ex_resume(group.id, ["Terminate"])
-        if group.extra.max_size:
+        delete_actions(services.scaling, group.id, [each.id for each in _actions(found) if each.extra == group.id])
+        if emptying.may_launch(group.extra):
             progress(f"empty group {group.name}")
-            services.scaling.update_auto_scale_group(group.id, MinSize=0, MaxSize=0, DesiredCapacity=0)
+        emptying.empty(services.scaling, group.extra)
     await_no_members(services, groups, EMPTY_S, progress)
 
 

@@ -141,7 +141,7 @@ def plan(
         elif thing.is_stopped_node:
             steps.append(Step("change", resource, "is stopped and will be started"))
     steps += restarts
-    if not (is_rescheduled or _due(steps)):  # the only changes are for shows that are not near yet
+    if not (is_rescheduled or _due(steps, found)):  # the only changes are for shows that are not near yet
         steps = []
     dropped = _dropped_targets(wanted, found)
     closed = _closed_listeners(wanted, found, dropped)
@@ -257,8 +257,21 @@ def _json(value: Any) -> str:
     return json.dumps(value, default=str)
 
 
-def _due(steps: Iterable[Step]) -> bool:
-    return any(step.resource.details.get("due", True) for step in steps)
+def _due(steps: Iterable[Step], found: Mapping[Key, ExistingResource]) -> bool:
+    """False if the steps only add distant actions after the existing ones. A gap between these is drift."""
+
+    def is_gap(action: Resource) -> bool:
+        group = f"{action.name.partition('/')[0]}/"
+        return any(
+            start >= action.values["start"] and thing.name.startswith(group) and thing.id != EXPIRY_ACTION
+            for start, thing in timed_actions(found)
+        )
+
+    return any(step.resource.details.get("due", True) or is_gap(step.resource) for step in steps)
+
+
+def timed_actions(found: Mapping[Key, ExistingResource]) -> list[tuple[datetime, ExistingResource]]:
+    return [(start, thing) for thing in found.values() if thing.kind == "action" and (start := thing.values["start"])]
 
 
 def _surplus(
@@ -284,8 +297,16 @@ def _surplus(
     return gone, rest
 
 
-def fingerprint(found: Mapping[Key, ExistingResource]) -> str:
-    """A digest of the existing resources, compared by `up --plan`. Members of scaling groups do not count."""
-    world = sorted([*key, thing.id, _json(dict(thing.values))] for key, thing in found.items() if thing.kind != "spool")
+def fingerprint_row(thing: ExistingResource) -> list[str]:
+    return [*thing.key, thing.id, _json(dict(thing.values))]
+
+
+def fingerprint(found: Mapping[Key, ExistingResource], executed: Iterable[list[str]] = ()) -> str:
+    """A digest of the existing resources, compared by `up --plan`. Members of scaling groups do not count.
+
+    `executed`: the rows of actions that count as existing, although AWS deletes an action that has run.
+    """
+    world = [fingerprint_row(thing) for thing in found.values() if thing.kind != "spool"]
+    world = sorted([*world, *(row for row in executed if row not in world)])
     world += sorted([*key, "stopped"] for key, thing in found.items() if thing.is_stopped_node)
     return hashlib.sha256(json.dumps(world).encode()).hexdigest()

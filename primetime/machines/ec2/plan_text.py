@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from primetime.core.plurals import plural
 from primetime.drivers.aws.errors import NotFound
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key
@@ -12,6 +13,7 @@ from primetime.machines.ec2.base_images import with_root_of_image
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.policies import iam_policy
 from primetime.machines.ec2.policies.documents import list_permissions
+from primetime.machines.ec2.resources.make_sizes import batches
 from primetime.machines.ec2.user_data import parse_settings
 from primetime.topology import Topology, cloud_of
 
@@ -23,10 +25,10 @@ def text_lines(
     services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], steps: tuple[Step, ...]
 ) -> Iterator[str]:
     """Each step, followed by details that a digest or a long line would hide."""
-    for step in steps:
-        kind = step.resource.kind
+    for batch in batches(steps):
+        step, kind = batch[0], batch[0].resource.kind
         if kind not in _DETAILED or step.spare:
-            yield str(step)
+            yield batch_line(batch) if batch[1:] else str(step)
             continue
         yield f"{step.sign} {kind} {step.resource.name}"
         existing = found.get(step.resource.key)
@@ -43,6 +45,14 @@ def text_lines(
             before, after = existing and existing.values.get("boundary"), step.resource.values["boundary"]
             lines += [f"permissions boundary: {before or 'none'} → {after}"] if after and after != before else []
         yield from (f"    {line}" for line in lines or [step.why])
+
+
+def batch_line(steps: Sequence[Step]) -> str:
+    """One line for the steps of a group's distant actions."""
+    first, last = steps[0].resource, steps[-1].resource
+    period = f"from {first.values['start']:%Y-%m-%d} to {last.values['start']:%Y-%m-%d}"
+    most = plural(max(step.resource.values["min"] or 0 for step in steps), "member")
+    return f"{steps[0].sign} {len(steps)} actions of group {first.name.partition('/')[0]} {period}, for up to {most}"
 
 
 def progress_line(step: Step, found: Mapping[Key, ExistingResource]) -> str:

@@ -27,12 +27,13 @@ from primetime.machines.ec2 import (
 )
 from primetime.machines.ec2.costs import Costs, estimate
 from primetime.machines.ec2.inspection import inspect
-from primetime.machines.ec2.plan import Plan, Step, fingerprint, plan
+from primetime.machines.ec2.plan import Plan, Step, fingerprint, fingerprint_row, plan, timed_actions
 from primetime.machines.ec2.preflight import company_account, instance_types
 from primetime.machines.ec2.prices import refresh
 from primetime.machines.ec2.resources import company_tags, dns_record
-from primetime.machines.ec2.resources.desired_state import desired_resources
+from primetime.machines.ec2.resources.desired_state import desired_resources, digest
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2_schedule import TOLERANCE
 
 if TYPE_CHECKING:
     from primetime.machines.ec2.preflight.refusals import Preflight
@@ -97,9 +98,10 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
     baked = base_images.baked(found, begun)
     zones = {thing.name: thing.extra.zone for thing in found.values() if thing.kind == "disk"}
     zones |= {thing.name: thing.values["zone"] for thing in found.values() if thing.kind == "node"}
-    declared = desired_resources(topology, now, baked, begun, zones)
+    is_stack = stacks.is_stack(found)
+    declared = desired_resources(topology, now, baked, begun, zones, is_stack)
     declared = list(size_steps.under_freeze(declared, found))
-    if is_stack := stacks.is_stack(found):
+    if is_stack:
         declared, found = stacks.align(topology, declared, found)
     declared, found, unread = inspect(services, topology, declared, found)
     orphans = tuple(thing.extra for thing in found.values() if thing.kind == "spool")
@@ -174,8 +176,14 @@ def save(planned: PlanWithCost, topology: Topology, path: Path) -> None:
         "world": fingerprint(planned.found),
         "images": dict(planned.images),
         "steps": _step_texts(planned),
+        "shows": _digest_shows(topology),
+        "actions": [[start.timestamp(), fingerprint_row(thing)] for start, thing in timed_actions(planned.found)],
     }
     path.write_text(json.dumps(content, indent=1) + "\n")
+
+
+def _digest_shows(topology: Topology) -> str:
+    return digest({"shows": repr((topology.timed, topology.arrivals))})
 
 
 def _step_texts(planned: PlanWithCost) -> list[str]:
@@ -203,11 +211,18 @@ def require_as_saved(planned: PlanWithCost, topology: Topology, saved: Mapping[s
     """NotAsDeclared if the resources or the declaration changed after the plan was saved, other than by the plan."""
     again = f"review {topology.command('plan')} and save it again"
     is_unfinished = read_json(_unfinished_file(topology)) == saved
-    if is_unfinished and _is_rest_of(planned, saved["steps"]) and saved["world"] != fingerprint(planned.found):
-        return
-    if saved["world"] != fingerprint(planned.found):
-        raise NotAsDeclared(f"the existing resources changed after {path} was saved", hint=again)
-    if saved["steps"] != _step_texts(planned):
+    now = (datetime.now(UTC) + TOLERANCE).timestamp()
+    executed = [row for start, row in saved.get("actions", ()) if start <= now]
+    has_same_shows = saved.get("shows") == _digest_shows(topology)
+
+    def compared(texts: Sequence[str]) -> list[str]:
+        """With the same shows and resources, only the passing of time makes the steps of actions differ."""
+        return [text for text in texts if not (has_same_shows and text[2:].startswith("action "))]
+
+    if saved["world"] != fingerprint(planned.found, executed):
+        if not (is_unfinished and _is_rest_of(planned, saved["steps"], has_same_shows)):
+            raise NotAsDeclared(f"the existing resources changed after {path} was saved", hint=again)
+    elif compared(saved["steps"]) != compared(_step_texts(planned)):
         raise NotAsDeclared(f"the declaration of {topology.name} changed after {path} was saved", hint=again)
 
 
@@ -226,10 +241,12 @@ def _unfinished_file(topology: Topology) -> Path:
     return ssh.state_folder(topology) / "unfinished-plan.json"
 
 
-def _is_rest_of(planned: PlanWithCost, saved: Sequence[str]) -> bool:
+def _is_rest_of(planned: PlanWithCost, saved: Sequence[str], has_same_shows: bool) -> bool:
     """Whether some steps of a saved plan are done, and there are no others."""
 
     def is_saved(step: Step) -> bool:
+        if has_same_shows and (step.verb, step.resource.kind) == ("make", "action"):
+            return True
         is_half_made = step.verb == "change" and step.resource.kind in _MADE_IN_PARTS
         return str(step) in saved or (is_half_made and str(Step("make", step.resource)) in saved)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from dataclasses import asdict, replace
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 
@@ -37,6 +37,7 @@ from primetime.machines.ec2 import (
     outdated_nodes,
     parking,
     preview,
+    reservations,
     size_status,
     stacks,
     up_down,
@@ -59,7 +60,16 @@ from primetime.machines.provider import (
     UpOptions,
 )
 from primetime.rolespec.dependencies import WAY_TO_STORE
-from primetime.topology import Topology, app_entrance, aws_endpoints, cloud_of, crowds, inventory_groups, real_viewers
+from primetime.topology import (
+    Topology,
+    app_entrance,
+    aws_endpoints,
+    cloud_of,
+    crowds,
+    inventory_groups,
+    real_viewers,
+    shared_calendar,
+)
 from primetime.topology.schedule import Broadcast
 
 _SEARCHED = "EC2, Auto Scaling, Elastic Load Balancing, S3, SSM and IAM"
@@ -80,7 +90,11 @@ class Ec2Provider(Provider):
             preview.refresh_prices(planned)
         is_parked = cloud_of(topology).is_parked
         obstacles = [str(error) for error in parking.refusals(topology, planned.found)] if is_parked else []
-        viewers = real_viewers.of_shows(topology)
+        now, groups = datetime.now(UTC), {each.name: each.extra for each in parking.of_kind(planned.found, "group")}
+        risks = size_status.find_risks(services, topology, groups)
+        warnings = [*planned.plan.warnings, *shared_calendar.warnings(topology, now), *risks]
+        warnings += reservations.warnings(services, topology, planned.found.values())
+        viewers, shared = real_viewers.of_shows(topology), shared_calendar.shared_collectors(topology, now)
         key, slow_key = check_stored_key(topology)
         needs = crowds.of_shows(topology, key)
         unreservable = list(refusals.reservation_warnings(services, topology))
@@ -89,13 +103,13 @@ class Ec2Provider(Provider):
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
             *slow_key,
-            *(real_viewers.sentence(show, estimate) for show, estimate in viewers.items()),
+            *(real_viewers.sentence(show, estimate, shared.get(show, 0)) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),
             *([f"every instance can also read these files of the bundle: {', '.join(packed)}"] if packed else []),
             *(f"warning: {text}" for text in (*unreservable, *lacking, *aws_endpoints.warnings(topology))),
             *(() if is_parked else size_status.surplus_lines(topology, planned)),
             *parking.plan_lines(services, topology, planned.found),
-            *(f"warning: {text}" for text in planned.plan.warnings),
+            *(f"warning: {text}" for text in warnings),
             *planned.text_lines(explained, preflight),
             *(f"refused: {text}" for text in obstacles),
         ]
@@ -112,7 +126,8 @@ class Ec2Provider(Provider):
             details={
                 "conflicts": list(planned.plan.conflicts),
                 "missing": list(planned.plan.missing),
-                "warnings": [*(preflight.warned if preflight else ()), *planned.plan.warnings],
+                "warnings": [*(preflight.warned if preflight else ()), *warnings],
+                "shows_at_risk": risks,
                 "parked": is_parked,
                 "cost": planned.costs.to_json(),
                 "balancers": planned.addresses,
@@ -129,7 +144,8 @@ class Ec2Provider(Provider):
         """The plan, its steps in detail, and the verdict on them."""
         services, topology = self.services, self.topology
         if cloud_of(topology).is_parked:
-            return preview.plan_parking(services, topology), [], None
+            planned = preview.plan_parking(services, topology)
+            return planned, preview.explain_steps(services, topology, planned), None
         planned = preview.make_plan(services, topology, {} if options.newest_image else None)
         if not planned.plan.steps:
             return planned, [], None
@@ -300,12 +316,12 @@ class Ec2Provider(Provider):
         on_located(inventory)
         waiting = orphaned_spools.text_lines(orphaned_spools.list_orphans(services, topology.name))
         lacking = launch_failures.lacking(services, topology)
-        lacking += _describe_losses(topology, inventory)
+        lacking += launch_failures.lost_nodes(topology, inventory)
         if any(access.is_forwarded for access in inventory.located.values()):
             lines.append(
                 f"these addresses are private: {topology.command('open', 'SERVICE')} forwards one to this machine"
             )
-        balancers = entrances.entrances(topology, find_balancers(services, topology.name))
+        balancers = entrances.entrances(topology, found := find_balancers(services, topology.name))
         queues = ec2_queues.status(services, topology)
         for name, numbers in queues.items():
             counts = ", ".join(f"{number} {state.replace('_', ' ')}" for state, number in numbers.items())
@@ -313,8 +329,9 @@ class Ec2Provider(Provider):
         sizes = size_status.read(services, topology)
         lacking += parking.describe_unfinished(services, topology)
         lines += [*sizes.lines, *waiting, *lacking, *entrances.text_lines(balancers)]
+        lines += [f"warning: {text}" for text in (*sizes.risks, *reservations.warnings(services, topology, found))]
         details = {"spools": waiting, "lacking": lacking, "group_sizes": sizes.groups, **entrances.to_json(balancers)}
-        details |= {"queues": queues} if topology.app else {}
+        details |= {"shows_at_risk": sizes.risks} | ({"queues": queues} if topology.app else {})
         missing = tuple(name for name in inventory.down if name not in inventory.located)
         return Status(inventory=inventory, is_complete=not lacking, left_out=missing, lines=lines, details=details)
 
@@ -372,17 +389,6 @@ def _recording_partial(topology: Topology, change: GuardedChange) -> Iterator[No
             with suppress(PrimetimeError, LibcloudError):  # the step's error matters more
                 change.record_commit()
         raise
-
-
-def _describe_losses(topology: Topology, inventory: Inventory) -> Iterator[str]:
-    up = topology.command("up", "--yes")
-    for name in (node.name for node in topology.nodes):
-        if not (access := inventory.located.get(name)):
-            yield f"node {name} does not exist: launch it with {up}"
-        elif name in inventory.down:
-            yield f"node {name} is stopped: start it with {up}"
-        elif access.disk_gb and not access.disk_volume:
-            yield f"the data disk of {name} is not attached: attach it with {up}"
 
 
 def _dns_names(topology: Topology) -> str:

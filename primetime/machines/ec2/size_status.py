@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import partial
 
+from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.drivers.aws.tags import NAME, OWNER, is_held
 from primetime.inventory.ec2.resources import STACK, Aws
-from primetime.machines.ec2.group_sizes import TOLERANCE, describe
+from primetime.machines.ec2 import parking, show_risks
+from primetime.machines.ec2.group_sizes import describe
 from primetime.machines.ec2.preview import PlanWithCost
 from primetime.topology import Topology, cloud_of
-from primetime.topology.ec2_schedule import size_at
+from primetime.topology.ec2_schedule import TOLERANCE, follows_shows, size_at
 
 
 @dataclass(frozen=True)
@@ -20,11 +23,13 @@ class SizeStatus:
 
     lines: list[str]
     groups: dict[str, dict[str, int]]
+    risks: list[str]
 
 
 def read(services: Aws, topology: Topology) -> SizeStatus:
-    cloud, now, status = cloud_of(topology), datetime.now(UTC), SizeStatus([], {})
+    cloud, now = cloud_of(topology), datetime.now(UTC)
     groups = {each.tags[NAME]: each for each in services.scaling.list_auto_scale_groups(ex_tags={OWNER: topology.name})}
+    status = SizeStatus([], {}, find_risks(services, topology, groups))
     for declared in topology.scaling_groups:
         if group := groups.get(declared.name):
             size, sentence = size_at(cloud, declared, now), describe(cloud, declared, group, now)
@@ -35,6 +40,20 @@ def read(services: Aws, topology: Topology) -> SizeStatus:
                 sentence = f"warning: {sentence}: run {topology.command(*words)}"
             status.lines.append(sentence)
     return status
+
+
+def find_risks(services: Aws, topology: Topology, groups: Mapping[str, AutoScaleGroup]) -> list[str]:
+    """The reasons why a coming show will lack its machines. `groups`: the existing ones, by their declared names."""
+    cloud, now, command = cloud_of(topology), datetime.now(UTC), topology.command
+    problems = list(show_risks.check_images(services.ec2, groups.values(), command))
+    if cloud.is_parked:
+        return [*parking.missed_shows(topology), *map(str, problems)]
+    for declared in topology.scaling_groups:
+        if (group := groups.get(declared.name)) and follows_shows(cloud, declared):
+            actions = list(services.scaling.ex_list_scheduled_actions(group.name).values())
+            needed_at = partial(size_at, cloud, declared)
+            problems += show_risks.check_actions(group, actions, cloud.shows, needed_at, now, command)
+    return list(map(str, problems))
 
 
 def surplus_lines(topology: Topology, planned: PlanWithCost) -> Iterator[str]:

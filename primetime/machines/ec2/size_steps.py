@@ -9,11 +9,13 @@ from datetime import datetime
 from primetime.drivers.aws.tags import SCALED, is_held
 from primetime.inventory.ec2.kinds import KINDS
 from primetime.inventory.ec2.resources import ExistingResource, Key
-from primetime.machines.ec2.group_sizes import HELD, TOLERANCE, find_target
+from primetime.machines.ec2.group_sizes import HELD, find_target
 from primetime.machines.ec2.plan import Plan, Step
 from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.topology import ec2_names, ec2_schedule
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
+from primetime.topology.ec2_schedule import LONGEST_LEAD, TOLERANCE
+from primetime.topology.schedule import broadcasts, on_air
 
 
 def under_freeze(wanted: Iterable[Resource], found: Mapping[Key, ExistingResource]) -> Iterator[Resource]:
@@ -75,6 +77,8 @@ def _resize(
     else:
         target = find_target(cloud, declared, existing.extra, now)
         reasons = target.differences(existing.extra)
+        if target.desired is not None and (shows := on_air(broadcasts(cloud.shows, now, now + LONGEST_LEAD), now)):
+            reasons.append(f"which disconnects phones of {shows[0].name} on air")
         if actions and target.scaled_tag not in ("", existing.extra.tags.get(SCALED)):
             reasons.append(f"keep the size that was set by hand, {target.scaled_tag}")
     if reasons:

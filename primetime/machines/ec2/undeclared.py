@@ -12,9 +12,10 @@ from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
 from primetime.inventory.protection import confirm_risk
-from primetime.machines.ec2 import golden_images, orphaned_spools, user_data
+from primetime.machines.ec2 import emptying, golden_images, orphaned_spools, user_data
 from primetime.machines.ec2.resources import dns_record
 from primetime.machines.ec2.resources.destroy import Remover
+from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.ec2.resources.resize import await_health
 from primetime.machines.maintenance import block_copies, decommission, handover
 from primetime.rolespec.dependencies import label, role
@@ -71,6 +72,8 @@ def remove(
     """
     existing = find(services, topology.name)
     leaving = list_resources(topology, existing, names)
+    for group in (thing for thing in leaving.values() if thing.kind == "group"):
+        emptying.require_possible(group.extra, topology.region)
     nodes = [_node_spec(services, topology, existing, name) for name in sorted(_list_nodes(leaving))]
     for node in nodes:
         _require_spare(topology, node, purge)
@@ -81,10 +84,12 @@ def remove(
         _node_spec(services, topology, existing, name) for name in sorted(_list_nodes(existing) - _list_nodes(leaving))
     ]
     running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(existing, node.name)]
-    for node in nodes:
-        _remove_node(services, topology, running, node, existing, progress)
-        running = [other for other in running if other != node]
-    _remove_groups(services, topology.name, existing, leaving, progress)
+    state = "the removal is not finished: declared collectors are unchanged, but undeclared ones may refuse votes"
+    with emptying.stating_on_failure(lambda: state):
+        for node in nodes:
+            _remove_node(services, topology, running, node, existing, progress)
+            running = [other for other in running if other != node]
+        _remove_groups(services, topology.name, existing, leaving, progress)
 
 
 def _group_name(node: str) -> str:
@@ -193,9 +198,9 @@ def _rules_from(found: Mapping[Key, ExistingResource], groups: Collection[str]) 
 
 def _drain_group(services: Aws, group: ExistingResource, progress: Progress) -> None:
     """Let all members leave through their hooks. A guard protects its member while the spool has events."""
-    for _, name in services.scaling.ex_list_scheduled_actions(group.id):
-        services.scaling.ex_delete_scheduled_action(group.id, name)
-    services.scaling.update_auto_scale_group(group.id, MinSize=0, MaxSize=0, DesiredCapacity=0)
+    actions = services.scaling.ex_list_scheduled_actions(group.id)
+    delete_actions(services.scaling, group.id, [name for _, name in actions])
+    emptying.empty(services.scaling, group.extra)
     await_no_members(services, [group], DRAINED_S, progress)
 
 

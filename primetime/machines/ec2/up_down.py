@@ -10,16 +10,18 @@ from primetime.core import first_change, notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.drivers.aws.errors import CertificateRefused, NotInService, Unanswered
-from primetime.drivers.aws.tags import QUEUE, SHIPPED
+from primetime.drivers.aws.tags import NAME, OWNER, QUEUE, SHIPPED
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find, find_balancers
 from primetime.machines.ec2 import (
+    emptying,
     generators,
     golden_images,
     lock,
     new_zookeepers,
     orphaned_spools,
     outdated_nodes,
+    show_risks,
     stacks,
 )
 from primetime.machines.ec2.health import wait_until_healthy
@@ -152,6 +154,13 @@ def _require_possible(services: Aws, topology: Topology, planned: PlanWithCost, 
     found = check_preflight(services, topology, planned)
     for sentence in (*found.warned, *planned.plan.warnings):
         progress(f"warning: {sentence}")
+    if any(step.resource.kind == "action" for step in planned.plan.steps):
+        renewed = {step.resource.name for step in planned.plan.steps if step.resource.kind == "template"}
+        groups = [
+            thing.extra for (kind, name), thing in planned.found.items() if kind == "group" and name not in renewed
+        ]
+        for problem in show_risks.check_images(services.ec2, groups, topology.command):
+            progress(f"warning: {problem}")
     if found.refused:
         raise PrimetimeError(f"AWS would refuse this plan, so nothing was changed: {'; '.join(found.refused)}")
 
@@ -171,24 +180,29 @@ def down(
     `dns`: the declared names with spaces between them, whose records are removed even if the load balancer is gone.
     """
     lock.require_free(services.ec2, topology, "down", lock.REHEARSAL)
+    drained = () if leave_spools else guarded
+    for each in services.scaling.list_auto_scale_groups(ex_tags={OWNER: topology}) if drained else ():
+        if each.tags.get(NAME) in drained:
+            emptying.require_possible(each, services.ec2.region_name)
     generators.remove(services, topology, progress)
     existing = find(services, topology)
     waiting, names = _protected_members(existing), dns_record.names(services, topology, existing, dns)
     if not leave_spools:
         _require_shipped(services, topology, existing, _with_spools(waiting, existing))
+    with emptying.stating_on_failure(lambda: f"the removal of {topology} has begun, so expect votes to be refused"):
         _drain(
-            [thing for thing in existing.values() if thing.kind == "group" and thing.name in guarded],
+            [thing for thing in existing.values() if thing.kind == "group" and thing.name in drained],
             services,
             progress,
         )
-    for group, members in waiting.items():
-        for member in members:
-            with suppress(NotInService):  # it is already leaving
-                services.scaling.ex_protect_members(group, [member], False)
-    for name in names:  # before the load balancer, whose tag names it
-        progress(f"remove dns {name}")
-        dns_record.remove(services, topology, name, existing)
-    Remover(services, progress).all(existing)
+        for group, members in waiting.items():
+            for member in members:
+                with suppress(NotInService):  # it is already leaving
+                    services.scaling.ex_protect_members(group, [member], False)
+        for name in names:  # before the load balancer, whose tag names it
+            progress(f"remove dns {name}")
+            dns_record.remove(services, topology, name, existing)
+        Remover(services, progress).all(existing)
     golden_images.remove_snapshots(services, topology)
     orphaned_spools.delete_shipped(services, topology, progress)
 
@@ -211,7 +225,7 @@ def _require_shipped(
 def _drain(groups: Sequence[ExistingResource], services: Aws, progress: Progress) -> None:
     for group in groups:
         progress(f"drain group {group.name}")
-        services.scaling.update_auto_scale_group(group.id, MinSize=0, DesiredCapacity=0)
+        emptying.empty(services.scaling, group.extra)
     await_no_members(services, groups, DRAINED_S, progress, ", or add --leave-spools to keep their volumes")
 
 

@@ -22,7 +22,7 @@ from primetime.project.aws_trial.steps import STEPS, Step
 from primetime.project.aws_trial.trial import Trial
 from primetime.topology import cloud_of
 
-ESTIMATED_MINUTES = 75
+ESTIMATED_MINUTES = 95
 
 
 def prepare(services: Aws, scale: Scale, controllers: Sequence[str], dns: str, reporter: Reporter) -> Trial:

@@ -16,7 +16,7 @@ from primetime.drivers.aws.tags import OWNER
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import find
 from primetime.inventory.ec2.ssh import Machine
-from primetime.machines.ec2 import health, launch_times
+from primetime.machines.ec2 import change_freeze, health, launch_times
 from primetime.project.aws_trial import declaration, operator_role
 from primetime.project.aws_trial.declaration import SHOW, Crowd
 from primetime.project.aws_trial.trial import Trial
@@ -164,11 +164,33 @@ def lose_member(trial: Trial) -> None:
     _require(verdict["outcome"] != "failed", f"rehearse --check: {', '.join(verdict['reasons'])}")
 
 
-def restart_store(trial: Trial) -> None:
-    services, store = trial.services, _machines(trial, "store")[-1]
-    services.ec2.connection.invoke("StopInstances", InstanceId=[store.id])
-    trial.wait_while(lambda: "the store does not stop" if store in _machines(trial, "store") else "", SETTLED_S)
+def park_and_wake(trial: Trial) -> None:
+    """Parking is refused on air, so the show is cancelled first."""
+    show = trial.data["shows"][-1]
+    show["skip"] = [show["start"].split()[0]]
+    trial.declare()
     trial.run("up", "--yes", "--during-show")
+
+    def reason_to_wait() -> str:
+        members = trial.services.scaling.list_auto_scale_group_members(trial.group)
+        if any(member.state != "InService" for member in members):
+            return "the show's collectors are still leaving"
+        return "the guards keep their freeze" if change_freeze.frozen_groups(trial.services, trial.topology) else ""
+
+    trial.wait_while(reason_to_wait, SETTLED_S)
+    trial.declare(parked=True)
+    try:
+        trial.run("up", "--yes")
+    finally:
+        trial.declare()
+    running = ", ".join(machine.name for machine in live.machines(trial.services, trial.topology))
+    _require(not running, f"the parked cluster still runs {running}")
+    _require(trial.run("up", "--yes")["probes"], "waking has sent no probe event")
+
+
+def restart_store(trial: Trial) -> None:
+    park_and_wake(trial)
+    services, store = trial.services, _machines(trial, "store")[-1]
 
     def failing() -> str:
         try:
@@ -215,6 +237,11 @@ STEPS = (
     Step("crowd", "idle connections each carry an event, and EC2 drops no packet", send_crowd, "address"),
     Step("show", "the calendar starts the show's collectors, and all are healthy", begin_show, "address"),
     Step("member", "a member is lost on air and replaced, and its unshipped events are stored", lose_member, "show"),
-    Step("store", "a store passes verify after a restart; backup and ledger have all events", restart_store, "address"),
+    Step(
+        "store",
+        "the cluster parks and wakes, a store passes verify, and backup and ledger have all events",
+        restart_store,
+        "address",
+    ),
     Step("down", "down leaves nothing with the topology's tag", delete_cluster, "up"),
 )

@@ -47,7 +47,8 @@ def check_hosts(gauges: Gauges) -> str:
         count = len(gauges.prometheus.now(_SERVING))
         evidence.append(f"{plural(count, 'serves', 'serve')} the app")
         due = broadcast.begins - timedelta(minutes=occasion.declared.thresholds["ShowSoon"])
-        if count < (1 if web.scaling and occasion.now < due else needed_at(max(occasion.now, broadcast.begins))):
+        shows = occasion.due_shows() if web.scaling else shows_at(max(occasion.now, broadcast.begins))
+        if count < (1 if web.scaling and occasion.now < due else web.hosts.needed(shows)):
             raise shortage(", but ".join(evidence), f"run {occasion.command('app', 'status')}")
     if web.scaling:
         try:

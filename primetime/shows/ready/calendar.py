@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from datetime import datetime, timedelta
+from collections.abc import Callable, Iterator
+from datetime import datetime
 
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.autoscaling_types import NEEDED_PROCESSES
+from primetime.drivers.aws.ec2 import Ec2Driver
+from primetime.machines.ec2 import show_risks
 from primetime.shows.ready.declared import Occasion, Scaling
 from primetime.shows.ready.result import NotApplicable, NotChecked, Warned
-from primetime.topology.ec2_schedule import DUE_DAYS
-
-_GROWING_PROCESSES = {"Launch", "ScheduledActions", "AddToLoadBalancer"}  # the others replace failed members
+from primetime.topology.ec2_schedule import due_until, scheduled_size
 
 
 def check(occasion: Occasion) -> str:
@@ -27,8 +27,8 @@ def check_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[datet
     broadcast, now = occasion.broadcast, occasion.now
     if broadcast is None:
         raise NotChecked("the show has no start")
-    if broadcast.since >= now + timedelta(days=DUE_DAYS):
-        raise NotChecked(f"actions must exist only {DUE_DAYS} days before a show")
+    if broadcast.since >= (due := due_until(occasion.declared.shows, now)):
+        raise NotChecked(f"actions must exist only {plural((due - now).days, 'day')} before a show")
     on_air = ["--during-show"] if occasion.on_air(now) else []
     driver, up = AutoScalingDriver(region=scaling.region), f"run {occasion.command('up', '--yes', *on_air)}"
     groups = driver.list_auto_scale_groups([scaling.group])
@@ -40,22 +40,18 @@ def check_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[datet
         f"run aws autoscaling resume-processes --region {scaling.region} --auto-scaling-group-name {scaling.group} "
         f"--scaling-processes {' '.join(suspended)}"
     )
-    if _GROWING_PROCESSES.intersection(suspended):
+    if show_risks.GROWING_PROCESSES.intersection(suspended):
         raise PrimetimeError(problem, resume)
-    sizes = {now: (size := groups[0].desired)}
-    for action in sorted(driver.ex_list_scheduled_actions(scaling.group).values(), key=lambda each: each.start or now):
-        if action.start and action.start > now:
-            if action.desired is not None:
-                size = action.desired
-            elif action.min_size is not None:
-                size = action.min_size if scaling.has_queue else max(size, action.min_size)
-            sizes[action.start] = size = size if action.max_size is None else min(size, action.max_size)
+    for withdrawn in show_risks.check_images(Ec2Driver(region=scaling.region), groups, occasion.command):
+        raise PrimetimeError(withdrawn)
+    actions = driver.ex_list_scheduled_actions(scaling.group).values()
+    starts = [action.start for action in actions if action.start]
 
     def size_at(at: datetime) -> int:
-        return sizes[max(start for start in sizes if start <= at)]
+        return scheduled_size(groups[0], actions, now, at, scaling.has_queue)
 
     first = occasion.instants()[0]
-    for at in sorted({*occasion.instants(), *(start for start in sizes if first < start < broadcast.until)}):
+    for at in sorted({*occasion.instants(), *(start for start in starts if first < start < broadcast.until)}):
         if size_at(at) < (needed := min(needed_at(at), scaling.most)):
             group = scaling.group.removeprefix(f"{occasion.declared.topology}-")
             raise PrimetimeError(
@@ -66,3 +62,23 @@ def check_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[datet
     if suspended:
         raise Warned(evidence, f"{problem}, so a failed {noun} is not replaced", resume)
     return evidence
+
+
+def find_risks(occasion: Occasion) -> Iterator[Problem]:
+    """The reasons why any show of the next days will lack its collectors or web hosts."""
+    if scaling := occasion.declared.scaling:
+        yield from _risks_of_group(occasion, scaling, occasion.collectors_at)
+    if (web := occasion.declared.web) and web.scaling:
+        yield from _risks_of_group(
+            occasion, web.scaling, lambda at: web.hosts.needed([each.show.name for each in occasion.on_air(at)])
+        )
+
+
+def _risks_of_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[datetime], int]) -> Iterator[Problem]:
+    driver, shows, command = AutoScalingDriver(region=scaling.region), occasion.declared.shows, occasion.command
+    for group in driver.list_auto_scale_groups([scaling.group]):
+        actions = list(driver.ex_list_scheduled_actions(group.name).values())
+        yield from show_risks.check_images(Ec2Driver(region=scaling.region), [group], command)
+        yield from show_risks.check_actions(
+            group, actions, shows, lambda at: min(needed_at(at), scaling.most), occasion.now, command
+        )

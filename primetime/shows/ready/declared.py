@@ -98,6 +98,13 @@ class Occasion:
     def collectors_at(self, at: datetime) -> int:
         return sum(self.declared.collectors[each.show.name] for each in self.on_air(at))
 
+    def due_shows(self) -> list[str]:
+        """The shows whose members must serve now, or when this one's are due. Those of a later lead may still start."""
+        assert self.broadcast
+        early = timedelta(minutes=self.declared.thresholds["ShowSoon"])
+        at = max(self.now, self.broadcast.begins - early, self.broadcast.since)
+        return [each.show.name for each in self.on_air(at) if each.begins - early <= at]
+
     def instants(self) -> list[datetime]:
         """The instants from the broadcast's lead time to its end at which more collectors may be needed."""
         if self.broadcast is None:

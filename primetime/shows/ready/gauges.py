@@ -107,7 +107,9 @@ class Gauges:
         due = broadcast.begins - timedelta(minutes=declared.thresholds["ShowSoon"])
         is_early = declared.scaling is not None and occasion.now < due
         present = f"{plural(ready, 'is', 'are')} ready"
-        if ready < (1 if is_early else occasion.collectors_at(max(occasion.now, broadcast.begins))):
+        started = sum(declared.collectors[show] for show in occasion.due_shows())
+        required = started if declared.scaling else occasion.collectors_at(max(occasion.now, broadcast.begins))
+        if ready < (1 if is_early else required):
             hint = f"run {occasion.command('status')}, and follow {page('runbooks/ShowSoon.md')}"
             raise PrimetimeError(f"{demand}, but {present}", hint)
         present += f" now, and the group may grow to {most}" if is_early else ""

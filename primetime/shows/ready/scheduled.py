@@ -1,6 +1,7 @@
 """The timer of `show ready`: `python -m primetime.shows.ready.scheduled FOLDER` (converge/scheduled_job.py).
 
 The timer starts it every few minutes. It checks each broadcast once, and again only if its result was not handed over.
+Each run also looks days ahead for a show that will lack its machines.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from primetime.certificates import serving
 from primetime.certificates.trust import Trust
-from primetime.core import files, journal, program
+from primetime.core import files, journal, notices, program
 from primetime.core.errors import PrimetimeError
 from primetime.inventory import phones
 from primetime.machines.notifications import Alertmanager
@@ -37,6 +38,7 @@ TOKEN_KEY = "token.key"  # beside the configuration, if collectors check tokens
 TOKEN_SHOW = "show-ready-probe"  # a token of any show admits probes, and this one is good for nothing else
 SENT = "sent.json"  # in the working folder: broadcast → its start, for those whose result was sent
 STORED_WITHIN_S = 120.0
+RISK_LASTS = timedelta(minutes=20)  # Alertmanager resolves the ticket unless a later run repeats it
 
 
 @dataclass(frozen=True)
@@ -71,6 +73,17 @@ def run(folder: Path, work: Path, now: datetime) -> None:
             alertmanager.post(_alerts(result, broadcast, alertmanager))
             sent[name] = broadcast.begins.isoformat()
             files.write_json(work / SENT, sent)
+    _report_risks(Occasion(config.declared, None, now, command), alertmanager)
+
+
+def _report_risks(occasion: Occasion, alertmanager: Alertmanager) -> None:
+    """The alert has no id, so that all runs prolong one ticket."""
+    if says := "\n".join(map(str, calendar.find_risks(occasion))):
+        journal.write(says, logging.WARNING)
+        severity = CHANGE if alertmanager.routes.changes and not alertmanager.routes.ticket else "ticket"
+        alert = alertmanager.alert("ShowAtRisk", severity, says)
+        del alert["labels"]["id"]
+        alertmanager.post([alert | {"endsAt": (occasion.now + RISK_LASTS).isoformat()}])
 
 
 def _check(config: Config, folder: Path, occasion: Occasion, alertmanager: Alertmanager) -> Readiness:
@@ -154,6 +167,7 @@ def _alerts(result: Readiness, broadcast: Broadcast, alertmanager: Alertmanager)
 
 
 def main(folder: Path) -> int:
+    notices.listen(lambda text: journal.write(text, logging.WARNING))
     Path("metrics.prom").touch()  # the unit passes it on
     try:
         run(folder, Path.cwd(), datetime.now(UTC))

@@ -17,7 +17,7 @@ import pytest
 from moto.autoscaling.exceptions import AutoscalingClientError, ValidationError
 from moto.autoscaling.models import AutoScalingBackend, FakeAutoScalingGroup
 
-MAX_ACTIONS = 125
+MAX_ACTIONS, MAX_BATCH = 125, 50
 _update, _set_desired = FakeAutoScalingGroup.update, AutoScalingBackend.set_desired_capacity
 _put = AutoScalingBackend.put_scheduled_update_group_action
 
@@ -68,6 +68,15 @@ def _delete_action(backend, auto_scaling_group_name, scheduled_action_name) -> N
         raise ValidationError("Scheduled action name not found")
 
 
+def _limited(batch):
+    def call(backend, **named):
+        if any(isinstance(value, list) and len(value) > MAX_BATCH for value in named.values()):
+            raise ValidationError(f"A batch has at most {MAX_BATCH} actions")
+        return batch(backend, **named)
+
+    return call
+
+
 def run_actions(backend: AutoScalingBackend, now: datetime) -> None:
     """Run and delete the actions that are due. One that is suspended or does not fit the group's limits is lost."""
     starts = {key: action.start_time.replace(tzinfo=UTC) for key, action in backend.scheduled_actions.items()}
@@ -90,4 +99,6 @@ def as_documented() -> Iterator[None]:
         patch.setattr(AutoScalingBackend, "set_desired_capacity", _set_desired_capacity)
         patch.setattr(AutoScalingBackend, "put_scheduled_update_group_action", _put_action)
         patch.setattr(AutoScalingBackend, "delete_scheduled_action", _delete_action)
+        for name in ("batch_put_scheduled_update_group_action", "batch_delete_scheduled_action"):
+            patch.setattr(AutoScalingBackend, name, _limited(getattr(AutoScalingBackend, name)))
         yield

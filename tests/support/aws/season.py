@@ -6,6 +6,8 @@ import sys
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from unittest import mock
 
 import pytest
 import yaml
@@ -50,6 +52,10 @@ class Slot:
     def until(self) -> datetime:
         return self.start + (self.minutes + 30) * MINUTE
 
+    def is_on_air(self, at: datetime) -> bool:
+        elapsed = (at - self.since) % timedelta(days=1) if self.more.get("repeat") == "daily" else at - self.since
+        return self.since <= at and elapsed < self.until - self.since
+
     def declare(self, name: str) -> dict:
         times = {"start": f"{self.start:%Y-%m-%d %H:%M}", "time_zone": "UTC", "lasts": f"{self.minutes}m"}
         return {"name": name, **times, "updates": 1000, "within": "5s", "phones": self.collectors * 10_000, **self.more}
@@ -85,6 +91,17 @@ class Season:
         self.now += minutes * MINUTE
         self.hooks.time_is(self.now)
         return len(self.members())
+
+    def skip_days(self, days: int) -> int:
+        """The actions run, but only the last size gets instances, since moto takes long to launch one."""
+        self.now += timedelta(days=days)
+        with mock.patch.object(self.group, "set_desired_capacity", partial(setattr, self.group, "desired_capacity")):
+            self.hooks.time_is(self.now)
+        self.group.set_desired_capacity(self.group.desired_capacity)
+        return len(self.members())
+
+    def risks(self) -> list[str]:
+        return provider.Ec2Provider(self.topology).status(lambda _: None).details.get("shows_at_risk", [])
 
     def show_in(self, minutes: int, collectors: int = 6, name: str = "quiz") -> Slot:
         self.shows[name] = Slot(self.now + minutes * MINUTE, collectors)

@@ -30,9 +30,11 @@ partial: true
 
 
 def _in_three_days() -> str:
-    """Move the show into the future, because `up` changes no machines during a show."""
+    """Move the show into the future, because `up` changes no machines during a show. Four weeks keep moto quick."""
     day = datetime.now(ZoneInfo("Europe/Berlin")) + timedelta(days=3)
-    return TEXT.replace("2026-11-28", f"{day:%Y-%m-%d}")
+    return TEXT.replace("2026-11-28", f"{day:%Y-%m-%d}").replace(
+        "weekly", f"weekly, until: {day + timedelta(21):%Y-%m-%d}"
+    )
 
 
 QUIET = _in_three_days()

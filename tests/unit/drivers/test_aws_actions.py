@@ -198,6 +198,20 @@ VERBS = [
         {"AutoScalingGroupName": GROUP},
         lambda found: list(found) == [(GROUP, "quiz-20261128-out")],
     ),
+    scaling(
+        "ex_put_scheduled_actions",
+        (GROUP, [SHOW]),
+        "BatchPutScheduledUpdateGroupAction",
+        {"ScheduledUpdateGroupActions.member.1.MinSize": "6"},
+        is_(["show"]),
+    ),
+    scaling(
+        "ex_delete_scheduled_actions",
+        (GROUP, ["show"]),
+        "BatchDeleteScheduledAction",
+        {"ScheduledActionNames.member.1": "show"},
+        is_(["show"]),
+    ),
     scaling("ex_delete_scheduled_action", (GROUP, "show"), "DeleteScheduledAction", {"ScheduledActionName": "show"}),
     scaling("ex_put_hook", (GROUP, HOOK), "PutLifecycleHook", {"HeartbeatTimeout": "300", "DefaultResult": "ABANDON"}),
     scaling("ex_list_hooks", (GROUP,), "DescribeLifecycleHooks", {}, is_([HOOK])),
@@ -329,6 +343,9 @@ VERBS = [
         ("arn:l-1", "arn:c-2", "policy-2"),
         "ModifyListener",
         {"ListenerArn": "arn:l-1", "Certificates.member.1.CertificateArn": "arn:c-2", "SslPolicy": "policy-2"},
+    ),
+    balancing(
+        "ex_reserved_units", ("arn:lb-1",), "DescribeCapacityReservation", {"LoadBalancerArn": "arn:lb-1"}, is_(8250)
     ),
     balancing("ex_delete_listener", ("arn:l-1",), "DeleteListener", {"ListenerArn": "arn:l-1"}),
     balancing(

@@ -21,9 +21,11 @@ from primetime.core import recurrence
 from primetime.core.paths import REPO
 from primetime.inventory.show_schedule import showtimes
 from primetime.topology import Topology, load, parse
-from primetime.topology.schedule import broadcasts, changes
+from primetime.topology.ec2_schedule import size_at
+from primetime.topology.schedule import broadcasts
 from primetime.topology.shows import Show
 from primetime.verify.prometheus_text import read, samples
+from tests.support.aws.topologies import topology as on_ec2
 from tests.support.hosts.hosted import hosted
 from tests.support.waiting import TIMEOUT_S
 
@@ -65,26 +67,30 @@ def following(show: Show, now: datetime) -> dict[str, float]:
 
 
 def test_the_next_of_each_show_is_the_calendar_s_at_any_hour(program: ModuleType) -> None:
-    declared = topology(QUIZ, NEWS | {"skip": "2026-10-20"}, FINAL)
+    declared = topology(QUIZ, NEWS | {"skip": "2026-10-20", "weekdays": "mon-fri", "until": "2026-10-28"}, FINAL)
     for now in hours():
         told = read(program.rendered(showtimes(declared), now))
         begins = {name: value for name, value in told.items() if "begins" in name}
         assert begins == {name: at for show in declared.timed for name, at in following(show, now).items()}, now
 
 
-def test_shows_that_overlap_need_the_sum_of_theirs_as_in_the_calendar(program: ModuleType) -> None:
-    declared = topology(QUIZ, NEWS, FINAL)
-    every = broadcasts(declared.timed, datetime(2026, 10, 1, tzinfo=UTC), datetime(2026, 11, 10, tzinfo=UTC))
-    planned = changes(every, {show.name: 3 for show in declared.timed}, 0, 100)
-    seen = set()
-    for now in hours():
-        told = read(program.rendered(showtimes(declared), now))
-        for each in broadcasts(declared.timed, now, now + timedelta(days=7)):
-            name = f'primetime_show_collectors{{show="{each.name}"}}'
-            if name in told:
-                assert told[name] == [change.needed for change in planned if change.at <= each.begins][-1], (now, each)
-                seen.add(told[name])
-    assert seen == {3, 6}
+@pytest.mark.parametrize("start", ["20:35", "21:05", "22:05"])
+def test_the_alert_expects_the_sum_of_shows_only_once_the_calendar_has_started_it(program, start: str) -> None:
+    talk = f'{{name: talk, start: "2026-11-28 {start}", time_zone: Europe/Berlin, lasts: 2h, updates: 9, within: 5s}}'
+    declared, seen = on_ec2("groups:", f"  - {talk}\ngroups:"), []
+    shows, early = showtimes(declared), timedelta(minutes=15)
+    for now in (datetime(2026, 11, 28, 18, tzinfo=UTC) + timedelta(minutes=minute) for minute in range(1, 400, 5)):
+        told = read(program.rendered(shows, now))
+        started = min(size_at(declared.cloud, declared.scaling_collectors, at) for at in (now - early, now))
+        for each in broadcasts(declared.timed, now, now + early):
+            seen.append(told[f'primetime_show_collectors{{show="{each.name}"}}'])
+            assert seen[-1] <= started, now
+    assert (max(seen), seen[-1]) == (6 + 2, 2)
+
+
+def test_shows_together_need_no_more_fixed_collectors_than_there_are(program: ModuleType) -> None:
+    told = read(program.rendered(showtimes(topology(QUIZ, NEWS)), datetime(2026, 10, 18, 19, 30, tzinfo=UTC)))
+    assert [value for name, value in told.items() if "collectors" in name] == [3, 3]
 
 
 def test_a_show_without_a_start_has_no_metrics(program: ModuleType) -> None:

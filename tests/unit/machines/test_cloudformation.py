@@ -21,7 +21,7 @@ from tests.support.aws.worker_topologies import with_workers
 WORKING = parse(with_workers() + "dns: vote.example.org\nacm_certificate: request\n", "t.yml")
 NOW = datetime(2026, 11, 25, tzinfo=UTC)
 EVENING = parse(TEXT.replace("size: c6i.large", "size: [c6i.large, c5.large], spot_share: 0.5"), "t.yml")
-DECLARED = desired_resources(EVENING, NOW)
+DECLARED = desired_resources(EVENING, NOW, is_stack=True)
 RESOURCES: dict[str, Any] = template(EVENING, DECLARED)["Resources"]
 
 
@@ -59,7 +59,7 @@ def test_the_root_device_of_an_own_image_is_a_parameter() -> None:
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in LEFT_OUT])
 def test_each_kind_of_resource_is_exported(kind: str) -> None:
     alone: list[Resource] = [
-        each for each in desired_resources(WORKING, NOW) if each.kind == kind and is_exported(each)
+        each for each in desired_resources(WORKING, NOW, is_stack=True) if each.kind == kind and is_exported(each)
     ]
     assert len(template(WORKING, alone)["Resources"]) >= len(alone) > 0
 
@@ -95,7 +95,7 @@ def test_stored_data_survives_the_deletion_of_the_stack() -> None:
 def test_rules_for_addresses_with_the_same_digits_have_different_names() -> None:
     both = "controllers: [203.0.113.7/32, 203.0.11.37/32]"
     topology = parse(TEXT.replace("controllers: [203.0.113.7/32]", both), "t.yml")
-    made = template(topology, desired_resources(topology, NOW))["Resources"].values()
+    made = template(topology, desired_resources(topology, NOW, is_stack=True))["Resources"].values()
     sources = [each["Properties"].get("CidrIp") for each in made if each["Type"] == "AWS::EC2::SecurityGroupIngress"]
     assert sources.count("203.0.113.7/32") == sources.count("203.0.11.37/32") > 0
 
@@ -142,12 +142,12 @@ def faults(template: dict[str, Any]) -> list[str]:
 
 def test_cfn_lint_finds_no_fault_in_the_template() -> None:
     assert faults(template(EVENING, DECLARED)) == []
-    assert faults(template(WORKING, desired_resources(WORKING, NOW))) == []
+    assert faults(template(WORKING, desired_resources(WORKING, NOW, is_stack=True))) == []
 
 
 def test_phones_use_the_standard_ports_and_the_declared_name() -> None:
     topology = parse(f"{TEXT}dns: vote.example.org\nsettings: {{collector_certificate: given}}\n", "t.yml")
-    made = template(topology, desired_resources(topology, NOW))
+    made = template(topology, desired_resources(topology, NOW, is_stack=True))
     kinds = ("Listener", "TargetGroup", "RecordSet")
     listeners, groups, [record] = (
         [each["Properties"] for each in made["Resources"].values() if each["Type"].endswith(kind)] for kind in kinds

@@ -31,6 +31,7 @@ def test_a_month_has_the_idle_cluster_and_each_broadcast():
         "now_per_hour": pytest.approx(IDLE),
         "idle_per_hour": pytest.approx(IDLE),
         "month": pytest.approx(730 * IDLE + 4 * SHOW),
+        "month_kept": 0,
         "parked_month": pytest.approx(730 * (80 * 0.01 + BALANCER)),
         "shows": {"quiz": SHOW},
         "unknown": [],
@@ -69,3 +70,10 @@ def test_the_cost_of_a_show_has_its_web_hosts():
     [show], *_ = show_calendar.upcoming(declared, NOW, 7)
     assert show["cost"] == (show["collectors"] + 3 * 8) * 2.5
     assert estimate(declared, {}, NOW).shows[0].members == {"collector": show["collectors"], "web": 3}
+
+
+def test_members_that_stay_for_a_following_show_are_priced():
+    talk = '{name: talk, start: "2026-11-28 23:05", time_zone: Europe/Berlin, lasts: 1h, updates: 9, within: 5s}'
+    costs, kept = estimate(topology("groups:", f"  - {talk}\ngroups:"), world(), NOW), 4 * (1 + EXTRAS) * 2
+    assert costs.to_json()["month"] == pytest.approx(730 * IDLE + 4 * SHOW + kept)
+    assert f"    of that, for members that stay until no show is on air: {kept:.2f}" in costs.text_lines()

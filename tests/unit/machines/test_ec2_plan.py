@@ -113,8 +113,14 @@ def test_removing_a_show_removes_its_actions() -> None:
 
 def test_a_plan_on_another_day_is_empty_until_a_show_is_near() -> None:
     found = world()
-    assert [len(steps(found, now=NOW + timedelta(days=day))) for day in (1, 7, 13)] == [0, 0, 0]
-    assert len(steps(found, now=NOW + timedelta(days=19))) > 0
+    assert [len(steps(found, now=NOW + timedelta(days=day))) for day in (1, 7, 340)] == [0, 0, 0]
+    assert len(steps(found, now=NOW + timedelta(days=360))) > 0
+
+
+def test_a_gap_between_distant_actions_is_drift() -> None:
+    found = world()
+    del found[key := ("action", "collector/show-20270227T2135Z")]
+    assert steps(found) == [("make", *key)]
 
 
 def test_an_executed_action_is_not_missing() -> None:

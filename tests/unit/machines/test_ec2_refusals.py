@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.errors import AlreadyExists
 from primetime.drivers.aws.route53 import Alias, Record, Zone, text_record
@@ -158,12 +159,17 @@ def test_down_deletes_nothing_while_a_member_may_have_events(
     is_protected: bool, problem: str, monkeypatch: Any
 ) -> None:
     members = [SimpleNamespace(id="i-1", state="Terminating:Wait", protected=is_protected)]
-    group = ExistingResource("group", "collector", "g", extra=SimpleNamespace(members=members, tags={}))
+    group = ExistingResource(
+        "group", "collector", "g", extra=AutoScaleGroup("g", 1, 1, 1, members, tags={NAME: "collector"})
+    )
     scaling = SimpleNamespace(update_auto_scale_group=Answers(None), list_auto_scale_group_members=Answers(members))
+    scaling.list_auto_scale_groups = Answers([group.extra])
+    aws = services(Answers({}), scaling=scaling)
+    aws.ec2.region_name = "eu-central-1"
     monkeypatch.setattr(up_down, "find", lambda *_: {group.key: group})
     monkeypatch.setattr(orphaned_spools, "list_orphans", lambda *_: [])
     with pytest.raises(PrimetimeError, match=problem):
-        up_down.down(services(Answers({}), scaling=scaling), "evening", len, guarded=["collector"])
+        up_down.down(aws, "evening", len, guarded=["collector"])
     assert len(scaling.update_auto_scale_group.calls) == (not is_protected)
 
 

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.drivers.aws.errors import InUse, NotFound
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import ExistingResource
@@ -157,7 +158,11 @@ def test_a_group_s_members_are_waited_for_until_a_deadline(do_leave: bool, pause
     )
     late = pytest.raises(PrimetimeError, match=r"not drained after 900 s \(i-2 is Terminating:Wait\)")
     with contextlib.nullcontext() if do_leave else late:
-        undeclared._drain_group(services(scaling=scaling), ExistingResource("group", "old", "evening-old"), len)
+        undeclared._drain_group(
+            services(scaling=scaling),
+            ExistingResource("group", "old", "evening-old", extra=AutoScaleGroup("evening-old", 2, 4, 2)),
+            len,
+        )
     assert len(pauses) == 2 if do_leave else len(pauses) > 2
 
 

@@ -27,12 +27,13 @@ QUIZ = Show("quiz", BEGINS.replace(tzinfo=None), "UTC", 3600, 0, 1000, 5, repeat
 def test_all_guards_agree_on_the_first_and_last_second_of_a_show(monkeypatch, after_s, is_on_air):
     now, topology = BEGINS + timedelta(seconds=after_s), replace(load("demo"), shows=("quiz",), timed=(QUIZ,))
     for module in (changing, scheduled):
-        monkeypatch.setattr(module, "datetime", SimpleNamespace(now=lambda _: now, fromisoformat=lambda start: start))
+        monkeypatch.setattr(module, "datetime", SimpleNamespace(now=lambda _: now))
     monkeypatch.setattr(scheduled, "AutoScalingDriver", Answers(SimpleNamespace(list_auto_scale_groups=Answers([]))))
     assert len(changing.shows_within(topology, timedelta())) == is_on_air
     assert changing.shows_within(topology, timedelta(days=8))[-1].name == "quiz-20261128"
     assert len(schedule.on_air(schedule.broadcasts([QUIZ], BEGINS, BEGINS + timedelta(1)), now)) == is_on_air
-    assert bool(scheduled._obstacle(SimpleNamespace(shows=[asdict(QUIZ)], region="", topology=""))) == is_on_air
+    config = SimpleNamespace(shows=[asdict(QUIZ) | {"start": QUIZ.start.isoformat()}], region="", topology="")
+    assert bool(scheduled._obstacle(config)) == is_on_air
     assert retention.may_receive(topology, "quiz-20261121", now) == (after_s < 3600)
     monkeypatch.setattr(delete_shows, "datetime", changing.datetime)
     with pytest.raises(UsageError, match="is not over until") if after_s < 3600 else nullcontext():

@@ -165,3 +165,9 @@ def test_no_empty_array_is_expanded_in_a_way_that_fails_on_macos():
     script = text_of("github", pipelines.SCRIPT)
     empty = re.findall(r"(\w+)=\(\)", script)
     assert empty and not re.findall(rf'(?<!\+)"\${{({"|".join(empty)})\[@\]}}"', script)
+
+
+@pytest.mark.parametrize(("risks", "code"), [("", 0), ('"quiz needs its machines"', 3)])
+def test_drift_fails_if_a_parked_cluster_will_miss_a_show(project, risks, code):
+    project.write("primetime", f"""#!/bin/sh\necho '{{"steps": [], "parked": true, "shows_at_risk": [{risks}]}}'""")
+    assert risks.strip('"') in project.shell("chmod +x primetime; ci/run drift", code).stdout

@@ -19,7 +19,9 @@ REFERENCE = re.compile(r"\$\{(aws_\w+)\.(\w+)\.\w+\}")
 
 def production() -> dict[str, dict[str, object]]:
     topology = load("production")
-    return cloudformation.template(topology, desired_resources(topology, datetime(2026, 11, 29, tzinfo=UTC)))
+    return cloudformation.template(
+        topology, desired_resources(topology, datetime(2026, 11, 29, tzinfo=UTC), is_stack=True)
+    )
 
 
 def test_each_resource_has_its_counterpart_and_each_reference_leads_to_one() -> None:

@@ -73,7 +73,7 @@ def test_behind_a_jump_host_controllers_get_only_ssh(jump: str) -> None:
 
 def test_the_exported_template_borrows_the_network_and_has_tags_and_boundary() -> None:
     topology = parse(COMPANY, "t.yml")
-    made = template(topology, desired_resources(topology, NOW))
+    made = template(topology, desired_resources(topology, NOW, is_stack=True))
     assert lint(json.dumps(made), config=ManualArgs(regions=["eu-central-1"], ignore_checks=["W3010"])) == []
     kinds: dict[str, list[Any]] = {}
     for each in made["Resources"].values():

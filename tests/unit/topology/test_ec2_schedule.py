@@ -9,16 +9,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 
 from primetime.cli import show
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.machines.ec2.prices import cost, price
-from primetime.shows.ready.declared import Occasion, declared_by
-from primetime.topology import load, parse
+from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
+from primetime.topology import load, parse, shared_calendar
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import FIGURES
-from primetime.topology.ec2_schedule import actions, due, size_at
+from primetime.topology.ec2_schedule import actions, due_until, size_at
 from tests.support.production import PRODUCTION
 
 NOW = datetime(2026, 11, 25, tzinfo=UTC)
@@ -41,7 +42,7 @@ def test_each_show_has_an_action_to_scale_out_and_one_to_scale_in() -> None:
         ("show-20261128T1905Z", 75, None),
         ("show-20261128T2135Z", 2, 2),
     ]
-    assert len(found) == 8
+    assert len(found) == 2 * 52
 
 
 def test_the_collectors_of_production_hold_the_connections_of_its_show() -> None:
@@ -66,20 +67,50 @@ def test_the_actions_and_show_ready_agree_with_the_size_at_any_time() -> None:
     news = '{name: news, start: "2026-11-29 08:00", time_zone: UTC, lead: 12h, lasts: 1h, updates: 1e6, within: 5s}'
     topology = parse(PRODUCTION.replace("groups:", f"  - {news}\ngroups:"), "t.yml")
     cloud, group, sizes = topology.cloud, topology.scaling_collectors, set()
-    scheduled, ready = actions(cloud, group, NOW), Occasion(declared_by(topology), None, NOW, str)
+    scheduled, ready = actions(cloud, group, NOW, 28), Occasion(declared_by(topology), None, NOW, str)
+    peak = 2
     for at in (action.start - timedelta(seconds=early) for action in scheduled for early in (1, 0)):
         by_actions = [2, *(action.min_size for action in scheduled if action.start <= at)][-1]
-        assert size_at(cloud, group, at) == by_actions == max(2, ready.collectors_at(at))
+        peak = max(peak, ready.collectors_at(at)) if ready.on_air(at) else 2
+        assert size_at(cloud, group, at) == by_actions == peak
         sizes.add(by_actions)
-    assert len(sizes) == 4
+    assert len(sizes) == 3
 
 
-def test_another_day_s_actions_are_not_due_yet() -> None:
-    cloud = parse(PRODUCTION, "t.yml").cloud
-    assert cloud
-    first = actions(cloud, cloud.groups[0], NOW)
-    later = NOW.replace(day=26)
-    assert set(due(actions(cloud, cloud.groups[0], later), later)) <= set(first)
+def daily(*hours: int, lasts: str = "30m", most: int = 90):
+    """Production with shows of 6 collectors instead of its own."""
+    keys = f"time_zone: UTC, lasts: {lasts}, updates: 9, within: 5s, phones: 80000, repeat: daily"
+    data = yaml.safe_load(PRODUCTION.replace("max: 90", f"max: {most}"))
+    data["shows"] = [yaml.safe_load(f'{{name: at{hour}, start: "2026-11-01 {hour:02}:00", {keys}}}') for hour in hours]
+    return parse(yaml.safe_dump(data), "t.yml")
+
+
+@pytest.mark.parametrize("hours", [[20], [7, 12, 20], [18, 19, 20, 21], range(1, 24, 2)])
+def test_daily_shows_fill_the_limit_and_a_day_later_no_action_is_due_or_outdated(hours) -> None:
+    cloud, later = daily(*hours).cloud, NOW + timedelta(days=1)
+    first, second = (actions(cloud, cloud.groups[0], now) for now in (NOW, later))
+    assert 116 <= len(first) < 125 and first[-1].desired == 2
+    due = {action for action in second if action.start < due_until(cloud.shows, later)}
+    assert due and due <= {action for action in first if action.start > later} <= set(second)
+
+
+def test_plan_s_sentences_have_the_sum_of_shows_and_name_a_group_that_never_shrinks() -> None:
+    assert list(shared_calendar.warnings(daily(18, 19), NOW)) == []
+    small = daily(7, 18, 19, most=10)
+    assert shared_calendar.shared_collectors(small, NOW) == {"at18": 10, "at19": 10}
+    [warning] = shared_calendar.warnings(small, NOW)
+    assert "needs 12 members for at18-20261125 and at19-20261125 from 2026-11-25 18:30 UTC, but may have 10" in warning
+    [warning] = shared_calendar.warnings(endless := daily(6, 18, lasts="12h"), NOW)
+    assert "never shrinks" in warning and "12 members" in warning
+    scheduled = actions(endless.cloud, endless.scaling_collectors, NOW)
+    assert len(scheduled) < 125 and {(action.min_size, action.desired) for action in scheduled} == {(12, None)}
+
+
+def test_show_ready_counts_no_collectors_that_are_still_starting_for_the_next_show() -> None:
+    topology = daily(18, 19)
+    first = broadcast_of(topology, "at18", NOW)
+    times = (first.begins + timedelta(minutes=minutes) for minutes in (31, 45))
+    assert [Occasion(declared_by(topology), first, at, str).due_shows() for at in times] == [["at18"], ["at18", "at19"]]
 
 
 def test_groups_of_fixed_size_have_no_actions() -> None:

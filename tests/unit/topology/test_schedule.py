@@ -69,13 +69,13 @@ def test_a_show_s_own_lead_decides_how_early_collectors_start() -> None:
     assert on_air(one, utc("2026-11-28 18:50")) == one
 
 
-def test_shows_that_overlap_need_the_sum_of_theirs_while_they_do() -> None:
+def test_shows_that_overlap_keep_the_sum_of_theirs_until_the_last_one_ends() -> None:
     two = show("2026-11-28 20:35"), show("2026-11-28 21:35", name="sing")
     found = changes(between("2026-11-28 00:00", "2026-11-29 00:00", *two), {"quiz": 6, "sing": 4}, 2, 12)
     assert [(each.collectors, each.broadcasts) for each in found] == [
         (6, ("quiz",)),
         (10, ("quiz", "sing")),
-        (4, ("sing",)),
+        (10, ("sing",)),
         (2, ()),
     ]
 

@@ -1,4 +1,4 @@
-"""`skip` takes single dates out of the calendar."""
+"""`skip`, `weekdays` and `until` take dates out of the calendar."""
 
 import json
 from dataclasses import asdict
@@ -19,7 +19,7 @@ def skipping(dates: str, repeat: str = "repeat: weekly, "):
 @pytest.mark.parametrize("dates", ["[2026-12-05]", "2026-12-05", "'2026/12/05'", "[20261205, 2026-12-05]"])
 def test_a_skipped_date_gets_no_collectors(dates):
     cloud = cloud_of(skipping(dates))
-    assert {action.start.day for action in ec2_schedule.actions(cloud, cloud.groups[0], NOW)} == {28, 12, 19}
+    assert {action.start.day for action in ec2_schedule.actions(cloud, cloud.groups[0], NOW, 28)} == {28, 12, 19}
     evenings = [datetime(2026, 12, day, 20, tzinfo=UTC) for day in (5, 12)]
     assert [ec2_schedule.size_at(cloud, cloud.groups[0], at) for at in evenings] == [2, 6]
 
@@ -51,6 +51,34 @@ def test_a_date_without_a_broadcast_is_refused(dates, says):
 
 
 def test_the_guard_record_keeps_the_skipped_dates():
-    record = guard_record.GuardRecord.declared_by(skipping("[2026-12-05]"))
+    record = guard_record.GuardRecord.declared_by(skipping("[2026-12-05], weekdays: sat-sun, until: 2027-01-01"))
     stored = json.dumps({"format": 1, **asdict(record)}, default=datetime.isoformat)
     assert guard_record._decode(json.loads(stored), "evening").values == record.values
+
+
+@pytest.mark.parametrize("repeat", ["daily", "weekly"])
+@pytest.mark.parametrize("days", ["[sun, mon, tue]", "Sun-Tue", "[Sunday, MO - tues]", "'sun, mon,tue'"])
+def test_a_series_has_only_its_weekdays_up_to_its_last_date(repeat, days):
+    declared = topology("weekly", f"{repeat}, weekdays: {days}, until: 2026-12-07")
+    cloud = cloud_of(declared)
+    assert [action.start.day for action in ec2_schedule.actions(cloud, cloud.groups[0], NOW)[::2]] == [29, 30, 1, 6, 7]
+    assert series.next_broadcast(declared, "quiz", datetime(2026, 12, 2, tzinfo=UTC)).name == "quiz-20261206"
+    assert series.next_broadcast(declared, "quiz", datetime(2026, 12, 8, tzinfo=UTC)) is None
+    assert series.declared_show(declared, "quiz-20261209") == "quiz"
+    assert declared.timed[0].repeats_within(15) == 7
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ("weekdays: [mon]", "has weekdays, but does not repeat"),
+        ("until: 2027-01-01", "has until, but does not repeat"),
+        ("repeat: daily, until: 2026-11-29, weekdays: mon", "ends on 2026-11-29, before its first broadcast"),
+        ("repeat: daily, until: soon", "write for example until: 2027"),
+        ("repeat: daily, weekdays: mon, skip: 2026-12-01", "to skip, which is a Tuesday"),
+        *((f"repeat: daily, weekdays: {days}", r"weekdays: \[mon") for days in ("[]", "[1]", "s", "mon-", "null")),
+    ],
+)
+def test_wrong_limits_of_a_series_are_refused(keys, says):
+    with pytest.raises(UsageError, match=says):
+        topology("repeat: weekly", keys)

@@ -37,7 +37,7 @@ def test_a_web_group_follows_the_calendar_only_with_a_stated_rate(rate, wanted):
 def test_overlapping_shows_get_the_sum_up_to_the_maximum():
     data = production(200, min=2, max=30)
     data["shows"].append(data["shows"][0] | {"name": "late", "start": "2027-03-06 21:15"})
-    assert [size for _, size, _ in sizes(data)] == [18, 30, 18, 2]
+    assert [size for _, size, _ in sizes(data)] == [18, 30, 2]
 
 
 @pytest.mark.parametrize("keys", [{}, {"acm_certificate": "request"}])

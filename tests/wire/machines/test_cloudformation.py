@@ -172,7 +172,7 @@ def test_the_template_creates_the_same_resources_as_up(
     up_down.up(up_down.services(topology), topology, quiet)
     by_up = Reader(moto).all()
     moto.reset()
-    made = template(topology, desired_resources(topology, datetime.now(UTC)))
+    made = template(topology, desired_resources(topology, datetime.now(UTC), is_stack=True))
     made["Resources"] = {name: each for name, each in made["Resources"].items() if each["Type"] not in NOT_MADE}
     for each in made["Resources"].values():
         if each["Type"] == "AWS::EC2::Instance":  # moto does not look into its launch template
@@ -193,7 +193,7 @@ def test_a_stack_has_no_drift_until_it_or_its_topology_changes(keys, moto, small
     provider = Ec2Provider(topology)
     parameters = up_down.prepare(provider.services, topology, quiet)
     parameters["HostedZone"] = client("route53").list_hosted_zones()["HostedZones"][0]["Id"]
-    create_stack(client, template(topology, desired_resources(topology, datetime.now(UTC))), parameters)
+    create_stack(client, template(topology, desired_resources(topology, datetime.now(UTC), is_stack=True)), parameters)
     assert (provider.differences_before(None, warnings.append), warnings) == ([], [])
     assert "no changes" in provider.plan(PlanOptions()).lines
 

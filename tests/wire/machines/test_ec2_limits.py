@@ -74,15 +74,14 @@ def test_a_statement_with_many_resources_is_divided():
     assert [arn for part in parts for statement in part["Statement"] for arn in statement["Resource"]] == resources
 
 
-def test_production_fits_and_three_daily_shows_do_not():
+def test_production_and_three_daily_shows_fit():
     def problems(topology):
         return list(limits.too_large(topology, desired_resources(topology, datetime.now(UTC))))
 
     assert problems(parse(PRODUCTION.replace("name: production", f"name: {'p' * 20}"), "t.yml")) == []
     show = '  - {{name: s{0}, start: "2026-11-28 {0}:00", time_zone: UTC, lasts: 1h, updates: 1e6, within: 5s, '
     shows = "".join(show.format(hour) + "repeat: daily}\n" for hour in ("04", "09", "14"))
-    [problem] = problems(parse(QUIET.replace("shows:\n", f"shows:\n{shows}"), "t.yml"))
-    assert "of 125 scheduled actions" in problem
+    assert not problems(parse(QUIET.replace("shows:\n", f"shows:\n{shows}"), "t.yml"))
 
 
 def test_a_network_needs_addresses_for_the_largest_show():

@@ -9,33 +9,37 @@ from __future__ import annotations
 import re
 import socket
 import subprocess
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 
 import boto3
 import pytest
+import yaml
 
 from primetime.certificates import pem
 from primetime.cli import _run
-from primetime.core import ssh
+from primetime.core import notices, ssh
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import SILENT
 from primetime.core.refusals import Frozen, ShowOnAir
 from primetime.core.verdict import Verdict
+from primetime.drivers.aws.autoscaling_types import ScheduledAction
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory import availability
 from primetime.inventory.ec2 import live, parking_record
 from primetime.inventory.ec2.parking_record import Phase
 from primetime.inventory.ec2.resources import find
-from primetime.machines.ec2 import change_freeze, undeclared
+from primetime.machines.ec2 import change_freeze, undeclared, up_down
 from primetime.machines.ec2 import parking as ec2_parking
 from primetime.machines.provider import DownOptions, UpOptions
-from primetime.project.aws_trial import declaration
+from primetime.project.aws_trial import declaration, steps
+from primetime.project.aws_trial.trial import Trial
 from primetime.topology import Topology, parse
+from primetime.topology.ec2_names import EXPIRY_ACTION
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows import certificate, cluster, parking
 from primetime.workflows.policy import Overrides
@@ -44,6 +48,7 @@ from tests.support.aws.answers import Answers
 from tests.support.aws.moto_server import REGION
 from tests.support.aws.rolling import SimulatedGroup
 from tests.support.aws.show_day import Crash
+from tests.support.aws.wire import FIXTURES, query_error
 
 pytestmark = pytest.mark.long
 
@@ -146,7 +151,7 @@ def test_a_cluster_parks_in_order_says_so_and_wakes_with_the_same_resources(even
         *("ledger with 2 of 2", "ledger with 0 of 2", "backup with 0 of 2", "ledger with 0 of 0"),
         *(f"primetime-{unit} with 0 of 0" for unit in ("hbase-thrift", "hbase-master", "hdfs-namenode")),
     ]
-    assert evening.state() == (Phase.PARKED, 0, 0) and evening.group.group()["MaxSize"] == 0
+    assert evening.state() == (Phase.PARKED, 0, 0) and evening.group.group()["DesiredCapacity"] == 0
     assert (cluster.plan(evening.declare(PARKED)).steps, evening.up(PARKED).changed) == ([], 0)
     lines = (
         "converge",
@@ -175,6 +180,7 @@ def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
         assert evening.state() == (Phase.AWAKE, 3, 2)
 
     assert_refused(ShowOnAir, "so parking is refused", with_show(timedelta()) + KEY, during_show=True)
+    assert_refused(ShowOnAir, "protect_shows refuses", with_show(timedelta(hours=1)) + KEY + "protect_shows: true\n")
     refusals = str(cluster.plan(evening.declare(with_show(timedelta()) + KEY)).refused)
     assert "no option allows parking" in refusals and "--during-show" not in refusals
     assert_refused(
@@ -244,3 +250,58 @@ def test_no_host_wakes_before_an_expired_certificate_is_replaced(evening, monkey
     monkeypatch.setattr(certificate, "_issue_if_due", issue)
     certificate.require_valid(evening.declare(acme), SILENT)
     certificate.require_valid(evening.declare(https), SILENT)
+
+
+def test_a_member_in_standby_is_refused_before_any_change(evening, moto):
+    scaling, services = boto3.client("autoscaling", region_name=REGION, endpoint_url=moto.url), evening.group.services
+    member = min(evening.group.serving())
+    scaling.enter_standby(
+        AutoScalingGroupName="evening-collector", InstanceIds=[member], ShouldDecrementDesiredCapacity=False
+    )
+    evening.group.turn()
+    before, topology = evening.state(), evening.declare(AWAKE)
+    without = replace(
+        topology, cloud=replace(topology.cloud, groups=tuple(each for each in topology.cloud.groups if not each.scales))
+    )
+    for command in (
+        lambda: evening.up(PARKED),
+        lambda: up_down.down(services, "evening", print, guarded=["collector"]),
+        lambda: undeclared.remove(services, without, ["collector"], print),
+    ):
+        with pytest.raises(PrimetimeError, match=f"exit-standby .* {member}"):
+            command()
+    assert (evening.state(), evening.log) == (before, [])
+
+
+def test_a_failed_parking_a_reservation_and_a_near_show_are_reported(evening, account, capsys):
+    notices.listen((sent := []).append)
+    account.proxy.answers["UpdateAutoScalingGroup"] = lambda _: (400, query_error("ValidationError").encode())
+    with pytest.raises(PrimetimeError):
+        evening.up(PARKED)
+    assert not evening.serving() and any("all votes are refused" in text for text in sent)
+    del account.proxy.answers["UpdateAutoScalingGroup"]
+    reserved = (FIXTURES / "DescribeCapacityReservation.xml").read_bytes()
+    account.proxy.answers["DescribeCapacityReservation"] = lambda _: (200, reserved)
+    assert "8,250 reserved units outside a show, for about 49.50" in evening.up(PARKED).lines[0]
+    assert cluster.plan(evening.declare(PARKED)).details["shows_at_risk"] == []
+    evening.declare(with_show(timedelta(hours=40)) + KEY)
+    for command, code in ("plan", 0), ("status", 3):
+        capsys.readouterr()
+        assert _run([command, "-t", str(evening.file)], Console()) == code
+        assert re.search(r"(?s)warning: quiz needs its machines.*8,250 reserved", capsys.readouterr().out)
+
+
+def test_the_trial_cancels_its_show_parks_and_wakes(evening):
+    def run(*words):
+        evening.up(evening.file.read_text(), during_show="--during-show" in words)
+        states.append(evening.state())
+        return {"probes": ["moto's hosts take none"]}
+
+    text, services, states = with_show(timedelta(minutes=10)), evening.group.services, []
+    evening.up(text, during_show=True)
+    trial = Trial(services, yaml.safe_load(text), declaration.SMALL, datetime.now(UTC) + timedelta(hours=3), print)
+    trial.run, trial.declare = run, lambda **keys: evening.declare(yaml.safe_dump(trial.data | keys, sort_keys=False))
+    services.scaling.ex_put_scheduled_action(trial.group, ScheduledAction(EXPIRY_ACTION, 0, 0, 0, trial.expires))
+    steps.park_and_wake(trial)
+    assert states == [(Phase.AWAKE, 3, 2), (Phase.PARKED, 0, 0), (Phase.WAKING, 3, 2)]
+    assert list(services.scaling.ex_list_scheduled_actions()) == [(trial.group, EXPIRY_ACTION)]

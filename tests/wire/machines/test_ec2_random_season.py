@@ -1,5 +1,6 @@
 """At random times, operators edit the calendar, scale, freeze and park, members die, and somebody uses AWS's console.
 
+Up to four shows overlap or repeat daily, and months pass without an `up`.
 The model knows only the rules of the manual, and computes the shows' needs by itself.
 """
 
@@ -8,6 +9,7 @@ from __future__ import annotations
 import random
 from copy import deepcopy
 from datetime import datetime
+from itertools import count, takewhile
 from unittest import mock
 
 import pytest
@@ -17,6 +19,7 @@ from primetime.machines.ec2 import parking
 from tests.support import rotation
 from tests.support.aws.season import GROUP, MINUTE, Season
 
+SHOWS = ("quiz", "news", "talk", "final")
 PROCESSES = ("Launch", "Terminate", "ScheduledActions", "HealthCheck", "ReplaceUnhealthy", "AddToLoadBalancer")
 
 
@@ -26,18 +29,20 @@ class Walk:
     def __init__(self, cluster: Season, seed: str) -> None:
         self.cluster, self.random = cluster, random.Random(seed)
         self.shows, self.members, self.faults = {}, set[str](), list[str]()
-        self.promised = 0  # by `scale`, until a show ends
+        self.promised = 0  # by `scale`, until no show is on air
         self.allowed = 0  # the most that anybody has asked for by hand
         self.held: int | None = None  # the size that a freeze keeps
         self.has_drift = False  # since the last `up`
         self.up()
 
     def needed(self, at: datetime) -> int:
-        return sum(show.collectors for show in self.shows.values() if show.since <= at < show.until)
+        return sum(show.collectors for show in self.shows.values() if show.is_on_air(at))
 
     @property
     def declared(self) -> int:
-        return max(self.cluster.least, min(self.cluster.most, self.needed(self.cluster.now)))
+        """The largest need since the last time without a show."""
+        needs = takewhile(bool, (self.needed(self.cluster.now - back * MINUTE) for back in count(0, 10)))
+        return max(self.cluster.least, min(self.cluster.most, max(needs, default=0)))
 
     def check(self, event: str) -> None:
         cluster, before = self.cluster, self.members
@@ -69,14 +74,39 @@ class Walk:
     def wait(self, minutes: int = 0) -> None:
         cluster = self.cluster
         for _ in range((minutes or self.random.choice([10, 30, 60, 150])) // 10):
-            before = cluster.now
+            before, members = cluster.now, self.members
             cluster.size_after(10)
-            if self.needed(cluster.now) < self.needed(before):
+            if self.needed(before) and not self.needed(cluster.now):
                 self.promised, self.allowed = 0, self.allowed if self.has_drift else 0
             if self.has_drift:  # lost and foreign actions look like a size by hand
                 self.promised = 0
                 self.allow_surplus()
             self.check("time passes")
+            if members - self.members and self.needed(cluster.now) and not self.has_drift:
+                self.faults.append(f"{cluster.now:%d %H:%M}: members have left on air")
+
+    def follow_show(self) -> None:
+        """Each show's lead begins before the previous one ends."""
+        for number, name in enumerate(SHOWS[: self.random.randint(2, 4)]):
+            self.cluster.show_in(35 + 50 * number, self.random.choice([2, 4]), name)
+        self.up("with shows that overlap")
+        self.wait(140)
+
+    def leave_for_months(self) -> None:
+        """The operator runs `up` only if `status` warns, and reads that once a week."""
+        cluster = self.cluster
+        if self.held is not None:
+            self.freeze()
+        cluster.shows.clear()
+        for number, name in enumerate(SHOWS[: self.random.randint(1, 4)]):
+            cluster.show_in(number * self.random.choice([50, 240]) - 5, 4, name).more["repeat"] = "daily"
+        self.up(f"with {len(cluster.shows)} daily shows")
+        self.promised = self.allowed = 0
+        for _ in range(9):
+            cluster.skip_days(7)
+            self.check("a week passes")
+            if cluster.risks():
+                self.up("after a warning")
 
     def allow_surplus(self) -> None:
         if (group := self.cluster.group).desired_capacity > group.min_size:
@@ -90,7 +120,7 @@ class Walk:
         self.edit_show("quiz")
 
     def move_show(self) -> None:
-        name, minutes = self.random.choice(["quiz", "news"]), self.random.choice([-15, 5, 25, 45, 95, 1445])
+        name, minutes = self.random.choice(SHOWS), self.random.choice([-15, 5, 25, 45, 95, 1445])
         self.cluster.show_in(minutes, self.random.choice([2, 4, 6]), name)
         self.up(f"with {name} in {minutes} minutes")
 
@@ -121,6 +151,9 @@ class Walk:
         self.check(f"scale {size}")
 
     def freeze(self) -> None:
+        if self.held is not None and self.needed(self.cluster.now):  # its end takes no member on air
+            self.allowed = max(self.allowed, self.held)
+            self.promised = self.held if self.held > self.declared and not self.has_drift else self.promised
         self.held = self.cluster.group.desired_capacity if self.held is None else None
         self.cluster.freeze(self.held is not None)
         self.check("end of the freeze" if self.held is None else "freeze")
@@ -164,6 +197,7 @@ class Walk:
 WEIGHTS = {
     **{Walk.wait: 6, Walk.move_show: 3, Walk.edit_on_air: 3, Walk.edit_show: 1, Walk.edit_limits: 1, Walk.up: 1},
     **{Walk.scale: 2, Walk.freeze: 2, Walk.lose_member: 1, Walk.use_console: 3, Walk.park: 2},
+    **{Walk.follow_show: 2, Walk.leave_for_months: 0.5},
 }
 
 
@@ -172,7 +206,8 @@ WEIGHTS = {
 )
 def test_no_show_lacks_a_member_and_no_member_lacks_a_reason(season: Season, number: int, steps: int) -> None:
     walk = Walk(season, f"{rotation.seed} {number}")
-    for step in walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=steps):
+    chosen = walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=steps)
+    for step in (Walk.follow_show, *chosen, *[Walk.leave_for_months] * (steps // 100)):
         step(walk)
     walk.up()
     assert not walk.faults, "\n".join(walk.faults)

@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from primetime.drivers.aws.connection import AwsConnection
-from primetime.machines.ec2 import change_freeze, orphaned_spools, preview, up_down
+from primetime.inventory.ec2.resources import find_balancers
+from primetime.machines.ec2 import change_freeze, orphaned_spools, preview, reservations, up_down
 from primetime.machines.ec2.policies import operator_policy
 from primetime.topology import parse
 from tests.support.aws.behaviours import S3_ACTIONS
@@ -36,7 +37,7 @@ OF_REPAIRS = {  # test_console_changes.py and test_lost_zone.py make these calls
     *("ec2:ReplaceRoute", "ec2:DescribeInstanceStatus", "iam:UpdateAssumeRolePolicy"),
     *("elasticloadbalancing:SetSubnets", "elasticloadbalancing:ModifyTargetGroup"),
 }
-BY_HAND = {f"elasticloadbalancing:{verb}CapacityReservation" for verb in ("Modify", "Describe")}  # as the manual says
+BY_HAND = {"elasticloadbalancing:ModifyCapacityReservation"}  # as the manual says
 OF_ASSUMED_ROLES = {"iam:GetRole"}  # moto's caller is a user
 SAME_SERVICE = {"monitoring": "cloudwatch"}  # CloudWatch signs by another name than its permissions have
 SAME = {"ListObjects": "ListBucket", "HeadBucket": "ListBucket", "HeadObject": "GetObject"}  # one permission
@@ -72,6 +73,7 @@ def test_the_policy_has_exactly_the_calls_of_the_commands(
         up_down.scale(services, grown, "collector", 3, quiet, wait=False)
         for frozen in (True, False):
             change_freeze.freeze(services, grown, frozen)
+        assert not list(reservations.warnings(services, grown, find_balancers(services, grown.name)))
         orphaned_spools.list_orphans(services, topology.name)
         services.read(topology.name, "nothing")
         up_down.down(services, topology.name, quiet)

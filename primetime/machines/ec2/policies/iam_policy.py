@@ -22,6 +22,7 @@ from primetime.topology.secrets import topology as secrets
 _DESCRIBE = ["ec2:DescribeInstances"]
 _DESCRIBE_VOLUMES = ["ec2:DescribeVolumes"]
 _DESCRIBE_SCHEDULE = ["autoscaling:DescribeAutoScalingGroups", "autoscaling:DescribeScheduledActions"]
+_DESCRIBE_IMAGES = ["ec2:DescribeLaunchTemplateVersions", "ec2:DescribeImages"]
 _WITH_KEYS = {"Null": {"aws:TagKeys": "false"}}  # DeleteTags without keys would delete every tag
 _DESCRIBE_GROUPS = [
     *("autoscaling:DescribeAutoScalingGroups", "autoscaling:DescribeAutoScalingInstances"),
@@ -61,7 +62,7 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
     if "monitoring" in group.roles:  # Prometheus asks for them each time it looks for members
         statements.append(_allow(["ec2:DescribeAvailabilityZones"], ["*"]))
     if READY in group.roles:
-        statements.append(_allow(_DESCRIBE_SCHEDULE, ["*"]))
+        statements.append(_allow([*_DESCRIBE_SCHEDULE, *_DESCRIBE_IMAGES], ["*"]))
     if cloud_of(topology).access.kind == SSM:
         statements.append(_allow(_SSM_AGENT, ["*"]))
     if topology.operators:  # its bundle may list a key that has been revoked since

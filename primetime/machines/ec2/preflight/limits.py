@@ -22,7 +22,6 @@ from primetime.topology import Topology, cloud_of, ec2_schedule
 
 USER_DATA_BYTES = 16_384
 KEYS_BYTES = 450  # in user-data: the bucket's name and two public keys, which do not exist before `up`
-SCHEDULED_ACTIONS = 125  # of a group
 BALANCER_TARGETS = 500  # with cross-zone balancing; a member counts once for each target group
 RESERVED_ADDRESSES = 5  # of each subnet
 
@@ -36,12 +35,6 @@ def too_large(topology: Topology, resources: Sequence[Resource]) -> Iterator[str
             yield (
                 f"the policy of group {group.name} has {size:,} of {INLINE_CHARACTERS:,} characters: give it fewer "
                 "roles, secrets, streams or buckets"
-            )
-        actions = len(ec2_schedule.actions(cloud, group, datetime.now(UTC))) if group.scales else 0
-        if actions > SCHEDULED_ACTIONS:
-            yield (
-                f"group {group.name} needs {actions} of {SCHEDULED_ACTIONS} scheduled actions: declare the shows of "
-                "one day as one, or raise min"
             )
     shared = aws_settings(topology)
     for template in (resource for resource in resources if "boot" in resource.details):

@@ -131,11 +131,12 @@ def _check_sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -
     if not topology.hardened:  # otherwise the plan itself refuses them
         yield from ((WARNED, sentence) for sentence in instance_types.unencrypted(topology, known))
     descriptions = {image: base_images.describe(services, image) for image in dict.fromkeys(images.values())}
+    is_chosen = topology.image in base_images.RELEASES
+    hint = (
+        f"run {topology.command('up', '--yes', '--newest-image')}" if is_chosen else "use image: trixie, or another id"
+    )
     for missing in (image for image, data in descriptions.items() if data is None):
-        yield (
-            REFUSED,
-            f"image {missing} does not exist in {services.ec2.region_name}: use image: trixie, or another id",
-        )
+        yield (REFUSED, f"image {missing} does not exist in {services.ec2.region_name}: {hint}")
     if own := descriptions.get(topology.image.rpartition("/")[2]):
         yield from _check_system(topology, own.get("name") or "")
     for group in groups:

@@ -55,16 +55,17 @@ class Builder(step_context.StepContext):
         """Carry out each step that depends on no failed one. Then raises the first error, and announces the others."""
         errors: list[tuple[Step, PrimetimeError]] = []
         undone: list[Step] = []
-        for step in steps:
+        for batch in make_sizes.batches(steps):
+            step = batch[0]
             if any(depends_on(step, earlier) for earlier in undone):
                 undone.append(step)
                 continue
-            self.progress(plan_text.progress_line(step, self.found))
+            self.progress(plan_text.batch_line(batch) if batch[1:] else plan_text.progress_line(step, self.found))
             if step.resource.kind == "release":  # the caller replaces hosts, in an order that their services decide
                 continue
             try:
-                self.take(step)
-                self.taken += 1
+                self._take_batch(batch)
+                self.taken += len(batch)
             except PrimetimeError as error:
                 if isinstance(error, _OF_EVERY_CALL):
                     raise
@@ -73,6 +74,14 @@ class Builder(step_context.StepContext):
         if errors:
             _announce(errors, undone)
             raise errors[0][1]
+
+    def _take_batch(self, steps: Sequence[Step]) -> None:
+        if len(steps) == 1:
+            self.take(steps[0])
+        else:
+            step_context.retry_until_visible(
+                lambda: make_sizes.apply_batch(self, steps), self.progress, "scheduled actions", step_context.is_delay
+            )
 
     def take(self, step: Step) -> None:
         """Carry out one step. NotAsDeclared if a resource of another owner has the name."""

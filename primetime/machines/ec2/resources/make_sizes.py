@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from itertools import groupby
 
 from primetime.core.errors import NotAsDeclared
 from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, ScheduledAction
-from primetime.drivers.aws.errors import NotFound, StartPassed
+from primetime.drivers.aws.errors import NotFound, PermissionMissing, StartPassed
 from primetime.drivers.aws.tags import SCALED, is_held
 from primetime.inventory.ec2.kinds import Kind
-from primetime.machines.ec2.group_sizes import TOLERANCE, find_target, scaled_tag, size_by_hand
+from primetime.machines.ec2.group_sizes import find_target, scaled_tag, size_by_hand
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources.step_context import Make, StepContext, retry_until_visible
+from primetime.topology.ec2_schedule import DUE_DAYS, TOLERANCE
 
 AHEAD = timedelta(seconds=30)  # AWS refuses a start time in the past
+BATCH = 50  # actions in one call
 
 
 def apply_size(context: StepContext, step: Step) -> None:
@@ -78,10 +82,60 @@ def apply_action(context: StepContext, step: Step) -> None:
             apply_size(context, step)
     if step.verb == "remove":
         return
-    action = ScheduledAction(name, values["min"], None, values["desired"], values["start"])
-    if not schedule(scaling, context.resource_name(group), action):
+    if not schedule(scaling, context.resource_name(group), _action_of(step)):
         members = plural(values["min"], "member")
         context.progress(f"group {group}: {members} now, because the time of action {name} has come")
+
+
+def _action_of(step: Step) -> ScheduledAction:
+    values, name = step.resource.values, step.resource.name.partition("/")[2]
+    return ScheduledAction(name, values["min"], None, values["desired"], values["start"])
+
+
+def is_distant(start: datetime | None) -> bool:
+    return start is not None and start > datetime.now(UTC) + timedelta(days=DUE_DAYS)
+
+
+def batches(steps: Iterable[Step]) -> Iterator[list[Step]]:
+    """The steps in order, each alone, except that those of a group's distant actions are together."""
+
+    def batch_of(step: Step) -> tuple[str, bool] | None:
+        is_batched = step.resource.kind == "action" and is_distant(step.resource.values.get("start"))
+        return (step.resource.name.partition("/")[0], step.verb == "remove") if is_batched else None
+
+    for key, run in groupby(steps, batch_of):
+        batch = list(run)
+        yield from [batch] if key else ([step] for step in batch)
+
+
+def apply_batch(context: StepContext, steps: Sequence[Step]) -> None:
+    scaling, group = context.aws.scaling, context.resource_name(steps[0].resource.name.partition("/")[0])
+    delete_actions(scaling, group, [_action_of(step).name for step in steps if step.verb != "make"])
+    schedule_all(scaling, group, [_action_of(step) for step in steps if step.verb != "remove"])
+
+
+def delete_actions(scaling: AutoScalingDriver, group: str, names: Sequence[str]) -> None:
+    for name in _send_batches(names, lambda batch: scaling.ex_delete_scheduled_actions(group, batch)):
+        delete_action(scaling, group, name)
+
+
+def schedule_all(scaling: AutoScalingDriver, group: str, actions: Sequence[ScheduledAction]) -> None:
+    named = {action.name: action for action in actions}
+
+    def send(names: Sequence[str]) -> list[str]:
+        return scaling.ex_put_scheduled_actions(group, [named[name] for name in names])
+
+    for name in _send_batches(list(named), send):
+        schedule(scaling, group, named[name])
+
+
+def _send_batches(names: Sequence[str], send: Callable[[Sequence[str]], list[str]]) -> Iterator[str]:
+    """Yield the names that still need a call of their own, which raises the precise error."""
+    for first in range(0, len(names), BATCH):
+        left = names[first : first + BATCH]
+        with suppress(PermissionMissing):  # policies up to 0.8.0 allow no batches
+            left = send(left) if len(left) > 1 else left
+        yield from left
 
 
 def delete_action(scaling: AutoScalingDriver, group: str, name: str) -> None:

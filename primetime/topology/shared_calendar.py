@@ -1,0 +1,50 @@
+"""The effects of shows that share a group in the coming year, by the sizes of its calendar. Pure functions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime, timedelta
+from itertools import groupby
+
+from primetime.core.plurals import plural
+from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2_cluster import CloudGroup
+from primetime.topology.ec2_schedule import PUT_DAYS, Calendar, calendar
+
+_ENDLESS = timedelta(days=8)  # every series has repeated by then
+
+
+def shared_collectors(topology: Topology, now: datetime) -> dict[str, int]:
+    """Show → the most collectors while it is on air with another one. Shows that are always alone are left out."""
+    if not topology.scaling_collectors:
+        return {}
+    year, sizes = _coming_year(topology, topology.scaling_collectors, now), dict[str, int]()
+    shows = {broadcast.name: broadcast.show.name for broadcast in year.broadcasts}
+    for change in (change for change in year.changes if change.broadcasts[1:]):
+        for show in filter(None, map(shows.get, change.broadcasts)):
+            sizes[show] = max(sizes.get(show, 0), change.collectors)
+    return sizes
+
+
+def warnings(topology: Topology, now: datetime) -> Iterator[str]:
+    """A sentence for each group whose `max` is too low, and for each one that never shrinks."""
+    for group in topology.scaling_groups:
+        changes = _coming_year(topology, group, now).changes
+        peak = max(changes, key=lambda change: change.needed, default=None)
+        if peak and peak.needed > peak.collectors:
+            yield (
+                f"group {group.name} needs {plural(peak.needed, 'member')} for {' and '.join(peak.broadcasts)} from "
+                f"{peak.at:%Y-%m-%d %H:%M} UTC, but may have {peak.collectors}: raise its max"
+            )
+        for run in (list(run) for _, run in groupby(changes, lambda change: bool(change.broadcasts))):
+            if run[-1].at - run[0].at > _ENDLESS and run[-1].collectors != group.least:
+                yield (
+                    f"group {group.name} never shrinks from {run[0].at:%Y-%m-%d} on, and keeps up to "
+                    f"{plural(run[-1].collectors, 'member')}, because some show is always on air: leave a gap between "
+                    "one show's overrun and the next one's lead"
+                )
+                break
+
+
+def _coming_year(topology: Topology, group: CloudGroup, now: datetime) -> Calendar:
+    return calendar(cloud_of(topology), group, now, now + timedelta(days=PUT_DAYS))
