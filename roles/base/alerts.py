@@ -2,30 +2,49 @@
 
 from primetime.rolespec import incidents
 from primetime.rolespec.alerts import Alert
+from roles.base.watched_units import OURS
 
 # Images are always full, and an overlay is the disk of the machine that runs local hosts.
 _DISKS = '{fstype!~"tmpfs|overlay|iso9660|udf|erofs"}'
 _USED = f"(node_filesystem_size_bytes{_DISKS} - node_filesystem_free_bytes)"
-# Nothing scrapes or probes these, so TargetDown and EndpointSilent cannot notice them.
-UNWATCHED = (
-    "redis-sentinel",
-    "hdfs-zkfc",
-    "logs-store",
-    "logs-sender",
-    "collectd-agent",
-    "nagios",
-    "guard",
-    "watchdog",
-)
-# Jobs without an alert of their own.
-HOUSEKEEPING = ("hdfs-merge", "hdfs-copies", "hbase-snapshot", "redis-tidy", "warehouse-tidy", "jenkins-backup")
+_DECLARED = "primetime_unit_declared"
+_UNIT = "on (node, name)"
 
 
-def _share_of_time(state: str, services: tuple[str, ...]) -> str:
+def _state(state: str, matchers: str = "") -> str:
+    return f'node_systemd_unit_state{{state="{state}"{matchers and ","}{matchers}}}'
+
+
+def _share_of_time(state: str, matchers: str = "") -> str:
     """Return an expression for a state of existing units. A unit that restarts in a loop passes through all states."""
-    series = f'node_systemd_unit_state{{name=~"primetime-({"|".join(services)}).service",state="{state}"}}'
+    series = _state(state, matchers)
     return f"max by (node, name) (avg_over_time({series}[$window]) and {series})"
 
+
+_ACTIVE = _state("active")
+_OURS = f'name=~"{OURS}"'
+_TIMER = 'name=~".+[.]timer"'
+_TIMERS = f"{_state('active', f'{_OURS},{_TIMER}')} or {_DECLARED}{{{_TIMER}}}"
+_JOBS = f'label_replace({_TIMERS}, "name", "$$1.service", "name", "(.+)[.]timer")'
+_ONESHOT, _DAEMON = f'{_OURS},type="oneshot"', f'{_OURS},type!="oneshot"'
+# systemd forgets a unit that is stopped and disabled. One that was never reported may be an alias, or be new.
+_VANISHED = (
+    f'(max_over_time({_ACTIVE}[$window]) or ALERTS{{alertname="ServiceStopped"}})'
+    f" unless {_UNIT} {_ACTIVE} and on (node) {_ACTIVE}"
+)
+_SILENT = (
+    'label_replace(ALERTS{alertname="TargetDown"}, "group", "$$1", "job", "(.+)") or ALERTS{alertname="EndpointSilent"}'
+)
+_DECLARED_STOPPED = (
+    f"max by (node, name, group, severity) ({_DECLARED})"
+    f" and {_UNIT} ({_share_of_time('active')} < $threshold or {_VANISHED}) unless on (node, group) ({_SILENT})"
+)
+# Timers, and services that depend on a setting. These never give up, so a failed one is the app's former release.
+_OTHER_STOPPED = (
+    f"{_share_of_time('active', _DAEMON)} < $threshold"
+    f" unless {_UNIT} ({_DECLARED} or {_JOBS} or {_state('failed')} == 1)"
+)
+_REPEATED = f"max by (node, name) ({_state('activating')} == 1 and {_UNIT} node_systemd_service_restart_total > 0)"
 
 ALERTS = (
     Alert(
@@ -118,13 +137,14 @@ ALERTS = (
     ),
     Alert(
         name="ServiceStopped",
-        expression=f"{_share_of_time('active', UNWATCHED)} < $threshold",
+        expression=f"({_DECLARED_STOPPED}) or ({_OTHER_STOPPED})",
         threshold=0.9,
-        reason="share of time in which it runs: the cluster serves without it, until another failure needs it",
+        reason="share of time in which it runs: no other alert notices a service without a port, or a timer",
         lasts_s=600,
-        severity="ticket",
+        severity="page",
         says="{{ $labels.name }} on {{ $labels.node }} does not stay running.",
         window_s=120,
+        ticket_if='ne $labels.severity "page"',
     ),
     Alert(
         name="MaintenanceOverdue",
@@ -137,7 +157,10 @@ ALERTS = (
     ),
     Alert(
         name="HousekeepingFailed",
-        expression=f"{_share_of_time('failed', HOUSEKEEPING)} > $threshold",
+        expression=(
+            f"({_share_of_time('failed')} > $threshold or {_REPEATED})"  # a job with Restart= is never failed
+            f" and {_UNIT} ({_JOBS} or {_state('failed', _ONESHOT)})"
+        ),
         threshold=0,
         reason="without these jobs, old data piles up or copies are not made",
         lasts_s=7200,  # an hourly job gets a second attempt

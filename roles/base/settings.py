@@ -106,7 +106,7 @@ class BaseExporter(RoleSettings):
         "meminfo",
         "netdev",
         "pressure",
-        "systemd",  # it needs D-Bus. With this default list, it reads only the services of primetime
+        "systemd",  # it needs D-Bus. With this default list, it reads only the units of the host's roles
         "textfile",
         "time",
         "uname",

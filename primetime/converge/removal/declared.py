@@ -19,8 +19,9 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import folders
-from primetime.converge.removal.record import UNITS, Record, Resources, is_within, unit_name
+from primetime.converge.removal.record import UNITS, Record, Resources, is_within
 from primetime.core.deletion import DATA_PLACES, FOLDER, OUR_FOLDERS, TREE
+from primetime.core.unit_files import unit_name
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import has_no_service, role
 from primetime.rolespec.settings import data_dirs, settings_classes

@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.unit_files import unit_name
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes, value
 
@@ -97,10 +98,6 @@ def write_command(record: Record) -> str:
 
 def is_within(path: str, folder: str) -> bool:
     return path == folder or path.startswith(f"{folder}/")
-
-
-def unit_name(service: str) -> str:
-    return service if service.endswith((".service", ".timer", ".path", ".socket", ".mount")) else f"{service}.service"
 
 
 def _infer_record(units: list[str], groups: Collection[str], settings: Mapping[str, Any]) -> Record:

@@ -10,6 +10,8 @@ import math
 import shlex
 from collections.abc import Sequence
 
+from primetime.core.unit_files import unit_name
+
 UNIT = "primetime-maintenance.service"
 UNIT_FILE = f"/etc/systemd/system/{UNIT}"
 FOLDER = "/var/lib/primetime-maintenance"
@@ -22,11 +24,15 @@ _UNIT = """\
 [Unit]
 Description=Keeps services stopped until the maintenance of this host ends
 Before={units}
+RequiresMountsFor={folder}
+StartLimitIntervalSec=0
 
 [Service]
 Type=exec
 ExecStartPre=/bin/sh -c 'test -e {armed} || systemctl stop --no-block {units}'
 ExecStart=/bin/sh {folder}/wait
+Restart=on-abnormal
+RestartSec=1
 
 [Install]
 WantedBy=multi-user.target
@@ -62,7 +68,7 @@ def arm(services: Sequence[str], seconds: float, afterwards: str = "", check: st
     The start also waits for as long as the script `check` prints something.
     """
     values = {"folder": FOLDER, "armed": ARMED, "unit": UNIT, "unit_file": UNIT_FILE, "afterwards": afterwards}
-    values["units"] = " ".join(f"{service}.service" for service in services)
+    values["units"] = " ".join(map(unit_name, services))
     values |= {"metric": METRIC_FILE, "recheck_s": str(RECHECK_S), "check": check}
     files = {f"{FOLDER}/check": "{check}", f"{FOLDER}/wait": _WAIT, f"{FOLDER}/end": _END, UNIT_FILE: _UNIT}
     return "\n".join(

@@ -34,6 +34,7 @@ PROBED = 'probe_success{job="probe",node="redis-1",group="redis",endpoint="redis
 HOST = '{job="base_exporter",node="store-1"}'
 DISK = '{job="base_exporter",node="store-1",mountpoint="/",device="a",fstype="ext4"}'
 
+MERGE = "primetime-hdfs-merge.service"
 MASTER = '{job="hbase_master",node="store-1"}'
 NAMENODE = '{job="hdfs_namenode",node="store-1"}'
 
@@ -146,8 +147,24 @@ def disk(free: str, inodes: int = 900, fstype: str = "ext4") -> dict[str, str]:
     return {f"node_filesystem_{name}{DISK.replace('ext4', fstype)}": each for name, each in values.items()}
 
 
-def unit(name: str, state: str, values: str) -> dict[str, str]:
-    return {f'node_systemd_unit_state{{node="store-1",name="primetime-{name}.service",state="{state}"}}': values}
+def unit(name: str, state: str, values: str, kind: str = "exec") -> dict[str, str]:
+    name = name if "." in name else f"primetime-{name}.service"
+    return {f'node_systemd_unit_state{{node="store-1",name="{name}",state="{state}",type="{kind}"}}': values}
+
+
+def timer(name: str) -> dict[str, str]:
+    return unit(f"{name}.timer", "active", "1x540", "")
+
+
+def declared(name: str, active: str, values: str = "1x540", severity: str = "page") -> dict[str, str]:
+    """A unit in the `services` of the role relay, beside one that is active."""
+    series = f'primetime_unit_declared{{node="store-1",name="{name}",group="relay",severity="{severity}"}}'
+    return {series: values} | unit(name, "active", active) | timer("primetime-updates")
+
+
+def repeated(restarts: int) -> dict[str, str]:
+    counter = {f'node_systemd_service_restart_total{{node="store-1",name="{MERGE}"}}': f"{restarts}x540"}
+    return counter | unit(MERGE, "activating", "1x540", "oneshot") | timer("primetime-hdfs-merge")
 
 
 def namenode(**metrics: object) -> dict[str, str]:
@@ -411,25 +428,57 @@ CASES: dict[str, tuple[Case, ...]] = {
         ),
     ),
     "ServiceStopped": (
-        Case("it restarts once", unit("redis-sentinel", "active", "1x20 0x4 1x60"), "15m"),
-        Case("its role is removed", unit("redis-sentinel", "active", "1x4 0 stale"), "15m"),
-        Case("a job has ended", unit("redis-tidy", "active", "0x90"), "15m"),
+        Case("it restarts once", declared("relay.service", "1x20 0x4 1x60"), "15m"),
+        Case("its role is removed", declared("relay.service", "1x4 0 stale", "1x5 stale"), "15m"),
+        Case("it is declared by an alias", declared("relay.service", "_"), "15m"),
+        Case("a job has ended", unit("primetime-tidy.service", "active", "0x90", "oneshot"), "15m"),
+        Case("a plain job has ended", unit("primetime-x.service", "active", "0x90") | timer("primetime-x"), "15m"),
+        Case("it is the server owner's", unit("apache2.service", "active", "0x90"), "15m"),
         Case(
-            "it restarts in a loop",
-            unit("redis-sentinel", "active", "0 1 1 " * 30 + "0"),
+            "an old release of the app has ended badly",
+            unit("primetime-app-web-a.service", "active", "0x90")
+            | unit("primetime-app-web-a.service", "failed", "1x90"),
             "15m",
-            {**STORE, "name": "primetime-redis-sentinel.service"},
-            "primetime-redis-sentinel.service on store-1 does not stay running.",
+        ),
+        *(
+            Case(f"{alert} reports it", declared("relay.service", "0x90") | {f"ALERTS{{{labels}}}": "1x90"}, "15m")
+            for alert, label in (("TargetDown", "job"), ("EndpointSilent", "group"))
+            for labels in [f'alertname="{alert}",node="store-1",{label}="relay"']
+        ),
+        *(
+            Case(claim, series, "15m", {**STORE, "name": name, **labels}, f"{name} on store-1 does not stay running.")
+            for claim, name, values in (
+                ("it restarts in a loop", "relay.service", "0 1 1 " * 30 + "0"),
+                ("it is stopped and disabled", "primetime-relay.service", "1x4 stale"),
+                ("a timer is stopped", "relay.timer", "0x90"),
+            )
+            for labels in ({"group": "relay", "severity": severity} for severity in ("page", "ticket"))
+            for series in [declared(name, values, severity=labels["severity"])]
+        ),
+        *(
+            Case(
+                "no role declares it",
+                unit(name, "active", "0x90", kind),
+                "15m",
+                {**STORE, "name": name, "severity": "ticket"},
+                f"{name} on store-1 does not stay running.",
+            )
+            for name, kind in (("primetime-watchdog.service", "exec"), ("primetime-backup.timer", ""))
         ),
     ),
     "HousekeepingFailed": (
-        Case("the second attempt works", unit("hdfs-merge", "failed", "1x240 0x300"), "125m"),
+        Case("the second attempt works", unit(MERGE, "failed", "1x240 0x300", "oneshot"), "125m"),
+        Case("it takes long", repeated(0), "125m"),
         Case(
-            "the second attempt fails too",
-            unit("hdfs-merge", "failed", "1x240 0x4 1x300"),
-            "125m",
-            {**STORE, "name": "primetime-hdfs-merge.service"},
-            "The last run of primetime-hdfs-merge.service on store-1 has failed.",
+            "it is the server owner's", unit("man-db.service", "failed", "1x540", "oneshot") | timer("man-db"), "125m"
+        ),
+        *(
+            Case(claim, series, "125m", {**STORE, "name": name}, f"The last run of {name} on store-1 has failed.")
+            for claim, name, series in (
+                ("the second attempt fails too", MERGE, unit(MERGE, "failed", "1x240 0x4 1x300", "oneshot")),
+                ("systemd repeats it", MERGE, repeated(1)),
+                ("it is a project's", "a.service", unit("a.service", "failed", "1x540") | declared("a.timer", "1x540")),
+            )
         ),
     ),
     "JournalNodeBehind": (
@@ -634,6 +683,13 @@ CASES: dict[str, tuple[Case, ...]] = {
         ),
     ),
     "EventsMissing": (
+        Case(
+            "a mount hides segments",
+            {'primetime_shipper_covered_spools{node="store-1"}': "0 1x20"},
+            "1m",
+            STORE,
+            "Segments in the spool of store-1 are missing or cannot be stored completely: 1.",
+        ),
         Case(
             "nothing is lost or kept",
             {f"primetime_shipper_lost_segments{SHIPPER}": "0x20", f"primetime_shipper_kept_segments{SHIPPER}": "0x20"},

@@ -22,7 +22,8 @@ from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
 
 from primetime import artifacts
 from primetime.converge.dry_run.prediction import conditions_of, operation_name, text_of
-from primetime.converge.pyinfra_patches import install, pretend_done
+from primetime.converge.pyinfra_patches import call_of, install, pretend_done
+from primetime.converge.restart import UNITS
 from primetime.core.paths import REPO
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
@@ -114,3 +115,12 @@ def test_each_file_whose_time_is_compared_causes_a_restart_when_it_is_written(st
                 found += restarts_after(state, host)
     assert ("Redis | Write redis.conf", True) in found
     assert sorted({operation for operation, restarts in found if not restarts}) == []
+
+
+def test_the_exporter_of_each_host_reports_every_unit_that_a_converge_writes(state: State) -> None:
+    for host in state.inventory:
+        calls = {str(arguments.get("dest")): arguments for _, arguments in map(call_of, state.ops[host].values())}
+        written = {Path(dest).name for dest in calls if str(Path(dest).parent) == UNITS and "@." not in dest}
+        pattern = calls[f"{UNITS}/primetime-base-exporter.service"]["units"]
+        assert {name for name in written if not re.fullmatch(pattern, name)} == set()
+        assert {unit.name for unit in calls["/etc/primetime/base/exporter/units.prom"]["units"]} <= written

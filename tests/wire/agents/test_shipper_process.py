@@ -13,6 +13,8 @@ from pathlib import Path
 import pytest
 import redis
 
+from primetime.ledger.segment_status import reconcile_segments
+from primetime.ledger.spool_survey import SurveyedSpool
 from tests.support.servers.collector_server import kill_group
 from tests.support.shipper.process import TIMEOUT_S, Shipper, fill, lanes_of
 from tests.support.shipping import SPOOL, Writer, event
@@ -277,3 +279,20 @@ def test_an_unknown_sink_is_refused(shipper: Shipper) -> None:
     assert process.wait(TIMEOUT_S) == 1
     assert process.stdout
     assert process.stdout.read() == "no sink is called stranger: converge this host again\n"
+
+
+def test_it_ends_when_another_folder_takes_the_place_of_its_spool_and_then_reports_hidden_segments(
+    shipper: Shipper,
+) -> None:
+    process = shipper.start(redis=None)
+    assert shipper.status()["covered"] == []
+    shipper.spool.rename(shipper.spool.with_name("below"))
+    shipper.spool.mkdir()
+    (shipper.spool / "earlier.covered").touch()
+    wait_for(lambda: process.poll() == 1, "its end")
+    assert "is another folder now" in process.communicate()[0]
+    shipper.start(redis=None)
+    wait_for(lambda: shipper.status()["covered"] == ["earlier"], "its report")
+    survey = [sys.executable, "-m", "primetime.agents.shipper.spool_survey", "--config", shipper.config]
+    surveyed = SurveyedSpool.parse("c-1", subprocess.check_output(survey, input="{}", text=True))
+    assert "a mount hides segments" in str(reconcile_segments({}, [surveyed]).problems[0])

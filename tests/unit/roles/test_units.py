@@ -1,0 +1,128 @@
+"""No unit gives up, ignores its mounts or is unwatched. test_restarts.py has the units whose names roles compute."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+import jinja2
+import pytest
+
+from primetime.converge.engine import working_folder
+from primetime.core.paths import REPO
+from primetime.inventory import service_probe
+from primetime.machines.maintenance import pause
+from primetime.rolespec import RoleSettings
+from roles.base import watched_units
+from roles.base.watched_units import OURS, declared_units, name_pattern
+
+FILES = [path for path in sorted(REPO.glob("templates/*/*")) if re.search(r"\.(service|timer|path)\b", path.name)]
+SERVICES = [*(path for path in FILES if ".service" in path.name), REPO / "primetime/project/scaffolds/role/unit.txt"]
+REDIS = "templates/redis/primetime-redis.service.j2"
+
+
+class AnyValue(jinja2.ChainableUndefined):
+    """Stands for each value of a template, and is printed as a path with its name."""
+
+    def __str__(self) -> str:
+        return f"/{self._undefined_name}"
+
+    def __int__(self) -> int:
+        return 1
+
+    def __call__(self, *_: object) -> AnyValue:
+        return self
+
+    __add__ = __call__
+
+
+def parse(text: str) -> dict[str, list[str]]:
+    """`Section.Key` → its words. systemd ignores a key in the wrong section."""
+    found, section = dict[str, list[str]](), ""
+    for line in text.splitlines():
+        if line.startswith("["):
+            section = line.strip("[]")
+        elif match := re.fullmatch(r"(\w+)=(.*)", line):
+            found.setdefault(f"{section}.{match[1]}", []).extend(match[2].split())
+    return found
+
+
+def render(path: Path, root: Path = REPO) -> dict[str, list[str]]:
+    templates = jinja2.Environment(loader=jinja2.FileSystemLoader(root), undefined=AnyValue)
+    return parse(templates.from_string(path.read_text()).render())
+
+
+def assert_keeps_trying(unit: dict[str, list[str]]) -> None:
+    assert unit["Unit.StartLimitIntervalSec"] == ["0"]
+    assert unit["Service.Type"] == ["oneshot"] or unit["Service.Restart"] != ["no"]
+    written = {folder.lstrip("-") for folder in unit.get("Service.ReadWritePaths", ())}
+    assert written <= set(unit.get("Unit.RequiresMountsFor", ()))
+
+
+@pytest.mark.parametrize("path", SERVICES, ids=lambda path: path.name)
+def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
+    assert_keeps_trying(unit := render(path))
+    assert "retry@" in path.name or unit["Unit.OnFailure"] == ["primetime-retry@%N.service"]
+    # Its data needs another PostgreSQL then, and each attempt could load a whole dump.
+    assert "Service.RestartPreventExitStatus" not in unit or path.name == "primetime-warehouse.service.j2"
+
+
+def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
+    assert_keeps_trying(unit := parse(pause.arm(["relay", "relay.timer"], 1)))
+    assert (unit["Unit.RequiresMountsFor"], unit["Unit.Before"]) == ([pause.FOLDER], ["relay.service", "relay.timer"])
+
+
+def test_a_project_s_earlier_copy_of_the_sandbox_gets_the_same_rules(tmp_path, monkeypatch) -> None:
+    (tmp_path / "templates/base").mkdir(parents=True)
+    own = "{% macro hardened(writes=[], within=[]) -%}\nReadWritePaths={{ writes[0] }}\nOwn={{ within }}{% endmacro %}"
+    (tmp_path / "templates/base/hardened.j2").write_text(own)
+    monkeypatch.setattr(working_folder, "project", lambda: tmp_path)
+    monkeypatch.setattr(working_folder, "search_path", lambda: [REPO, tmp_path])
+    monkeypatch.setattr(working_folder, "cache", lambda: tmp_path / ".cache")
+    assert_keeps_trying(unit := render(REPO / REDIS, working_folder.working_folder()))
+    assert (unit["Service.Own"], unit["Unit.RequiresMountsFor"]) == (["/within"], ["/data"])
+
+
+def test_only_instances_that_another_unit_follows_are_unwatched() -> None:
+    names = [path.name.removesuffix(".j2") for path in FILES if path.name.startswith("primetime")]
+    assert {name for name in names if not re.fullmatch(OURS, name)} == {
+        "primetime-retry@.service",
+        "primetime-shipper@.service",
+    }
+
+
+@pytest.mark.parametrize(("is_needed", "severity"), [(True, "page"), (False, "ticket")])
+def test_a_project_s_units_are_watched_whatever_their_names(monkeypatch, is_needed: bool, severity: str) -> None:
+    @dataclass(frozen=True)
+    class Relay(RoleSettings):
+        services = ("relay", "relay.service", "primetime-worker@1", "php8.2-fpm", "sweep.timer")
+        needed_for_votes = is_needed
+
+    classes = {**watched_units.settings_classes(), "relay": Relay}
+    monkeypatch.setattr(watched_units, "settings_classes", lambda: classes)
+    units = declared_units(["base", "relay"])
+    own = ["php8.2-fpm.service", "primetime-worker@1.service", "relay.service", "sweep.timer"]
+    assert units == [("primetime-firewall.service", "base", "ticket"), *((name, "relay", severity) for name in own)]
+    assert all(re.fullmatch(name_pattern(units), name) for name in (*own, "sweep.service"))
+    assert not re.fullmatch(name_pattern(units), "cron.service")
+
+
+@pytest.mark.parametrize(
+    ("requires", "disk"),
+    [
+        ("-.mount system.slice", ""),
+        (r'-.mount "var-lib-primetime\\x2dredis.mount"', "/dev/sdb at /srv"),
+        ("primetime-spool.service", "vol-0a at /var/spool/primetime"),
+    ],
+)
+def test_status_finds_the_disk_of_a_stopped_service(monkeypatch, requires: str, disk: str) -> None:
+    shown = {
+        "it": f"Requires={requires}\nActiveState=inactive",
+        "-.mount": "Where=/\nWhat=/dev/sda\nActiveState=active",
+        r"var-lib-primetime\x2dredis.mount": "Where=/var/lib/primetime-redis\nWhat=/srv/redis\nRequires=srv.mount",
+        "srv.mount": "Where=/srv\nWhat=/dev/sdb\nRequires=-.mount dev-sdb.device\nActiveState=inactive",
+        "primetime-spool.service": "ExecStart={ argv[]=/opt/primetime/bin/spool-volume vol-0a /var/spool/primetime ; }",
+    }
+    monkeypatch.setattr(service_probe, "run", lambda *words: shown[words[-1]])
+    assert service_probe.find_missing_disk("it") == disk
