@@ -1,5 +1,7 @@
 """A cluster of the last release moves from Debian 12 to 13 while phones send, and then gets a new key for its backups.
 
+In between, a server of each release boots with late disks and a late link.
+
 The tests type the commands of the manual, and depend on their order.
 """
 
@@ -8,13 +10,17 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 
 import pytest
 import yaml
 
+from primetime.rolespec.settings import data_dirs
+from roles.collector.settings import Collector
 from tests.support.docs.documented import block_with, texts
 from tests.support.first_show.steps import SHOW, editing
 from tests.support.hosts.ageing_servers import EDGE, NAME, RACKS, STORE, Cluster, bare_servers
+from tests.support.hosts.late_hardware import LateHardware
 from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.viewers import viewer
 from tests.support.waiting import CLUSTER_S, wait_for
@@ -22,6 +28,7 @@ from tests.support.waiting import CLUSTER_S, wait_for
 pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
 
 PAGE = "docs/run/debian.md"
+SPOOL = Collector().spool_path
 FORGOTTEN = viewer(3)
 
 
@@ -102,6 +109,50 @@ def test_the_upgraded_server_gets_work_only_after_a_converge_and_the_mixed_clust
         assert cluster.operator.json("primetime status")["behind"] == [EDGE]
         assert cluster.operator.json("primetime converge")["changes"] == []
     wait_until_stored(cluster)
+
+
+def test_servers_with_late_disks_and_a_late_link_recover_by_themselves_and_lose_nothing(cluster: Cluster) -> None:
+    folders = [SPOOL, *data_dirs(["zookeeper", "hdfs_datanode", "redis", "warehouse"])]
+
+    def have_outlasted_the_default_limit() -> bool:
+        restarts = cluster.console(STORE, "systemctl show -P NRestarts primetime-redis primetime-warehouse")
+        return min(map(int, restarts.split())) > 5
+
+    def status() -> str:
+        return cluster.operator.run("primetime status", code=None)
+
+    with ExitStack() as stack, cluster.sending():
+        store = LateHardware(cluster.company, RACKS[STORE], folders, stack)
+        edge = LateHardware(cluster.company, RACKS[EDGE], [SPOOL], stack)
+        store.reboot_without()
+        assert cluster.post(EDGE)  # so its disk has events that are not stored
+        edge.reboot_without()
+        edge.connect()
+        assert cluster.console(STORE, f"find {' '.join(folders)} -mindepth 1") == ""
+        store.attach_disks()
+        wait_for(have_outlasted_the_default_limit, "services start again and again without an address", CLUSTER_S)
+        store.connect()
+        waiting = f"{EDGE}: primetime-collector is waiting for the disk /run/disk0 at {SPOOL}"
+        wait_for(lambda: waiting in status(), "status names the disk", CLUSTER_S)
+        assert not cluster.post(EDGE)
+        edge.attach_disks()
+        wait_for(lambda: all(map(cluster.post, RACKS)), "both collectors accept events", CLUSTER_S)
+    wait_until_stored(cluster)
+    cluster.operator.run("primetime ledger --every-id")
+
+
+def test_votes_below_a_mounted_copy_of_the_spool_fail_the_ledger_until_they_are_shipped(cluster: Cluster) -> None:
+    cluster.console(EDGE, "systemctl stop primetime-shipper")
+    assert cluster.post(EDGE)
+    cluster.console(EDGE, f"until cp -a {SPOOL} /srv/copy; do rm -r /srv/copy; done")  # a segment may be renamed
+    assert cluster.post(EDGE)
+    cluster.console(EDGE, f"mount --bind /srv/copy {SPOOL}; systemctl start primetime-shipper")
+    assert not cluster.post(EDGE)
+    assert "a mount hides segments" in cluster.operator.run("primetime ledger", code=3)
+    cluster.console(EDGE, "\n".join(block_with("docs/repair/disks.md", "unshare")))
+    wait_for(lambda: cluster.post(EDGE), "the collector accepts events")
+    wait_until_stored(cluster)
+    cluster.operator.run("primetime ledger reconcile --apply", "primetime ledger")
 
 
 def test_the_warehouse_moves_to_the_new_postgresql(cluster: Cluster) -> None:
