@@ -18,13 +18,18 @@ NOT_FOUND = "No such file or directory"
 
 def local(file_system: str) -> Shell:
     """Return a shell that runs `hdfs dfs` here, for the file system of another cluster. UsageError if it is missing."""
-    program = shutil.which("hdfs")
-    if program is None:
+    hdfs = shutil.which("hdfs")
+    if hdfs is None:
         raise UsageError(
             f"{file_system} needs Hadoop's client, and this machine has no `hdfs`",
             hint="install it, or write hdfs:///FOLDER for the topology's own HDFS",
         )
-    return lambda words, content: _run([program, "dfs", "-fs", file_system, *words], content)
+    return program([hdfs, "dfs", "-fs", file_system])
+
+
+def program(command: Sequence[str]) -> Shell:
+    """Return a shell that runs `command` with the words as further arguments."""
+    return lambda words, content: _run([*command, *words], content)
 
 
 def through(command: Sequence[str], quoted: Callable[[Sequence[str]], str]) -> Shell:
@@ -77,5 +82,6 @@ class Hadoop:
     def _output(self, done: subprocess.CompletedProcess[bytes], what: str) -> bytes:
         if done.returncode:
             lines = done.stderr.decode(errors="replace").strip().splitlines() or [f"exit code {done.returncode}"]
-            raise PrimetimeError(f"HDFS could not {what}: {lines[-1]}")
+            cause = next(line for line in reversed(lines) if not line.startswith("\t"))  # not of a stack trace
+            raise PrimetimeError(f"HDFS could not {what}: {cause}")
         return done.stdout

@@ -52,6 +52,15 @@ class BucketAccess:
     keys: tuple[str, str] | None = field(default=None, repr=False)  # ID, secret
 
 
+def read_keys(file: Path) -> tuple[str, str]:
+    """The ID and secret in a file like ~/.aws/credentials."""
+    import configparser  # imported late: only jobs need it
+
+    profiles = configparser.RawConfigParser()
+    profiles.read_string(file.read_text())
+    return profiles["default"]["aws_access_key_id"], profiles["default"]["aws_secret_access_key"]
+
+
 class NotListable(PrimetimeError):
     """The credentials are valid, but may not list the bucket."""
 

@@ -43,7 +43,7 @@ def _bundle_builder(made: bundle.Bundle) -> Make:
 
 # kind → (roles that need it, function that makes it for an image, the groups of its hosts and their architecture)
 KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
-    "jars": (("zookeeper", "hdfs", "hbase"), lambda progress, *_: jars.ensure(progress)),
+    "jars": (("zookeeper", "hdfs", "hbase", "logs_hdfs"), lambda progress, *_: jars.ensure(progress)),
     "collector": (("collector",), _bundle_builder(bundle.COLLECTOR)),
     "shipper": (("shipper",), _shipper),
     "warehouse": (("warehouse",), _bundle_builder(bundle.WAREHOUSE)),
@@ -53,7 +53,10 @@ KINDS: dict[str, tuple[tuple[str, ...], Make]] = {
     "worker": (("app_worker",), _bundle_builder(bundle.WORKER)),
     "moto": (("moto",), _bundle_builder(bundle.MOTO)),
     "jobs": (
-        ("backup", "hbase_jobs", "collector_renewer", "collector_installer", "monitoring_ready", "monitoring_ages"),
+        (
+            *("backup", "hbase_jobs", "collector_renewer", "collector_installer"),
+            *("logs_archive", "monitoring_ready", "monitoring_ages"),
+        ),
         _bundle_builder(JOBS),
     ),
 }

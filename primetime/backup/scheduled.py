@@ -6,7 +6,6 @@ failed or interrupted run is continued soon, by any of them.
 
 from __future__ import annotations
 
-import configparser
 import logging
 import sys
 import time
@@ -17,7 +16,7 @@ from pathlib import Path
 import msgspec
 import psycopg
 
-from primetime.archive.places import BucketAccess, Destination, open_destination
+from primetime.archive.places import BucketAccess, Destination, open_destination, read_keys
 from primetime.backup import drills, earlier_places, history, key_chain, known_places, left_out, manifest, snapshot
 from primetime.backup.locations import AccessKey, Location
 from primetime.backup.lock import Busy
@@ -69,11 +68,7 @@ def run(folder: Path, metrics: Path) -> int:
 
 
 def _open_place(config: Config, folder: Path) -> Destination:
-    keys = None
-    if config.aws_keys:
-        profiles = configparser.RawConfigParser()
-        profiles.read_string((folder / config.aws_keys).read_text())
-        keys = profiles["default"]["aws_access_key_id"], profiles["default"]["aws_secret_access_key"]
+    keys = read_keys(folder / config.aws_keys) if config.aws_keys else None
     return open_destination(config.to, config.region, access=BucketAccess(config.endpoint, config.kms_key, keys))
 
 

@@ -12,7 +12,12 @@ from primetime.converge.restart import UNITS
 from primetime.rolespec.settings import from_data, settings_classes, value
 from primetime.topology import aws_endpoints
 
-_UNITS = {"backup": "primetime-backup", "shipper_kinesis": "primetime-shipper", "stream": "primetime-stream"}
+_UNITS = {
+    "backup": "primetime-backup",
+    "logs_archive": "primetime-logs-archive",
+    "shipper_kinesis": "primetime-shipper",
+    "stream": "primetime-stream",
+}
 
 
 def variables() -> dict[str, str]:

@@ -6,6 +6,7 @@ import heapq
 import re
 import subprocess
 import threading
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import repeat
@@ -30,13 +31,34 @@ def merge_copies(stored: Iterable[Line], own: Iterable[Line]) -> Iterator[Line]:
     """Merge the log store's lines with the hosts' own by time. A line that both have is yielded once."""
     both = heapq.merge(zip(stored, repeat(True)), zip(own, repeat(False)), key=lambda pair: pair[0].at_us)
     at_us, texts = 0, set[tuple[str, str]]()
+    early = Counter[int]()  # the hosts' lines that came first, since the store's are not exactly in order
     for line, is_stored in both:  # of equal times, the store's come first
         if line.at_us != at_us:
             at_us, texts = line.at_us, set()
-        if is_stored:
+        key = hash((at_us, line.unit, line.message))
+        if is_stored and early[key]:
+            early[key] -= 1
+        elif is_stored:
             texts.add((line.unit, line.message))
-        if is_stored or (line.unit, line.message) not in texts:
             yield line
+        elif (line.unit, line.message) not in texts:
+            early[key] += 1
+            yield line
+
+
+def as_they_come(*streams: Iterable[Line]) -> Iterator[Line]:
+    """Yield the lines of several streams as they arrive."""
+    came: SimpleQueue[Line | None] = SimpleQueue()
+
+    def listen(stream: Iterable[Line]) -> None:
+        for line in stream:
+            came.put(line)
+        came.put(None)
+
+    for stream in streams:
+        threading.Thread(target=listen, args=(stream,), daemon=True).start()
+    for _ in streams:
+        yield from iter(came.get, None)
 
 
 class Journals:
@@ -57,7 +79,8 @@ class Journals:
 
     def lines(self) -> Iterator[Line]:
         """Yield the lines of all hosts by time, or as they arrive if the query follows the logs."""
-        return self._as_they_come() if self._query.follow else heapq.merge(*map(self._read_node, self._processes))
+        streams = map(self._read_node, self._processes)
+        return as_they_come(*streams) if self._query.follow else heapq.merge(*streams)
 
     def close(self) -> None:
         """Stop all remaining processes."""
@@ -85,23 +108,5 @@ class Journals:
         assert process.stdout and process.stderr
         yield from process.stdout
         said = process.stderr.read().decode(errors="replace").strip().splitlines()
-        if process.wait() and (said not in ([], [NO_UNIT]) or process.returncode != NO_MATCH):
+        if process.wait() and (set(said) - {NO_UNIT} or process.returncode != NO_MATCH):
             self.silent[node] = said[-1] if said else f"exit code {process.returncode}"
-
-    def _as_they_come(self) -> Iterator[Line]:
-        came: SimpleQueue[Line | None] = SimpleQueue()
-
-        def listen(node: str) -> None:
-            for line in self._read_node(node):
-                came.put(line)
-            came.put(None)
-
-        for node in self._processes:
-            threading.Thread(target=listen, args=(node,), daemon=True).start()
-        ended = 0
-        while ended < len(self._processes):
-            line = came.get()
-            if line is None:
-                ended += 1
-            else:
-                yield line

@@ -21,7 +21,9 @@ test ! -d {STORE_FOLDER} || journalctl --quiet --directory {STORE_FOLDER} --fiel
 """
 
 
-def require_known_units(inventory: Inventory, hosts: Sequence[str], wanted: Sequence[str]) -> None:
+def require_known_units(
+    inventory: Inventory, hosts: Sequence[str], wanted: Sequence[str], files: Collection[str] = ()
+) -> None:
     """UsageError for a unit or pattern that none of the hosts has. If a host cannot be asked, it may have it."""
     if local := [node for node in map(inventory.processes, hosts) if node]:
         require_among({f"{OURS}{service.name}.service" for node in local for service in node.services()}, wanted)
@@ -32,7 +34,9 @@ def require_known_units(inventory: Inventory, hosts: Sequence[str], wanted: Sequ
         listed = in_parallel(lambda name: inventory.host(name).run(LIST), hosts, AT_ONCE)
     except PrimetimeError:
         return
-    require_among({unit for text in listed for unit in text.split()}, wanted)
+    require_among(
+        {unit for text in listed for unit in text.split()} | {f"{OURS}{name}.service" for name in files}, wanted
+    )
 
 
 def require_among(units: Collection[str], wanted: Sequence[str]) -> None:

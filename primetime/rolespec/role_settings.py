@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 from primetime.core.errors import Problem
 from primetime.core.suggestions import suggestion
 from primetime.rolespec.endpoints import Endpoint
+from primetime.rolespec.log_files import require_valid
 from primetime.rolespec.secret import Secret
 
 # Released name → present name. A role may declare either one.
@@ -36,6 +37,7 @@ class RoleSettings:
     secrets: ClassVar[tuple[Secret, ...]] = ()
     sysctls: ClassVar[Mapping[str, int]] = {}  # kernel settings of its hosts
     data_dirs: ClassVar[tuple[str, ...]] = ()  # data folders, which go on the persistent disk if there is one
+    log_files: ClassVar[Mapping[str, Mapping[str, str]]] = {}  # for the log store, as in `logs_sender_files`
     heap_weight: ClassVar[int] = 0  # share of the host's memory, for a JVM
     reserved_mb: ClassVar[int] = 0  # memory that the host's JVMs cannot use
     # its system users that `Endpoint.users` names; they lose that access when the role is removed from their host
@@ -82,6 +84,12 @@ class RoleSettings:
                 names = sorted(_DECLARED - _ALIASES.keys())
                 hint = suggestion(name, names) or f"choose from {', '.join(names)}"
                 raise TypeError(Problem(f"{cls.__module__}.{cls.__name__} declares {name}, which is unknown", hint))
+        if (
+            "log_files" in vars(cls)
+            and not _is_annotated(cls, "log_files")
+            and not hasattr(vars(cls)["log_files"], "__get__")
+        ):
+            require_valid(cls.log_files, f"log_files of {cls.__name__}")
         _link_aliases(cls)
 
 

@@ -23,7 +23,7 @@ from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import suggestion
 from primetime.rolespec import local_packages, project_packages, project_variables, role_folders
-from primetime.rolespec.built_in import BUILT_IN
+from primetime.rolespec.built_in import BUILT_IN, is_built_in
 from primetime.rolespec.role_settings import RoleSettings, adopted
 
 __all__ = ["from_data", "known", "settings_classes"]
@@ -196,6 +196,8 @@ def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
         value = next((word for word in ("off", "no") if word in typing.get_args(wanted)), value)
     if "least" in field.metadata and not (_fits(wanted, value) and value >= field.metadata["least"]):
         raise UsageError(f"{cls.group}_{field.name}: {value!r}", hint=f"write {field.metadata['like']}")
+    if "validator" in field.metadata and is_built_in(cls.group):
+        field.metadata["validator"](value, f"{cls.group}_{field.name}")
     if _fits(wanted, value):
         if "find_problem" in field.metadata and (problem := field.metadata["find_problem"](value)):
             raise UsageError(prefixed(f"{cls.group}_{field.name}: ", problem))

@@ -40,6 +40,7 @@ from primetime.topology import (
     inheritance,
     job_hosts,
     keys,
+    logs,
     notify,
     optional_groups,
     polls,
@@ -363,6 +364,8 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         **(data.get("settings") or {}),
     }
     implied = flows.ends(data) | backups.roles(data) | notify.roles(data) | job_hosts.roles(data["provider"], settings)
+    implied |= logs.roles(settings)
+    settings |= logs.defaults(data, settings)
     if "keep_days" in data and any("hbase/thrift" in group.roles for group in groups):
         implied.add("monitoring/ages")
     roles = validate_cluster.with_implied_roles(groups, implied, settings)

@@ -17,7 +17,7 @@ from primetime.topology.values import Place
 from primetime.topology.yaml_source import Source
 
 ROLE = "backup"
-_OWN_BUCKET = re.compile(r"primetime-.+-[0-9a-f]{12}")  # ec2_names.bucket and ec2_names.app_bucket
+OWN_BUCKET = re.compile(r"primetime-.+-[0-9a-f]{12}")  # ec2_names.bucket and ec2_names.app_bucket
 
 
 def roles(data: Any) -> set[str]:
@@ -30,7 +30,7 @@ def settings(data: dict[str, Any]) -> dict[str, Any]:
     if "backup" not in data:
         return {}
     declared = data["backup"]
-    present, *others = (_location(data, each) for each in (declared, *declared.get("earlier", ())))
+    present, *others = (location(data, each) for each in (declared, *declared.get("earlier", ())))
     earlier = [each for each in others if (each["to"], each["endpoint"]) != (present["to"], present["endpoint"])]
     return {
         "backup_to": present["to"],
@@ -42,7 +42,7 @@ def settings(data: dict[str, Any]) -> dict[str, Any]:
     }
 
 
-def _location(data: dict[str, Any], declared: dict[str, Any]) -> dict[str, Any]:
+def location(data: dict[str, Any], declared: dict[str, Any]) -> dict[str, Any]:
     """The fields of backup.locations.Location. Only AWS itself accepts the role of an EC2 host."""
     is_at_amazon = "endpoint" not in declared or is_at_aws(declared["endpoint"])
     region = data.get("region", "") if is_at_amazon else "us-east-1"  # the default of other S3 servers
@@ -58,7 +58,7 @@ def _destination(place: Place) -> Iterator[Problem]:
     bucket = bucket_of(place.value)
     if bucket is None:
         yield place.wrong("write s3://BUCKET/PREFIX; a folder on a host would be lost with the cluster")
-    elif _OWN_BUCKET.fullmatch(bucket[0]):
+    elif OWN_BUCKET.fullmatch(bucket[0]):
         yield place.wrong("`down` deletes the buckets that primetime creates, so create another one")
     elif not re.fullmatch(r"[\w./=-]*", bucket[1]):
         yield place.wrong("use only letters, digits and . _ - = / in the prefix")

@@ -19,7 +19,7 @@ from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.role_settings import RoleSettings
 from primetime.rolespec.settings import from_data, problems, settings_classes
-from primetime.topology import app, app_names, backups, flows, notify, servers
+from primetime.topology import app, app_names, backups, flows, logs, notify, servers
 from primetime.topology.validate_values import DeclaredGroup, network_of
 from primetime.topology.yaml_source import Source
 
@@ -90,6 +90,7 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from app_names.fits(source, groups, resolved)
         yield from flows.fits(source, groups)
         yield from backups.fits(source, groups)
+        yield from logs.fits(source, groups, sound)
         yield from notify.fits(source, groups)
     for group in groups:
         yield from _ports(

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from itertools import groupby
 
 from primetime.archive import logs
 from primetime.archive.known_folders import writing_to
-from primetime.archive.logs import Entry
 from primetime.archive.places import Destination
 from primetime.core import ssh
 from primetime.core.progress import Reporter
@@ -19,7 +16,6 @@ from primetime.inventory.model import Inventory
 from primetime.logs.query import STORE_FOLDER, Query, parse_time
 from primetime.logs.reading import Journals
 
-HOUR_US = 3_600_000_000
 DEFAULT_SINCE = "24h"
 
 
@@ -49,7 +45,7 @@ def archive_logs(inventory: Inventory, start: str | None, to: Destination, repor
         inventory = mark_silent_hosts(inventory, inventory.topology.nodes)
         asked = {node.name: (node.name, None) for node in inventory.topology.nodes}
     files = new = lines = 0
-    unread: dict[str, str] = {}
+    hours, unread = logs.Hours(to), dict[str, str]()
     with reporter.stage("archive"), writing_to(to):
         for host, (node, of_hosts) in asked.items():
             if node in inventory.down:
@@ -58,16 +54,11 @@ def archive_logs(inventory: Inventory, start: str | None, to: Destination, repor
             reporter.progress(f"reading logs of {host}")
             query = Query(since=since, of_hosts=of_hosts, whole=True)
             with closing(Journals({node: inventory.located[node].ssh_config}, query)) as journals:
-                entries = (entry for text in journals.texts(node) if (entry := logs.entry(text)))
-                for hour, of_hour in _by_hour(entries):
-                    kept = logs.archive_hour(of_hour, host.partition(".")[0], hour, to)
-                    files, new, lines = files + 1, new + kept.is_new, lines + kept.lines
+                for text in journals.texts(node):
+                    if entry := logs.entry(text, is_original=of_hosts is None):
+                        hours.add(host.partition(".")[0], entry)
+            for kept in hours.write():
+                files, new, lines = files + 1, new + kept.is_new, lines + kept.lines
             if node in journals.silent:
                 unread[host] = journals.silent[node]
     return ArchivedLogs(len(asked), lines, files, new, unread)
-
-
-def _by_hour(entries: Iterator[Entry]) -> Iterator[tuple[datetime, Iterator[Entry]]]:
-    """Group entries by hour. After a clock was set back, an hour can come twice; `archive_hour` then appends to it."""
-    for hour, of_hour in groupby(entries, lambda entry: entry[0] // HOUR_US):
-        yield datetime.fromtimestamp(hour * HOUR_US / 1e6, UTC), of_hour

@@ -43,6 +43,12 @@ def declared_urls(
         yield value("collector", "acme_directory", data)
     if "jenkins" in groups:
         yield from (value("jenkins", name, data) for name in ("repository", "plugins_from", "jobs_from"))
+    if "logs_archive" in groups:
+        to, endpoint = (value("logs_archive", name, data) for name in ("to", "endpoint"))
+        if to.startswith("s3:"):
+            yield from [endpoint] if endpoint else aws_endpoints.values() or [_ANY_HTTPS]
+        elif urlsplit(to).hostname:  # another cluster's HDFS
+            yield from (to, f"tcp://datanodes:{value('hdfs_datanode', 'data_port', {})}")
     if "backup" in groups:
         yield from (place["endpoint"] or _ANY_HTTPS for place in value("backup", "earlier", data))
     if "backup" in groups and (endpoint := value("backup", "endpoint", data)):

@@ -7,7 +7,8 @@ from typing import Any, ClassVar
 from primetime.rolespec import Endpoint, RoleSettings, java_settings, store_properties
 
 METRICS = "/prom"
-USERS = ("hdfs", "hbase")  # HDFS has no login, so the firewall refuses other users of these hosts
+CLIENTS = ("hdfs", "hbase", "logs_hdfs")
+USERS = ("hdfs", "hbase", "primetime-logs-archive")  # HDFS has no login, so the firewall refuses other users
 WEB = ("hdfs", "hbase", "controller", "monitoring")
 FEW_COPIES = "/opt/primetime/bin/few-copies"
 
@@ -89,7 +90,7 @@ class HdfsNamenode(RoleSettings):
 
     def exposes(self) -> list[Endpoint]:
         return [
-            Endpoint("rpc", self.rpc_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
+            Endpoint("rpc", self.rpc_port, open_to=CLIENTS, protocol="hadoop", users=USERS),
             Endpoint("http", self.http_port, open_to=WEB, protocol="http", scrape=METRICS, costly=True),
             Endpoint("fsck", self.fsck_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
         ]
@@ -143,8 +144,8 @@ class HdfsDatanode(RoleSettings):
 
     def exposes(self) -> list[Endpoint]:
         return [
-            Endpoint("data", self.data_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
-            Endpoint("ipc", self.ipc_port, open_to=["hdfs", "hbase"], protocol="hadoop", users=USERS),
+            Endpoint("data", self.data_port, open_to=CLIENTS, protocol="hadoop", users=USERS),
+            Endpoint("ipc", self.ipc_port, open_to=CLIENTS, protocol="hadoop", users=USERS),
             Endpoint("http", self.http_port, open_to=WEB, protocol="http", scrape=METRICS, costly=True),
         ]
 

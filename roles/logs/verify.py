@@ -1,11 +1,13 @@
 """Checks of the log store and its senders, beyond running and listening."""
 
+import json
 from typing import Any
 
 import pytest
 
 from primetime.core.waiting import wait_while
 from primetime.logs.query import STORE_FOLDER, in_log_store
+from primetime.topology.logs import files_of
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited
@@ -35,3 +37,21 @@ def test_logs_are_private(host: Host) -> None:
 @awaited
 def test_has_saved_its_position(host: Host) -> None:
     assert host.file("/var/lib/primetime-logs-sender/cursor").exists
+
+
+@pytest.mark.daemon("logs_sender")
+@awaited
+def test_can_read_the_declared_files(host: Host, node: LiveNode) -> None:
+    """By the sender's own report, since it has other rights than this check."""
+    if files_of(node.groups, node.data):
+        report = host.file("/run/primetime-logs-sender/unreadable.json")
+        assert report.exists, "the sender has not looked for files: remove a project's old copy of its template"
+        problems = "; ".join(f"{path!a}: {reason}" for path, reason in json.loads(report.content_string).items())
+        assert not problems, f"{problems}. The group adm must be able to read log files, and links are not followed"
+
+
+@pytest.mark.daemon("logs_archive")
+def test_is_scheduled(host: Host) -> None:
+    units = "primetime-logs-archive.timer primetime-logs-archive.path"
+    shown = host.check_output(f"systemctl show --property=ActiveState,UnitFileState {units}")
+    assert set(shown.split()) == {"ActiveState=active", "UnitFileState=enabled"}

@@ -8,6 +8,8 @@ shows:
 partial: true
 settings:
   collector_certificate: own  # without one, the balancer forwards no HTTPS
+  logs_sender_files: {shop: {path: /var/log/shop-*.log}}
+  logs_archive_to: /srv/archive
   nagios_interval_s: 20  # a failing check of Nagios waits this long
 app:
   name: sample

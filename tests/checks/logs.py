@@ -29,7 +29,20 @@ STORE = {
     "matches the declaration": changed(SWEEP, "$ a # by hand", *STORE_ALSO),
 }
 
+ARCHIVE = {
+    "is scheduled": Break(
+        "systemctl disable primetime-logs-archive.timer",
+        "systemctl enable primetime-logs-archive.timer",
+        (f"logs/archive: {CONVERGED}Keep the logs-archive job scheduled",),
+    ),
+}
+
 SENDER = {
+    "can read the declared files": Break(
+        "install -m 600 /dev/null /var/log/shop-1.log; "
+        "timeout 60 sh -c 'until grep -q shop /run/primetime-logs-sender/unreadable.json; do sleep 0.2; done'",
+        "rm /var/log/shop-1.log",
+    ),
     "has saved its position": outage(  # halted: while it runs, it would remember again
         "systemctl kill --signal=STOP primetime-logs-sender; mv /var/lib/primetime-logs-sender/cursor /root/cursor",
         "mv /root/cursor /var/lib/primetime-logs-sender/cursor; systemctl kill --signal=CONT primetime-logs-sender",

@@ -42,6 +42,7 @@ NOT_ON_THIS_CLUSTER = {
     "monitoring_ready": "it needs channels outside of the cluster",
     "hbase_jobs": "tests/cluster/test_jobs.py has it",
     "monitoring_ages": "tests/cluster/test_keep_days.py has it",
+    **dict.fromkeys(("logs_archive", "logs_hdfs"), "tests/machine/test_logs_hdfs.py has it"),
     "nagios": "tests/machine/test_nagios.py has it",
     **dict.fromkeys(("stream", "shipper_kinesis"), "tests/machine/test_flows.py has it"),
     **dict.fromkeys(

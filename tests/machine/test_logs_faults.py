@@ -148,7 +148,7 @@ def test_lines_deleted_before_they_were_sent_are_reported(logs: Logs) -> None:
         f"journalctl -D {STORE_FOLDER} --quiet -o cat _HOSTNAME={TALKER} -g 'lines were deleted before they were sent'"
     )
     found = wait_for(lambda: logs.cli.ssh(STORE, "sh", "-c", f"{told} || true"), PATIENCE_S, every_s=1)
-    assert int(found.split()[0]) > LINES / 2
+    assert int(found.split()[1]) > LINES / 2
 
 
 def test_archived_logs_stay_in_the_archive(logs: Logs, tmp_path: Path) -> None:

@@ -62,6 +62,7 @@ TEST = {
     "strace": "strace",
     "haproxy": "haproxy",
     "tinyproxy": "tinyproxy-bin",
+    "logrotate": "logrotate",
 }
 TEST_RELEASE = {
     **TEST,
@@ -111,6 +112,7 @@ TEST_MODULES = {
     "/usr/share/nginx/modules-available/mod-http-lua.conf": "libnginx-mod-http-lua",
     "/usr/share/lua/5.1/resty/core.lua": "lua-resty-core",
     "/usr/share/psqlodbc/odbcinst.ini.template": "odbc-postgresql",
+    "/lib/systemd/systemd-journal-remote": "systemd-journal-remote",
 }
 TEST_ALL_MODULES = {**TEST_MODULES, "/usr/share/doc/libclang-rt-dev": "libclang-rt-dev"}  # its files' paths vary
 

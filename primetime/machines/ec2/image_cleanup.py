@@ -29,6 +29,7 @@ IDENTITY = (
     *("var/lib/cloud", "var/lib/systemd/random-seed", "var/lib/dhcp/*", "var/lib/primetime-configure"),
     *("var/log/journal", "var/log/*.log", "var/log/*/*.log", "var/cache/primetime/.new*", "opt/primetime/.new"),
     *("var/spool/primetime", "var/spool/primetime-adopted", "tmp/*", "var/tmp/*"),
+    "var/lib/primetime-logs-sender/*",  # its positions in the deleted logs, which it would report as lost
 )
 EMPTIED = ("etc/machine-id",)  # an empty file is filled at the first boot, a missing one is not
 BOOTSTRAP_LOG = "primetime-configure.log"  # bootstrap's log, which bootstrap removes last
@@ -36,8 +37,11 @@ CHUNK = 1 << 20
 SECRET_MODES = (0o400, 0o440)  # in /etc/primetime, these mark a secret that a role has written in its own way
 MIN_SEARCHED_BYTES = 32  # a shorter content may be part of an unrelated file
 _PRIVATE_KEY = re.compile(rb"(?<=PRIVATE KEY-----\n)[A-Za-z0-9+/=\n]+(?=-----END)")
-# these would write again during shutdown: the journal, named after the machine id, and the random seed
-STOP_WRITERS = (("journalctl", "--relinquish-var"), ("systemctl", "stop", "systemd-random-seed.service"))
+# these would write again during shutdown: the journal, named after the machine id, the random seed, and positions
+STOP_WRITERS = (
+    ("journalctl", "--relinquish-var"),
+    ("systemctl", "stop", "systemd-random-seed.service", "primetime-logs-sender*"),
+)
 
 
 def clean(root: Path, values: Sequence[bytes]) -> list[Path]:

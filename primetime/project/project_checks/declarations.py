@@ -27,7 +27,7 @@ from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import problems, settings_classes
-from primetime.topology import load, name_in, names, path_of
+from primetime.topology import load, logs, name_in, names, path_of
 from primetime.verify import check_files, collect, drift
 
 _CONTEXT = re.compile(r"\b(host|inventory|state|config)\.")  # of pyinfra
@@ -200,6 +200,15 @@ def _topologies(findings: Findings) -> None:
                 alerts.of((), changed)
             warnings = (note.partition("warning: ")[2] for note in topology.file_settings.notes)
             findings.warnings += [text for text in warnings if text and text not in findings.warnings]
+            unsent = {
+                name
+                for node in topology.nodes
+                for name in logs.files_of(node.groups, topology.settings_of(node.groups))
+            }
+            if unsent and not topology.in_group("logs_store"):
+                findings.warnings.append(
+                    f"{file}: no host stores the log files of {', '.join(sorted(unsent))}: {logs.ADD_STORE}"
+                )
             findings.providers[file.stem] = topology.provider
             topology.require_no_conflicts()
 

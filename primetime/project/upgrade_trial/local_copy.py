@@ -41,6 +41,7 @@ REPLACED: dict[str, Any] = {
     "collector_names": [],  # the own authority signs no public name, and such a name leads to the real cluster
     "collector_public_port": 0,
     "collector_renewal": "manual",
+    "logs_archive_to": "",
     "monitoring_notify": {},
     "monitoring_webhook": "",
 }

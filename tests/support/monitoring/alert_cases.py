@@ -186,6 +186,10 @@ STORE = {"node": "store-1"}
 ROOT = {**STORE, "job": "base_exporter", "mountpoint": "/", "device": "a", "fstype": "ext4"}
 OLD_IMAGE = namenode(last_checkpoint_time=-45.5 * 3_600_000)
 SENDER = unit("logs-sender", "active", "1x1700")
+LOGS_LOST = 'primetime_logs_lost_timestamp_seconds{node="store-1",what="lines of shop"}'
+UNSENT = 'primetime_logs_unsent_bytes{node="store-1"}'
+ARCHIVE_JOB = unit("logs-archive", "active", "0x600")
+ARCHIVED = 'primetime_logs_archived_timestamp_seconds{node="store-1"}'
 CAUGHT_UP = 'node_textfile_mtime_seconds{node="store-1",file="/etc/primetime/base/exporter/logs-sender.prom"}'
 BACKEND = 'haproxy_server_status{job="balancer",node="front-1",proxy="collectors%s",server="collector-2",state="DOWN"}'
 REWRITE = 'redis_aof_last_bgrewrite_status{node="store-1"}'
@@ -546,6 +550,32 @@ CASES: dict[str, tuple[Case, ...]] = {
         *(
             Case(claim, SENDER | {CAUGHT_UP: times}, "7h", STORE, "The log store lacks the newest logs of store-1.")
             for claim, times in (("the store refuses it", "0x1700"), ("it has never caught up", "_"))
+        ),
+    ),
+    "LogsLost": (
+        Case("the loss is two hours old", {LOGS_LOST: "0x500"}, "2h"),
+        Case("a backlog waits on its host", {UNSENT: "9x60", 'up{node="store-1"}': "0x60"}, "10m"),
+        Case("a member left with nothing unsent", {UNSENT: "9 9 0 stale"}, "10m"),
+        *(
+            Case(what, series, "10m", {**STORE, "what": what}, f"store-1 reports a gap in the logs: {what}.")
+            for what, series in {
+                "lines of shop": {LOGS_LOST: "0 stale"},
+                "lines that were unsent when it left": {UNSENT: "0 9 stale"},
+                "files that its sender cannot read": {'primetime_logs_unreadable_files{node="store-1"}': "1x60"},
+            }.items()
+        ),
+    ),
+    "LogsUnarchived": (
+        Case("its runs succeed", ARCHIVE_JOB | {ARCHIVED: "0+15x600"}, "130m"),
+        *(
+            Case(
+                claim,
+                ARCHIVE_JOB | {ARCHIVED: times},
+                "130m",
+                STORE,
+                "The log store on store-1 does not archive its lines.",
+            )
+            for claim, times in (("its runs fail", "0x600"), ("none has ever succeeded", "_"))
         ),
     ),
     "CollectorUnused": (

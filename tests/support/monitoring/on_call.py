@@ -126,7 +126,8 @@ def handle(site: Site, incident: Incident) -> None:
                 _type(site, incident, lines_under(REPAIRS, heading, "sh example"))
         _type(site, incident, lines_under(runbook, "On air", "sh") if runbook else [])
         require_every_vote(site)
-        wait_for(lambda: _is_calm(site) and set(site.firing()) <= set(before), "the alerts end", 2 * CLUSTER_S)
+        lasting = {*before, "LogsLost"}  # for an hour, if a failing service has exceeded the journal's rate limit
+        wait_for(lambda: _is_calm(site) and set(site.firing()) <= lasting, "the alerts end", 2 * CLUSTER_S)
 
         def events() -> list[Any]:
             sent = site.channels.got["pagerduty"][seen["pagerduty"] :]

@@ -52,3 +52,10 @@ def test_lines_of_all_hosts_are_read_in_order_of_time(tmp_path: Path) -> None:
 
 def test_an_incomplete_line_is_ignored() -> None:
     assert [logs.entry(text) for text in (b"", b'{"MESSAGE": "x', b"{}", b"[]")] == [None] * 4
+
+
+def test_equal_lines_of_one_microsecond_are_two_also_beside_a_copy_by_version_0_8(tmp_path: Path) -> None:
+    logs.archive_hour([old := line(1)], "store-1", HOUR, Folder(tmp_path))
+    texts = (json.dumps(json.loads(old[1]) | {"__CURSOR": f"s=a;i={number}"}).encode() for number in (1, 2))
+    both = [logs.entry(text, is_original=True) for text in texts]
+    assert logs.archive_hour(both, "store-1", HOUR, Folder(tmp_path)) == logs.ArchivedHour(2, True)

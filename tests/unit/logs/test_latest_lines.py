@@ -13,6 +13,8 @@ from primetime.core.files import write_text
 from primetime.inventory.model import STOPPED, HostAccess, Inventory
 from primetime.inventory.selection import Selection
 from primetime.logs import query
+from primetime.logs.line import Line
+from primetime.logs.reading import merge_copies
 from primetime.topology import NodeSpec, load
 from primetime.workflows import logs
 
@@ -45,3 +47,8 @@ def test_a_host_is_read_from_shortly_before_its_senders_position(tmp_path, monke
     monkeypatch.setattr(query, "CURSOR_FOLDER", tmp_path)
     words = subprocess.check_output(["sh", "-c", replace(QUERY, only_unsent=True).command()], text=True)
     assert float(words.rpartition("--since=@")[2]) == since_s
+
+
+def test_a_line_that_the_store_has_behind_a_newer_record_is_printed_once():
+    line, record = (Line(at_us, "redis-1", "shop", "info", "text") for at_us in (1, 2))
+    assert list(merge_copies([record, line], [line])) == [line, record]

@@ -37,6 +37,10 @@ def entry(number: int, message: bytes = b"hello", journal: str = "a") -> bytes:
     return cursor + b"MESSAGE=" + message + b"\n\n"
 
 
+def sent(number: int) -> bytes:
+    return entry(number)[:-1] + b"PRIMETIME_SEQNUM=%d\n\n" % number
+
+
 def read(content: bytes) -> list[tuple[bytes, bytes]]:
     inner, outer = os.pipe()
     os.write(outer, content)
@@ -95,7 +99,7 @@ def test_a_refused_batch_is_sent_again_and_a_restart_continues_after_it(tmp_path
         os.killpg(process.pid, signal.SIGKILL)  # with its journalctl, as systemd does
         process.communicate()
     server.shutdown()
-    assert came[0] == came[1] == entry(1) + entry(2)
+    assert came[0] == came[1] == sent(1) + sent(2)
     assert "--after-cursor=s=a;i=2;" in asked.read_text().splitlines()[1]
 
 
@@ -111,13 +115,13 @@ def test_before_it_stops_it_sends_everything_and_reports_that_nothing_waits(tmp_
     words = [sys.executable, str(PROGRAM), f"http://127.0.0.1:{server.server_port}/upload", str(tmp_path / "cursor")]
     environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "RUNTIME_DIRECTORY": str(tmp_path)}
     process = subprocess.Popen([*words, "64", "1500"], env=environment)
-    wait_for((tmp_path / "caught-up").exists, "it says that nothing waits")
+    wait_for(lambda: any(file.stat().st_mtime for file in tmp_path.glob("caught-up")), "it says that nothing waits")
     with (tmp_path / "entries").open("ab") as more:
         more.write(entry(2))
     process.terminate()
     assert process.wait(60) == 0
     server.shutdown()
-    assert server.came[1:] == [entry(1), entry(2)]  # type: ignore[attr-defined]
+    assert server.came[1:] == [sent(1), sent(2)]  # type: ignore[attr-defined]
 
 
 def test_a_host_that_never_pauses_sends_long_before_a_batch_is_full(tmp_path: Path, monkeypatch) -> None:
@@ -127,7 +131,7 @@ def test_a_host_that_never_pauses_sends_long_before_a_batch_is_full(tmp_path: Pa
     (tmp_path / "journalctl").chmod(0o755)
     batches = []
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
-    monkeypatch.setattr(sender, "send", lambda _, batch: batches.append(batch) or sender.end())
+    monkeypatch.setattr(sender, "send", lambda _, batch, __: batches.append(batch) or sender.end())
     monkeypatch.setattr(sender, "ending", False)
-    sender.forward("", tmp_path / "cursor", 1 << 20, 0.5, follow=True)
-    assert 0 < batches[0].count(entry(1)) < 600
+    sender.forward("", tmp_path / "cursor", 1 << 20, 0.5, follow=True, report=sender.Report())
+    assert 0 < batches[0].count(sent(1)) < 600

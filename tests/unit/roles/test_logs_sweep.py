@@ -8,18 +8,22 @@ from jinja2 import Template
 
 from primetime.core.paths import REPO
 from primetime.logs.by_sender import FILE
+from templates.logs.sender import UNARCHIVED
 
 ARCHIVED = "remote-10.0.0.5@0123456789abcdef0123456789abcdef-{:016x}-00060f0000000000.journal"
 HOUR_S = 3600
 
 
-def left_after_a_sweep(folder, ages_s, max_mb, max_days=0):
-    """The names that remain of files with 1 MiB each."""
+def left_after_a_sweep(folder, ages_s, max_mb, max_days=0, archived=None):
+    """The names that remain of files with 1 MiB each. With an archive, `archived` has the names that it has."""
     for name, age_s in ages_s.items():
         (folder / name).write_bytes(os.urandom(1 << 20))
         os.utime(folder / name, (time.time() - age_s,) * 2)
+    times = folder.parent / f"{folder.name}-archived"
+    finds = (["find", folder / name, "-printf", "%T@\n"] for name in archived or ())
+    times.write_bytes(b"".join(map(subprocess.check_output, finds)))
     program = Template((REPO / "templates/logs/sweep.sh.j2").read_text()).render(
-        kept=folder, max_mb=max_mb, max_days=max_days
+        kept=folder, max_mb=max_mb, max_days=max_days, archived="" if archived is None else times, due=folder / "due"
     )
     once = 'sleep() { [ -z "$slept" ] && slept=1; }\n'
     subprocess.run(["sh", "-c", once + program], check=True)
@@ -62,3 +66,18 @@ def test_a_closed_file_frees_its_unused_space_and_keeps_its_content_and_age(tmp_
     os.utime(file, (written_s, written_s))
     assert left_after_a_sweep(tmp_path, {}, 1, max_days=2) == {file.name}
     assert (file.read_bytes() == content, file.stat().st_mtime) == (True, written_s)
+
+
+def test_a_flood_displaces_its_own_lines_and_not_the_older_ones_of_other_hosts(tmp_path):
+    others = {"remote-10.0.0.6@1.journal": 2 * HOUR_S, "remote-10.0.0.7@1.journal": 48 * HOUR_S}
+    flood = {ARCHIVED.format(number): 100 - number for number in range(8)}
+    assert left_after_a_sweep(tmp_path, others | flood, 5) == {*others, *list(flood)[-3:]}
+
+
+def test_lines_wait_for_the_archive_up_to_twice_the_limit_and_then_their_loss_is_reported(tmp_path, capfd):
+    files = {ARCHIVED.format(number): 100 - number for number in range(5)}
+    assert left_after_a_sweep(tmp_path, files, 3, archived=[]) == {*files, "due"}
+    assert left_after_a_sweep(tmp_path, {}, 2, archived=list(files)[1:2]) == {*files, "due"} - {ARCHIVED.format(1)}
+    assert capfd.readouterr().out == ""
+    assert left_after_a_sweep(tmp_path, {}, 1, archived=[]) == {*list(files)[3:], "due"}
+    assert capfd.readouterr().out.count(UNARCHIVED.decode()) == 2

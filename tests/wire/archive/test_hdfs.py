@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
 
 import pytest
+from jinja2 import Environment, FileSystemLoader
 
 from primetime.archive import shows
-from primetime.archive.hadoop import Hadoop
+from primetime.archive.hadoop import Hadoop, program
 from primetime.archive.places import open_destination
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.paths import REPO
 from roles.hdfs.settings import HdfsDatanode
+from roles.logs.archive import CLIENT_FILES, hadoop_shell
 from tests.support.archived_show import EVENTS, SHOW, quiet
 from tests.support.hbase.hdfs_machine import DATANODE, RPC, SHELL
 from tests.support.hbase.namenodes import Machine
@@ -34,6 +38,22 @@ def test_an_archive_in_hdfs_has_the_same_files_as_in_a_folder(machine: Machine) 
     assert shows.write(EVENTS[::2], SHOW, to, quiet, accept_loss=True).removed == 1
     with pytest.raises(PrimetimeError, match=r"HDFS could not read nothing: .*No such file or directory"):
         to.read("nothing")
+
+
+@pytest.mark.long
+def test_the_client_of_the_log_store_replaces_a_file(machine: Machine, tmp_path: Path) -> None:
+    machine.start(DATANODE, HdfsDatanode().data_port)
+    template = Environment(loader=FileSystemLoader(REPO)).get_template("templates/logs/client.xml.j2")
+    for name in CLIENT_FILES:
+        (tmp_path / name).write_text(
+            template.render(file_system=f"hdfs://{machine.address}:{RPC}", namenodes=[], copies=1)
+        )
+    shell = program([*hadoop_shell(str(machine.jars), str(tmp_path)), "-Ddfs.client.use.datanode.hostname=true"])
+    to, name = Hadoop("/archive", shell), "logs/host=web-1/part-0"
+    assert list(to.names("logs")) == []
+    for content in (b"first", b"second"):
+        to.write(name, content)
+    assert (to.read(name), shell(["-stat", "%r", f"/archive/{name}"], b"").stdout) == (b"second", b"1\n")
 
 
 def test_another_cluster_s_hdfs_needs_a_client_on_this_machine(monkeypatch: pytest.MonkeyPatch) -> None:

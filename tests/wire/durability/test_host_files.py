@@ -251,12 +251,25 @@ def test_the_log_cursor_is_synced_before_it_replaces_the_last(tmp_path: Path) ->
     assert (tmp_path / "cursor").read_bytes() == b"first"
 
 
+def test_records_of_log_files_are_on_disk_with_their_times_before_they_are_sent(tmp_path, monkeypatch) -> None:
+    monkeypatch.syspath_prepend(REPO / "templates/logs")
+    (tmp_path / "declared").write_text(f'{{"shop": {{"path": "{tmp_path}/a.log"}}}}')
+    (tmp_path / "a.log").write_text("line\n")
+    sent, report, channel = [], program("logs/sender.py").Report(), program("logs/file_channel.py").FileChannel
+    for nth in (1, 2):  # the file, and its folder
+        with traced(tmp_path, fail="fsync", nth=nth), pytest.raises(OSError, match=EIO):
+            channel(
+                tmp_path / "declared", tmp_path / "files", 1024, lambda *request: sent.append(request), report
+            ).forward()
+    assert sent == [] and b"line" in (tmp_path / "files").read_bytes().partition(b"\n")[2]
+
+
 def test_a_stopping_log_sender_sends_what_a_slow_journalctl_has_not_printed_yet(tmp_path, monkeypatch) -> None:
     slow = r"""case $* in *--follow*) exec sleep 60 ;; esac; sleep 0.1; printf '__CURSOR=c\nMESSAGE=last\n\n'"""
     script(tmp_path / "journalctl", f"#!/bin/sh\n{slow}\n")
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     sender, batches = program("logs/sender.py"), []
-    monkeypatch.setattr(sender, "send", lambda _, batch: batches.append(batch))
+    monkeypatch.setattr(sender, "send", lambda _, batch, __: batches.append(batch))
     with monkeypatch.context() as patch:
         patch.setattr(sender.signal, "signal", lambda _, handler: handler())
         sender.main("", str(tmp_path / "cursor"), "64", "10")

@@ -79,6 +79,8 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
     if "backup" in group.roles:
         statements += backup_statements(topology, account)
         statements.append(_allow(["s3:GetObject"], [f"{bucket}/{ec2_names.HISTORY}/*"]))
+    if "logs/archive" in group.roles:
+        statements += _log_archive_statements(topology, account)
     if group.scale_by:  # a member without work terminates itself
         mine = [f"{scaling}/{topology.name}-{group.name}"]
         statements.append(_allow(["autoscaling:TerminateInstanceInAutoScalingGroup"], mine))
@@ -159,6 +161,19 @@ def backup_statements(topology: Topology, account: Account) -> list[dict[str, An
         _allow(["s3:ListBucket", "s3:GetObject"], [*buckets, *(f"{folder}/*" for folder in folders)]),
         _allow(["s3:PutObject", "s3:DeleteObject"], [f"{folder}/{pattern}" for folder in folders for pattern in own]),
         *key_policy.backup_statements([each["kms_key"] for each in declared if each["kms_key"]]),
+    ]
+
+
+def _log_archive_statements(topology: Topology, account: Account) -> list[dict[str, Any]]:
+    """Access to the logs in an archive, but not to the shows beside them."""
+    to, keys, kms_key = (topology.settings.get(f"logs_archive_{name}", "") for name in ("to", "keys", "kms_key"))
+    if not (place := bucket_of(to)) or keys == "given":
+        return []
+    s3 = f"arn:{account.partition}:s3:::"
+    return [
+        _allow(["s3:ListBucket"], [s3 + place[0]]),
+        _allow(["s3:GetObject", "s3:PutObject"], [f"{s3}{'/'.join(filter(None, place))}/logs/*"]),
+        *key_policy.backup_statements([kms_key] if kms_key else []),
     ]
 
 
