@@ -6,6 +6,7 @@ they move the show's start and start the timers' jobs.
 
 from __future__ import annotations
 
+import gzip
 import json
 import re
 import shlex
@@ -33,7 +34,19 @@ from tests.support.first_show.servers_team import (
     shrink,
     workstation,
 )
-from tests.support.first_show.steps import CLOSE, OPEN, POLL, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
+from tests.support.first_show.steps import (
+    CLOSE,
+    OPEN,
+    POLL,
+    POLLS,
+    PROJECT,
+    RESULT,
+    SHOW,
+    SITE,
+    editing,
+    move_show,
+    remove_log_settings,
+)
 from tests.support.monitoring.incidents import SILENT, has_replica, primary
 from tests.support.monitoring.on_call import Incident, handle, require_every_vote
 from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
@@ -42,11 +55,13 @@ from tests.support.workstation import Workstation
 pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)]
 
 SERVERS, REPAIR = "docs/hosts/servers.md", "docs/repair/troubleshooting.md"
-DOCTOR, PLAN, BUCKET_KEYS = own_commands(PAGE, "primetime doctor")
+DOCTOR, PLAN, BUCKET_KEYS, LOG_KEYS = own_commands(PAGE, "primetime doctor")
 STOPPED, ABANDONED, REPLACED = "master-1", "collector-3", "store-1"
 REMAINING = [node for node in ADDRESSES if node != ABANDONED]
 KEYS = "~ops/.ssh/authorized_keys"
-PACKAGE_USER = re.compile("^prometheus:| /etc/(passwd|group|g?shadow)$")  # Debian keeps it after a purge
+PACKAGE_USER = re.compile(
+    "^(prometheus|systemd-journal-remote):| /etc/(passwd|group|g?shadow)$"
+)  # Debian keeps them after a purge
 
 
 @pytest.fixture(scope="module")
@@ -90,13 +105,26 @@ def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
 
 
 def test_the_commands_of_the_page_create_the_cluster(team: Team) -> None:
-    team.type_with_secrets(team.first, [BUCKET_KEYS, *APPLY])
+    team.type_with_secrets(team.first, [BUCKET_KEYS, LOG_KEYS, *APPLY])
     shutil.copy(team.first.home / ".primetime" / "backup-keys" / NAME, team.centre.folder / "backup.key")
 
 
 def test_a_host_takes_the_first_backup_with_the_keys_of_the_topology(team: Team) -> None:
     run_job(team, "master-2", "backup")
     assert team.first.json("primetime backup list")["backups"]
+
+
+def test_a_log_file_of_a_collector_reaches_the_archive(team: Team) -> None:
+    record, file = "2027-03-06 failed\n  at checkout", "/var/log/shop/web.log"
+    team.console("collector-1", f"mkdir -m 755 /var/log/shop; install -m 640 -g adm /dev/null {file}")
+    team.console("collector-1", f"echo '{record}' >>{file}; mv {file} {file}.1")
+    wait_for(lambda: "at checkout" in team.first.run("primetime logs --unit shop"), "the log store has the record")
+    team.console("collector-1", "rm -r /var/log/shop")
+    run_job(team, "watch-1", "logs-archive")
+    s3, bucket = team.centre.s3.client(), {"Bucket": "company-backups"}
+    files = s3.list_objects_v2(**bucket, Prefix="archive/logs/host=collector-1/")["Contents"]
+    lines = b"".join(gzip.decompress(s3.get_object(**bucket, Key=each["Key"])["Body"].read()) for each in files)
+    assert [entry["MESSAGE"] for entry in map(json.loads, lines.splitlines()) if "PRIMETIME_FILE" in entry] == [record]
 
 
 def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
@@ -318,6 +346,7 @@ def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(te
     with editing(laptop) as topology:
         topology |= {"operators": {"third": laptop.key}, "protect_data": True}
         shrink(topology["groups"])
+        remove_log_settings(topology)
     (safe / "aws.keys").write_text(team.secrets["backup_aws_keys"] + "\n")
     keys, *steps = (block.commands for block in typed("docs/repair/total-loss.md"))
     assert "secret set backup_aws_keys" in laptop.run("primetime backup key", code=None)

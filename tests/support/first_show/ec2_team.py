@@ -167,6 +167,7 @@ def shrink(topology: dict[str, Any]) -> None:
     watch = topology["groups"]["watch"]
     sizes.with_two_hosts(topology)
     topology["groups"]["watch"] = watch | {"roles": ["monitoring"]}
+    steps.remove_log_settings(topology)
     topology["shows"][0] |= {"updates": AUDIENCE, "phones": AUDIENCE}
     steps.move_show(topology, timedelta(days=3))
 

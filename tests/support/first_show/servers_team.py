@@ -23,7 +23,7 @@ from tests.support.waiting import CLUSTER_S, stretch
 from tests.support.workstation import Workstation
 
 NAME = "test-first-show"
-MEMORY_MB = {"collector": 512, "master": 1792, "store": 2304, "watch": 640}
+MEMORY_MB = {"collector": 512, "master": 1792, "store": 2304, "watch": 768}
 _OWN = {page.NAME: NAME, "10.0.1.10/": f"{HERE}/", "10.0.1.": f"{PREFIX}.", "example.org": "show.test"}
 _OWN |= {"4e4": "2e3", "17000": "1500", "36000": "2000"}
 ADDRESSES = {
@@ -48,9 +48,8 @@ class Team:
 
     @property
     def secrets(self) -> dict[str, str]:
-        return steps.given_secrets(self.centre.alerts_url) | {
-            "backup_aws_keys": f"{seaweedfs.KEY_ID}:{seaweedfs.SECRET}"
-        }
+        keys = dict.fromkeys(("backup_aws_keys", "logs_archive_aws_keys"), f"{seaweedfs.KEY_ID}:{seaweedfs.SECRET}")
+        return steps.given_secrets(self.centre.alerts_url) | keys
 
     def topology(self) -> dict[str, Any]:
         """The page's topology with this company's addresses, names, time and sizes, and the polls of their page."""
@@ -58,7 +57,8 @@ class Team:
         for name, group in data["groups"].items():
             group["memory_mb"] = MEMORY_MB[name]
         data["notify"]["pagerduty"] = {"url": f"{self.centre.alerts_url}/v2/enqueue"}
-        data["backup"]["endpoint"] = self.centre.s3_url
+        data["backup"]["endpoint"] = data["settings"]["logs_archive_endpoint"] = self.centre.s3_url
+        data["settings"]["logs_sender_files"] = {"shop": {"path": "/var/log/shop/*.log", "starts": r"^\d{4}-"}}
         steps.move_show(data, timedelta(days=3))
         return data | steps.DECLARED_POLLS
 

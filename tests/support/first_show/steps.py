@@ -87,3 +87,9 @@ def vote(outside: Workstation, issued: Path, votes: list[dict[str, Any]], count:
     phones = ["timeout", str(stretch(CLUSTER_S)), "node", str(Path(__file__).with_name("phones.mjs"))]
     outside.run(shlex.join(["env", f"NODE_EXTRA_CA_CERTS={issued / 'root.pem'}", *phones]), given=json.dumps(order))
     votes += new
+
+
+def remove_log_settings(topology: dict[str, Any]) -> None:
+    """For a smaller cluster, which has no log store."""
+    for key in [key for key in topology.get("settings") or () if key.startswith("logs_")]:
+        del topology["settings"][key]

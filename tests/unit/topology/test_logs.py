@@ -1,0 +1,93 @@
+"""Declarations of log files and of the log store's archive."""
+
+import json
+
+import pytest
+import yaml
+
+from primetime.core.errors import UsageError
+from primetime.drivers.aws.iam import Account
+from primetime.machines.ec2.policies.iam_policy import _log_archive_statements
+from primetime.rolespec import RoleSettings
+from primetime.topology import load, logs, parse
+from primetime.topology.secrets.topology import declared
+from tests.support.docs import first_show_page as page
+
+SHOP = {"shop": {"path": "/var/log/shop/*.log"}}
+
+
+def text_of(roles=("logs/store",), **settings):
+    groups = {"watch": {"roles": list(roles), "count": 1, "memory_mb": 512}}
+    return yaml.safe_dump(
+        {
+            "name": "t",
+            "provider": "nspawn",
+            "image": "trixie",
+            "shows": ["quiz"],
+            "groups": groups,
+            "settings": settings,
+        }
+    )
+
+
+@pytest.mark.parametrize(
+    ("entry", "problem"),
+    [
+        ("/var/log/a.log", "shop needs one path"),
+        ({"paths": []}, "did you mean path"),
+        ({"path": "a.log"}, "absolute path"),
+        ({"path": "/var/log/shop/"}, "absolute path"),
+        ({"path": "/var/log/**/a.log"}, "only the wildcards"),
+        ({"path": "/var/log/.*log"}, "only the wildcards"),
+        ({"path": "/tmp/a.log"}, "cannot follow files there"),
+        ({"path": "/var/log/a.log", "starts": "[0-9"}, "starts: unterminated character set"),
+        ({"path": "/var/log/a.log", "starts": ["0-9"]}, "in single quotes"),
+    ],
+)
+def test_a_wrong_declaration_is_named_in_a_topology_and_in_a_role(entry, problem):
+    with pytest.raises(UsageError, match=rf"t.yml:\d+:\d+: logs_sender_files: .*{problem}"):
+        parse(text_of(logs_sender_files={"shop": entry}), "t.yml")
+    with pytest.raises(UsageError, match=f"log_files of Shop: .*{problem}"):
+        type("Shop", (RoleSettings,), {"log_files": {"shop": entry}})
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        (text_of(["redis"], logs_sender_files=SHOP), "logs_sender_files needs a log store"),
+        (text_of(["redis"], logs_archive_to="/srv/logs"), "logs_archive_to needs a log store"),
+        (text_of(logs_archive_to="hdfs:///logs"), "has no HDFS"),
+        (text_of(logs_archive_to="/home/logs"), "outside of /home"),
+        (text_of(logs_archive_to="s3://primetime-t-0123456789ab"), "deletes this bucket"),
+    ],
+    ids=range(5),
+)
+def test_settings_that_cannot_work_are_refused(text, problem):
+    with pytest.raises(UsageError, match=problem):
+        parse(text, "t.yml")
+
+
+def test_a_topology_does_not_inherit_the_archive_of_another(tmp_path):
+    (tmp_path / "t.yml").write_text(text_of(logs_archive_to="s3://evenings"))
+    (file := tmp_path / "staging.yml").write_text("extends: t\nname: staging\n")
+    with pytest.raises(UsageError, match="both would write the same files"):
+        load(str(file))
+    file.write_text(file.read_text() + "settings: {logs_archive_to: null}\n")
+    assert "logs_archive" not in load(str(file)).all_groups()
+
+
+def test_a_host_sends_the_files_of_its_roles_and_of_the_setting(monkeypatch):
+    monkeypatch.setattr(logs, "settings_classes", lambda: {"shop": type("Shop", (RoleSettings,), {"log_files": SHOP})})
+    settings = {"logs_sender_files": {"mail": {"path": "/var/log/mail.log"}}}
+    assert [list(logs.files_of([group], settings)) for group in ("shop", "redis")] == [["shop", "mail"], ["mail"]]
+
+
+@pytest.mark.parametrize(("text", "has_role"), [(page.EC2, True), (page.SERVERS, False)], ids=["ec2", "servers"])
+def test_a_recommended_topology_archives_with_the_host_s_role_or_a_secret(text, has_role):
+    topology = parse(yaml.safe_dump({k: v for k, v in yaml.safe_load(text).items() if k != "operators"}), "t.yml")
+    policy = json.dumps(_log_archive_statements(topology, Account(number="123456789012", partition="aws")))
+    assert [node.name for node in topology.in_group("logs_archive")] == ["watch-1"]
+    assert ("company-backups/archive/logs/*" in policy, "logs_archive_aws_keys" in declared(topology)) == (
+        has_role,
+        not has_role,
+    )
