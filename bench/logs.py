@@ -1,7 +1,7 @@
-"""Compares the CPU time to send 100,000 journal lines to another host with the role `logs`, and with rsyslog over RELP.
+"""Compares the role `logs` with Apache Flume for a log file, and with rsyslog over RELP for the journal.
 
-Both read the same journal and use the same two local hosts, one after the other. Only the CPU time of their units
-counts.
+For the file, see log_files.py. For the journal, both read the same lines and use the same two local hosts, one after
+the other. Only the CPU time of their units counts.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from bench import log_files
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.subprocesses import dies_with_parent
@@ -62,16 +63,24 @@ action(type="omrelp" target="{address}" port="{port}" template="all" action.resu
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/logs", description=__doc__.partition("\n")[0])
-    parser.add_argument("--lines", type=int, default=100_000)
+    parser.add_argument("--lines", type=int, help="default: a million in the file, and 100,000 in the journal")
+    parser.add_argument("--only", choices=("file", "journal"))
     parser.add_argument("--width", type=int, default=200, help="characters per line (default: 200)")
     arguments = parser.parse_args()
+    if arguments.only != "journal":
+        print(log_files.compare(arguments.lines or 1_000_000, arguments.width), flush=True)
+    if arguments.only != "file":
+        _compare_journals(arguments.lines or 100_000, arguments.width)
+
+
+def _compare_journals(lines: int, width: int) -> None:
     with tempfile.TemporaryDirectory(prefix="primetime-bench-") as folder:
         path = Path(folder) / "bench-logs.yml"
         path.write_text(TOPOLOGY)
         try:
             _primetime("up", "-t", str(path), "--yes")
             _primetime("converge", "-t", str(path))
-            rows = Hosts(str(path)).compare(arguments.lines, arguments.width)
+            rows = Hosts(str(path)).compare(lines, width)
         finally:
             _primetime("down", "-t", str(path), "--yes")
     print(table(rows, ("by", "sender, CPU s", "receiver, CPU s", "lines there")))

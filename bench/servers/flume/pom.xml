@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Flume for `bench peers`, from the registry alone. A version is changed here; SHA256SUMS locks every byte. -->
+<!-- Apache Flume for `bench peers` and `bench logs`, from the registry alone. A version is changed here; SHA256SUMS locks every byte. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>primetime</groupId>
@@ -10,6 +10,7 @@
   <dependencies>
     <dependency><groupId>org.apache.flume</groupId><artifactId>flume-ng-node</artifactId><version>1.11.0</version></dependency>
     <dependency><groupId>org.apache.flume.flume-ng-channels</groupId><artifactId>flume-file-channel</artifactId><version>1.11.0</version></dependency>
+    <dependency><groupId>org.apache.flume.flume-ng-sources</groupId><artifactId>flume-taildir-source</artifactId><version>1.11.0</version></dependency>
     <!-- The file channel's events are Hadoop's Writable. -->
     <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-common</artifactId><version>3.4.3</version>
       <exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions>
