@@ -1,11 +1,16 @@
 """Declarations of log files and of the log store's archive."""
 
 import json
+import os
+import re
+import subprocess
+import sys
 
 import pytest
 import yaml
 
 from primetime.core.errors import UsageError
+from primetime.core.paths import REPO
 from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2.policies.iam_policy import _log_archive_statements
 from primetime.rolespec import RoleSettings
@@ -91,3 +96,15 @@ def test_a_recommended_topology_archives_with_the_host_s_role_or_a_secret(text, 
         has_role,
         not has_role,
     )
+
+
+def test_check_warns_only_of_a_topology_whose_hosts_have_files_and_no_log_store(tmp_path):
+    files = {"primetime.toml": "", "group_data/redis.py": f"logs_sender_files = {SHOP}"}
+    for name, roles in {"unsent": ["redis"], "sent": ["redis", "logs/store"], "other": ["base"]}.items():
+        files[f"inventories/{name}.yml"] = text_of(roles).replace("name: t", f"name: {name}")
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    variables = os.environ | {"PYTHONPATH": str(REPO), "PRIMETIME_PROJECT": str(tmp_path)}
+    output = subprocess.check_output([sys.executable, "-m", "primetime", "check"], env=variables, text=True)
+    assert re.findall(r"(\w+)\.yml: no host stores the log files of shop", output) == ["unsent"]
