@@ -14,7 +14,9 @@ export function showPolls(now) {
   if (lastCounts && JSON.stringify(poll) !== lastCounts) countedMs = now.at_ms
   lastCounts = poll && JSON.stringify(poll)
   const isRoom = poll?.name === room?.poll && poll?.show === room?.show
-  const isWanted = room && (now.vote_at || room.state !== "unopened") && Math.abs(now.at_ms - countedMs) > HELD_MS
+  const isDeclared = (name, show) => now.polls?.[name] && (!show || show === now.show)
+  const isPreferred = isDeclared(room?.poll) && !isDeclared(poll?.name, poll?.show)
+  const isWanted = room && (now.vote_at || isPreferred || room.state !== "unopened") && Math.abs(now.at_ms - countedMs) > HELD_MS
   const own = room && { ...roomView(room, now), unverified: isRoom && poll.unverified }
   const small = own && (!poll || isRoom || isWanted) ? own : poll && liveView(poll, now)
   drawPanel(small)

@@ -252,6 +252,7 @@ def stage(
     audience: Audience | None = None,
     brand: Brand | None = None,
     public: PublicAddress | None = None,
+    **billing: Any,
 ) -> Iterator[Running]:
     """A live page on a free port, or on `port`. Its token is stored in PRIMETIME_HOME, like a real one."""
     told, cluster = told or FakeReadings(), FakeCluster()
@@ -260,7 +261,7 @@ def stage(
         director = Director(cluster, kept, goal=100_000)
         vote_at = f"http://{LOOPBACK}:{sock.getsockname()[1]}/vote" if audience else ""
         watch = Poller(
-            Billing("a-test", "quiz", 10, vote_at=vote_at, brand=brand or Brand()),
+            Billing("a-test", "quiz", 10, vote_at=vote_at, brand=brand or Brand(), **billing),
             told.readers(),
             director.states,
             lambda: kept.proved,

@@ -80,9 +80,9 @@ def test_each_page_has_the_title_the_logo_the_colours_and_the_language(tmp_path:
     report = page(ReportData("quiz", "demo", Window(NOW, NOW + timedelta(hours=1), ""), brand=own), NOW, "abc")
     style = pages.content(pages.BRAND_CSS, own)
     for text, german in (
-        (pages.content("stage.html", own) + style, ">insgesamt gespeichert<"),
+        (pages.content("stage.html", own) + style, ">im Ansturm gesendet<"),
         (pages.content("vote.html", own) + style, "Ihre letzte Wahl"),
-        (recording.html(recording.Recording(), own).decode(), ">insgesamt gespeichert<"),
+        (recording.html(recording.Recording(), own).decode(), ">im Ansturm gesendet<"),
         (report, ">Nicht nachgewiesen<"),
     ):
         assert "&lt;Q&gt; &amp; A" in text and "<Q>" not in text

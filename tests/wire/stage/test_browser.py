@@ -15,10 +15,12 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
+from primetime.core.poll_spec import PollSpec
 from primetime.stage import actions
 from primetime.stage.cost import capacity, price_of
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Billing
+from primetime.stage.room import Room
 from primetime.topology import load
 from primetime.workflows.control.snapshot import Node, Poll, Proof
 from tests.support.browser import chromium
@@ -133,6 +135,18 @@ def test_choices_that_are_words_are_read_whole_and_as_they_were_declared(browser
         sized(browser, width, height)
         assert [each.text for each in browser.find_elements(By.CSS_SELECTOR, "#choices .choice")] == list(words)
         assert [each for each in browser.execute_script(OVERFLOWING) if "choice" in each] == []
+
+
+def test_the_page_opens_with_the_declared_poll_and_says_what_else_is_stored(browser: Any, running: Running) -> None:
+    specs = {"final": PollSpec({"a": "Berlin", "b": "Hamburg"}, question="Who wins?")}
+    running.told.poll = Poll("q1", (("a", 9),), show="last-week")
+    with stage(running.told, polls=specs) as declared:
+        declared.watch.room = Room("quiz", specs, needs_opening=True)
+        with declared.watch.looking():
+            wait_for(lambda: declared.watch.snapshot().poll, "the seeded poll is read")
+            open_(browser, declared)
+        assert "Who wins?" in text(browser, "poll-name")
+        assert "with votes and earlier shows" in browser.find_element(By.CLASS_NAME, "proof").text
 
 
 def test_a_long_error_does_not_cover_the_price(browser: Any, running: Running) -> None:
