@@ -8,6 +8,7 @@ from primetime.core import distributions
 from primetime.core.errors import HostRefusal
 from primetime.drivers.nspawn.state import Network, NodeRecord
 from primetime.drivers.vagrant import project, sizes
+from primetime.drivers.vagrant.declaration import Size
 from primetime.topology import NodeSpec, Topology
 
 
@@ -50,15 +51,13 @@ def too_small(topology: Topology, names: Collection[str] = ()) -> list[HostRefus
     ]
 
 
-def _read_sizes(topology: Topology, names: Collection[str] = ()) -> list[tuple[NodeSpec, sizes.Size]]:
+def _read_sizes(topology: Topology, names: Collection[str] = ()) -> list[tuple[NodeSpec, Size]]:
     if made := project.recorded(topology.name):
         known = sizes.current(made)
         return [
             (node, known[node.name]) for node in topology.nodes if node.name in known and node.name in (names or known)
         ]
-    return [
-        (node, sizes.Size(has.memory_mb, has.cpus, has.cpu_weight)) for node, has in _pair_with_records(topology, names)
-    ]
+    return [(node, Size(has.memory_mb, has.cpus, has.cpu_weight)) for node, has in _pair_with_records(topology, names)]
 
 
 def _pair_with_records(topology: Topology, names: Collection[str] = ()) -> Iterator[tuple[NodeSpec, NodeRecord]]:

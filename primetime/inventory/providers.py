@@ -38,8 +38,7 @@ def _libcloud_driver(kind: str, topology: Topology, **options: Any) -> object:
 
 def _hosts_driver(topology: Topology) -> object:
     kind, _, by = provider_of(topology).partition(":")
-    nodes = [node.name for node in topology.nodes]
-    of_vagrant = {"ex_provider": by, "ex_topology": topology.file, "ex_nodes": nodes} if by else {}
+    of_vagrant = {"ex_provider": by, "ex_topology": topology} if by else {}
     return _libcloud_driver(kind, topology, ex_cidr=topology.network, **of_vagrant)
 
 

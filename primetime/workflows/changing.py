@@ -28,7 +28,7 @@ from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinned
 from primetime.topology.schedule import Broadcast, broadcasts
 from primetime.workflows import record_update
-from primetime.workflows.commands import NEEDS_HOSTS, POLICIES
+from primetime.workflows.commands import NEEDS_HOSTS, POLICIES, VAGRANT_POLICIES
 from primetime.workflows.history_entry import recording
 from primetime.workflows.policy import NO_OVERRIDES, Effect, Lock, OnAir, Overrides, Policy, Trace
 
@@ -40,7 +40,7 @@ class Change:
     """An action on a cluster. With `groups`, only a freeze of these groups forbids it."""
 
     def __init__(self, provider: Provider, action: str, overrides: Overrides, groups: Collection[str] | None) -> None:
-        self.provider, self.policy = provider, POLICIES[action]
+        self.provider, self.policy = provider, VAGRANT_POLICIES.get(action) or POLICIES[action]
         self.lacks_commit = ""  # the last applied commit, if the checkout is behind
         self.exit_code = 0  # for the history; a block that fails without an error sets it
         self._topology, self._action, self._overrides, self._groups = provider.topology, action, overrides, groups

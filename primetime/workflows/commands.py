@@ -391,6 +391,16 @@ POLICIES = {
     for name, command in COMMANDS.items()
     for action, policy in command.actions.items()
 }
+# Vagrant's own commands in the folder vagrant/. They have no --during-show, so a show only causes a warning.
+_STOP = Policy(CHANGES, CLUSTER, OnAir.ONLY_WARNS)
+VAGRANT_POLICIES = {
+    **dict.fromkeys(("vagrant up", "vagrant resume"), LOCKED),
+    **dict.fromkeys(("vagrant halt", "vagrant reload", "vagrant suspend"), _STOP),
+    **dict.fromkeys(
+        ("vagrant destroy", "vagrant snapshot restore", "vagrant snapshot pop"),
+        _STOP._replace(effect=DESTROYS, deletes_data=True),
+    ),
+}
 # The provider `processes` refuses these actions.
 NEEDS_HOSTS = frozenset(
     action

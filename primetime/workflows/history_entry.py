@@ -17,6 +17,7 @@ from primetime.core.paths import project
 from primetime.core.waiting import scale_by_load
 from primetime.inventory import history
 from primetime.topology import Topology
+from primetime.workflows.commands import VAGRANT_POLICIES
 
 SEND_TIMEOUT_S = 3.0
 is_command = threading.Event()  # set while a command runs, which adds its own entry
@@ -89,4 +90,5 @@ def recording(topology: Topology, action: str, exit_code: Callable[[], int]) -> 
     finally:
         _is_nested.reset(token)
         with suppress(Exception):
-            entry.store(topology, f"{action} (Python)", failure or exit_code())
+            command = action if action in VAGRANT_POLICIES else f"{action} (Python)"
+            entry.store(topology, command, failure or exit_code())

@@ -4,7 +4,10 @@ import shutil
 
 import pytest
 
+from primetime.drivers.vagrant.project import MACHINES, recorded_or_new
+from primetime.inventory.vagrant_driver import declaration_of
 from primetime.project.scaffolds.new_project import files_of
+from primetime.topology import read_file
 from tests.support.qemu import own_boxes
 from tests.support.qemu.libvirt import libvirt, public_key
 from tests.support.qemu.own_boxes import CATALOG
@@ -62,8 +65,14 @@ def up(host, folder, place, tmp_path):
     where, always = folder, {"PRIMETIME_SOURCE": "https://git.example.com/primetime.git"}
     if place == "provider":
         where = own_boxes.clone(tmp_path / "clone") / "vagrant"
-        always = {"PRIMETIME_DRIVES_VAGRANT": "1", "PRIMETIME_TOPOLOGY": str(folder / "inventories/show.yml")}
-    return lambda **variables: host.attempt(["vagrant", "up", "--no-parallel"], where, **always, **variables).stdout
+
+    def run(**variables):
+        if place == "provider":
+            declared = declaration_of(read_file(str(folder / "inventories/show.yml")))
+            variables[MACHINES] = recorded_or_new("test-box-source", "libvirt").environment(declared)[MACHINES]
+        return host.attempt(["vagrant", "up", "--no-parallel"], where, **always, **variables).stdout
+
+    return run
 
 
 @everywhere

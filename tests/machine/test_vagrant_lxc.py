@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO, cache, home
-from primetime.drivers.nspawn import leftovers
+from primetime.drivers.nspawn import network
 from primetime.drivers.vagrant import boxes, containers, errors, project
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
@@ -27,6 +27,8 @@ from primetime.machines.doctor import prerequisites
 from primetime.topology import load
 from primetime.workflows.control.cluster_control import ClusterControl
 from tests.conftest import Cli, Demo
+from tests.support.docs.documented import block_with
+from tests.support.hosts.vagrant_cli import VagrantCli, gone
 from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
@@ -44,10 +46,6 @@ groups:
 
 def vagrants_own_home() -> Path:
     return Path(os.environ.get("VAGRANT_HOME") or cache() / "vagrant")
-
-
-def gone(name: str) -> list[str]:
-    return [*leftovers.find(name), *containers.remaining(name)]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -214,43 +212,57 @@ def test_a_machine_from_a_box_with_roles_has_them_installed_but_not_started(
 
 
 @pytest.mark.gate
-def test_vagrant_up_by_hand_ends_converged_and_destroy_leaves_nothing(tmp_path: Path) -> None:
-    cli = other_cli(tmp_path, "hand")
-    by_hand = {
-        "PRIMETIME_TOPOLOGY": str(cli.topology),
-        "VAGRANT_DOTFILE_PATH": str(tmp_path / "dotfile"),
-        "VAGRANT_HOME": str(vagrants_own_home()),
-    }
+def test_both_tools_take_turns_on_one_cluster(tmp_path: Path) -> None:
+    name, unit = f"test-vagrant-turns-{os.getpid()}", "/etc/systemd/system/primetime-redis.service"
+    text = TOPOLOGY.replace(NAME, name) + "  keep: {roles: [base], count: 1, memory_mb: 128}\n"
+    with VagrantCli.of(tmp_path / f"{name}.yml", text + "protect_data: true\n") as cli:
 
-    def vagrant(*words: str) -> subprocess.CompletedProcess[str]:
-        environment = {**os.environ, **by_hand}
-        return subprocess.run(
-            ["vagrant", *words],
-            cwd=REPO / "vagrant",
-            env=environment,
-            capture_output=True,
-            text=True,
-            stdin=subprocess.DEVNULL,
-        )
+        def expect(redis: str) -> None:
+            assert cli.states() == {"redis-1": redis, "keep-1": "running"}
+            assert cli.on("keep-1", "test", "-f", "/root/data") == 0
 
-    try:
-        up = vagrant("up", "--provider=lxc")
-        assert up.returncode == 0, up.stdout[-3000:] + up.stderr[-3000:]
-        assert "checks passed" in up.stdout
-        asked = vagrant("ssh", "redis-1", "--", "sudo", "systemctl", "is-active", "primetime-redis")
-        assert asked.stdout == "active\n", asked.stderr
-        assert vagrant("halt").returncode == 0
-        again = vagrant("up")
-        assert (again.returncode, "checks passed" in again.stdout) == (0, True), (
-            again.stdout[-3000:] + again.stderr[-3000:]
-        )
+        cli.run("up")
+        cli.vagrant("ssh keep-1 -c 'sudo touch /root/data'")
+        cli.topology.write_text(text)  # the cluster still has the protection
+        assert "has protect_data" in cli.vagrant("destroy -f", 1)
+        expect("running")
+        cli.vagrant("halt redis-1")
+        expect("stopped")
+        cli.run("up", "--yes")
+        assert "TTY" in cli.vagrant("destroy redis-1", 1)  # it wants to ask
+        expect("running")
+        cli.vagrant("destroy -f redis-1")
+        expect("not_created")
+        cli.vagrant("up")
+        expect("running")
+        cli.ssh("redis-1", "rm", unit)
+        cli.vagrant("provision redis-1")
+        assert cli.on("redis-1", "test", "-f", unit) == 0
+        expect("running")
+        cli.ssh("keep-1", "touch", "/run/before")
+        cli.vagrant("reload")
+        assert cli.on("keep-1", "test", "-f", "/run/before") == 1
+        expect("running")
         assert cli.json("converge")["changed"] == 0
-    finally:
-        destroyed = vagrant("destroy", "--force")
-        left = gone(cli.topology.stem)
-        if left:
-            cli.run("down", "--yes")
-    assert (destroyed.returncode, left) == (0, []), destroyed.stdout + destroyed.stderr
+        cli.vagrant("destroy -f")
+        assert (set(cli.states().values()), gone(name)) == ({"not_created"}, [])
+
+
+@pytest.mark.gate
+def test_the_commands_of_the_manual_give_the_shipped_demo_and_leave_nothing(tmp_path: Path) -> None:
+    name = f"test-vagrant-manual-{os.getpid()}"
+    own = f"name: {name}\nnetwork: {network.free_subnet(name)}"
+    text = (REPO / "inventories" / "demo.yml").read_text().replace("name: demo", own)
+    enter, up, ssh, destroy = block_with("docs/hosts/local.md", "vagrant up")
+    with VagrantCli.of(tmp_path / f"{name}.yml", text) as cli:
+        output = cli.shell(f"{enter}; {up}")
+        assert "checks passed" in output and "all 100,000 acknowledged updates are stored" in " ".join(output.split())
+        with urllib.request.urlopen(re.findall(r"(http://\S+)#", output)[-1], timeout=60) as page:
+            assert b"<title>" in page.read()
+        assert cli.states() == dict.fromkeys(("collector-1", "store-1", "redis-1", "watch-1"), "running")
+        assert "active" in cli.shell(f"{enter}; echo systemctl is-active primetime-redis | {ssh}").split()
+        cli.shell(f"{enter}; {destroy}")
+        assert gone(name) == []
 
 
 @pytest.fixture(scope="module")
@@ -266,7 +278,6 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Demo]:
         assert gone(name) == []
 
 
-@pytest.mark.gate
 def test_the_demo_with_vagrant_loses_nothing_and_serves_its_page(whole: Demo) -> None:
     certificate = whole.result["certificate"]
     assert (certificate["missing"], certificate["unanswered"]) == (0, 0)

@@ -196,7 +196,10 @@ class Network:
         cidr = self.cidr()
         if cidr is None:
             raise PrimetimeError(f"{self.name} has no network yet", hint="create it first")
-        taken = {record.address: record.name for record in self.records()}
+        return self.choose_address(name, wanted, cidr, {record.address: record.name for record in self.records()})
+
+    def choose_address(self, name: str, wanted: str | None, cidr: IPv4Network, taken: Mapping[str, str]) -> str:
+        """`free_address` in any network. `taken` is address → node."""
         # .1 is the gateway; .2 to .9 are reserved for test fixtures on the bridge
         hosts = [str(host) for host in cidr.hosts()][9:]
         if wanted is None:

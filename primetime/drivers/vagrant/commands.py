@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import subprocess
 import tempfile
+from collections.abc import Mapping, Sequence
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
-from primetime.drivers.nspawn.commands import UMASK
+from primetime.drivers.nspawn.commands import UMASK, attempt
 from primetime.drivers.vagrant import machine_readable
 from primetime.drivers.vagrant.errors import error_of
 from primetime.drivers.vagrant.machine_readable import Row
@@ -24,6 +26,19 @@ def require() -> None:
             "vagrant is not installed",
             hint=f"run 'apt-get install -y vagrant'; {program.command('doctor')} lists everything that is missing",
         )
+
+
+def run_in_terminal(environment: Mapping[str, str], words: Sequence[str]) -> int:
+    """Run `vagrant WORDS...` with this process's input and output, and return its exit code."""
+    require()
+    handler = signal.signal(signal.SIGINT, lambda *_: None)  # vagrant gets Ctrl-C too, and needs time to clean up
+    try:
+        code = subprocess.call(dies_with_parent(["vagrant", *words]), env=environment, umask=UMASK)
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    if home := environment.get("VAGRANT_HOME"):  # root's locks there would stop its owner's other machines
+        attempt("chown", "-Rh", "--from=0", f"--reference={home}", f"{home}/data")
+    return code if code >= 0 else 128 - code
 
 
 def vagrant(project: Project, *words: str, progress: Progress | None = None) -> list[Row]:
@@ -43,7 +58,7 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
             stderr=stderr,
             text=True,
             errors="replace",
-            env=project.environment(),
+            env=project.environment() | {"VAGRANT_NO_COLOR": "1", "VAGRANT_LOG": ""},
             umask=UMASK,
         ) as process,
     ):
@@ -55,5 +70,5 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
                         progress(text)
         if process.wait() != 0:
             stderr.seek(0)
-            raise error_of(words, found, stderr.read())
+            raise error_of(words, found, stderr.read().strip() or f"no error message, status {process.returncode}")
     return found

@@ -2,28 +2,33 @@
 
 /var/lib/primetime/<topology>/network.json    the addresses (primetime/drivers/nspawn/state.py), for any provider
                               vagrant.json    this record: provider, folders
-                              topology.yml    the topology file from which its machines were created
+                              machines.json   the machines, as they were last declared (declaration.py)
                               sizes.json      machines that still have an earlier size (sizes.py)
-                              vagrant/        vagrant's own folder (VAGRANT_DOTFILE_PATH), with
-                                  primetime.json    machine → address, written by the Vagrantfile
+                              vagrant/        vagrant's own folder (VAGRANT_DOTFILE_PATH)
+
+Releases up to 0.8.0 wrote topology.yml and vagrant/primetime.json in place of machines.json, and the record may name
+another folder for vagrant.
 """
 
 from __future__ import annotations
 
+import json
 import os
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import datetime
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
 from primetime.core import yaml_text
-from primetime.core.files import read_json, write_json, write_text
+from primetime.core.files import read_json, write_json
 from primetime.core.paths import REPO, cache
-from primetime.core.text_files import read_text
-from primetime.drivers.nspawn import commands
+from primetime.drivers.nspawn import commands, state
 from primetime.drivers.nspawn.state import Network, modified_at
+from primetime.drivers.vagrant import NETWORK, PROVIDERS, containers
+from primetime.drivers.vagrant.declaration import Declaration
 
-# Set when primetime runs vagrant: the Vagrantfile then skips steps that primetime does itself.
-DRIVEN = "PRIMETIME_DRIVES_VAGRANT"
+# The machines as JSON. Without it, the Vagrantfile passes the command to primetime.
+MACHINES = "PRIMETIME_VAGRANT_MACHINES"
 # Set while primetime builds boxes with roles: the Vagrantfile then uses only plain boxes.
 PLAIN = "PRIMETIME_PLAIN_BOXES"
 VAGRANTFILE = REPO / "vagrant"
@@ -43,60 +48,88 @@ class Project:
         return Network(self.name)
 
     @property
-    def topology(self) -> Path:
-        return self.network.folder / "topology.yml"
-
-    @property
     def made(self) -> bool:
         return recorded(self.name) is not None
 
-    def environment(self) -> dict[str, str]:
-        """Vagrant's environment: ignores the user's own Vagrantfiles and folders, except for plugins."""
+    def environment(self, wanted: Declaration | None = None, cidr: IPv4Network | None = None) -> dict[str, str]:
+        """Vagrant's environment, with the recorded machines by default. `cidr` is for a network that is missing."""
+        network = self.network
+        declared = self.resolve(wanted, cidr) if wanted else self.declaration()
+        foreign = self._all_ids().keys() - self.ids().keys()
+        own = {name: machine for name, machine in declared.machines.items() if name not in foreign}
+        facts = {"name": self.name, "network": cidr or self._cidr, "key": network.key, "bridge": network.bridge}
         ours = {
             "VAGRANT_CWD": str(VAGRANTFILE),
             "VAGRANT_DOTFILE_PATH": self.dotfile,
+            "VAGRANT_DEFAULT_PROVIDER": self.provider,
             "VAGRANT_CHECKPOINT_DISABLE": "1",
-            "VAGRANT_NO_COLOR": "1",
-            "PRIMETIME_TOPOLOGY": str(self.topology),
             "PRIMETIME_CACHE": str(cache()),
-            DRIVEN: "1",
+            MACHINES: json.dumps(asdict(replace(declared, machines=own)) | facts, default=str),
         }
-        theirs = {
-            key: value
-            for key, value in commands.environment().items()
-            if key not in ("VAGRANT_VAGRANTFILE", "VAGRANT_LOG")
-        }
+        theirs = {key: value for key, value in commands.environment().items() if key != "VAGRANT_VAGRANTFILE"}
         return {**theirs, **ours, **({"VAGRANT_HOME": self.home} if self.home else {})}
 
-    def remember(self, topology_file: str) -> None:
-        """Write the record and a copy of the current topology file. The network's folder must exist."""
-        write_text(self.topology, read_text(Path(topology_file), "a topology file"))
+    @property
+    def _cidr(self) -> IPv4Network:
+        return self.network.cidr() or NETWORK
+
+    def declaration(self) -> Declaration:
+        """The recorded machines, with their addresses."""
+        if data := read_json(self.network.folder / "machines.json"):
+            return Declaration.from_json(data)
+        if not (copy := self.network.folder / "topology.yml").exists():
+            return Declaration()
+        addresses = {name: at for name, at in self.released_addresses().items() if IPv4Address(at) in self._cidr}
+        declared = Declaration.from_released_copy(yaml_text.load(copy.read_text("utf-8")), addresses)
+        return declared.placed(self.network, self._cidr, {})
+
+    def released_addresses(self) -> dict[str, str]:
+        """Machine → address, of the last topology that a release up to 0.8.0 has used in vagrant's folder."""
+        return dict(read_json(Path(self.dotfile) / "primetime.json") or {})
+
+    def resolve(self, wanted: Declaration, cidr: IPv4Network | None = None) -> Declaration:
+        """The wanted machines and the other existing ones, with their addresses."""
+        known = self.declaration().machines
+        return wanted.placed(self.network, cidr or self._cidr, {name: known[name] for name in self.ids()})
+
+    def remember(self, resolved: Declaration) -> None:
+        """Write the record and its machines. The network's folder must exist."""
+        write_json(self.network.folder / "machines.json", asdict(resolved))
         write_json(_record(self.name), asdict(self))
 
     def ids(self) -> dict[str, str]:
-        """Machine → the provider's id, as recorded by vagrant, including machines that no longer exist."""
-        found = {}
-        for path in sorted(Path(self.dotfile).glob(f"machines/*/{self.provider}/id")):
-            found[path.parent.parent.name] = path.read_text().strip()
-        return found
+        """Machine → the provider's id, as recorded by vagrant, including machines that no longer exist.
+
+        Up to 0.8.0, several topologies could share vagrant's folder. The others' machines are left out.
+        """
+        known = self.declaration().machines
+        prefix = f"{containers.PREFIX}{self.name}_" if self.provider == "lxc" else ""
+        return {name: found for name, found in self._all_ids().items() if name in known and found.startswith(prefix)}
+
+    def _all_ids(self) -> dict[str, str]:
+        files = sorted(Path(self.dotfile).glob(f"machines/*/{self.provider}/id"))
+        return {file.parent.parent.name: found for file in files if (found := file.read_text().strip())}
+
+    def folder_of(self, machine: str) -> Path:
+        """Vagrant empties this folder when the machine is destroyed."""
+        return Path(self.dotfile) / "machines" / machine / self.provider
+
+    def global_id(self, machine: str) -> str:
+        """The id of `vagrant global-status`; empty if there is none."""
+        file = self.folder_of(machine) / "index_uuid"
+        return file.read_text().strip() if file.exists() else ""
 
     def created_at(self, machine: str) -> datetime | None:
         """The time at which vagrant has recorded a machine's id."""
-        return modified_at(Path(self.dotfile) / "machines" / machine / self.provider / "id")
-
-    def release(self) -> str:
-        """The Debian release that the topology declares."""
-        declared = yaml_text.load(read_text(self.topology, "a topology file")) if self.topology.exists() else {}
-        return str(declared.get("image", ""))
+        return modified_at(self.folder_of(machine) / "id")
 
     def addresses(self) -> dict[str, str]:
-        """Machine → address, from the last time vagrant read the Vagrantfile."""
-        return {str(name): str(at) for name, at in (read_json(Path(self.dotfile) / "primetime.json") or {}).items()}
+        """Machine → address."""
+        return {name: str(machine.address) for name, machine in self.declaration().machines.items()}
 
     def box(self, machine: str) -> str:
         """The name of a machine's box; empty if vagrant has not recorded it."""
-        noted = read_json(Path(self.dotfile) / "machines" / machine / self.provider / "box_meta")
-        return str((noted or {}).get("name", ""))
+        return str((read_json(self.folder_of(machine) / "box_meta") or {}).get("name", ""))
 
 
 def recorded_or_new(name: str, provider: str) -> Project:
@@ -110,13 +143,21 @@ def recorded(name: str) -> Project | None:
     return Project(**record) if record else None
 
 
+def unrecorded(name: str, folder: Path, home: str) -> Project | None:
+    """A project for the VMs in a folder of vagrant that no topology has recorded, or None."""
+    if any(made and Path(made.dotfile) == folder for made in map(recorded, state.recorded())):
+        return None
+    candidates = (Project(name, provider, str(folder), home) for provider in PROVIDERS if provider != "lxc")
+    return next((each for each in candidates if each._all_ids()), None)
+
+
 def _folders(name: str, provider: str) -> tuple[str, str]:
     """Vagrant's folders: for this topology, and for boxes.
 
     The user's home has the plugins, so other providers use it. vagrant-lxc is installed by Debian, so boxes of
     containers can go to the cache.
     """
-    dotfile = os.environ.get("PRIMETIME_VAGRANT_FOLDER") or str(Network(name).folder / "vagrant")
+    dotfile = str(Network(name).folder / "vagrant")
     home = os.environ.get("VAGRANT_HOME") or (str(cache() / "vagrant") if provider == "lxc" else "")
     return dotfile, home
 

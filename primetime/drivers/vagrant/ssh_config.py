@@ -26,6 +26,7 @@ from primetime.drivers.vagrant.machine_readable import by_target
 from primetime.drivers.vagrant.project import Project
 
 RESPONSE_TIMEOUT_S = 60
+_ADMITTED = "primetime_admitted"  # vagrant deletes it with the machine, so a new one of that name is noticed
 # $0: our public key. Prints the host key that sshd presents.
 _ADMIT = """
 set -e
@@ -61,6 +62,8 @@ def admit(project: Project, machines: list[str], addresses: Mapping[str, str]) -
         every = {**_host_keys(network.known_hosts), **keys}
         hosts = [Host(name, addresses[name], key) for name, key in every.items() if name in addresses]
         ssh.write_files(network, hosts)
+    for name in machines:
+        (project.folder_of(name) / _ADMITTED).touch()
 
 
 def authorize(project: Project, machine: str, public: str) -> None:
@@ -70,7 +73,7 @@ def authorize(project: Project, machine: str, public: str) -> None:
 
 def configured_machines(project: Project) -> set[str]:
     """The machines that accept our key."""
-    return set(_host_keys(project.network.known_hosts))
+    return {name for name in _host_keys(project.network.known_hosts) if (project.folder_of(name) / _ADMITTED).exists()}
 
 
 def _host_keys(file: Path) -> dict[str, str]:

@@ -32,7 +32,7 @@ _ROOT = re.compile(r"^lxc\.rootfs\.path\s*=\s*(?:(overlay|dir):)?(.+)$", re.MULT
 
 
 def box_of(plain: Path, roles: Sequence[str]) -> Path:
-    """Path of the box for these roles, in the order of the topology file (see vagrant/topology.rb)."""
+    """Path of the box for a node's inventory groups, in their order (see vagrant/topology.rb)."""
     return plain.with_name(f"{plain.stem}.{sha256(' '.join(roles).encode()).hexdigest()[:8]}.box")
 
 

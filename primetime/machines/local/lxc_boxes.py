@@ -48,11 +48,13 @@ def bake(topology: Topology, progress: Progress) -> list[str]:
     plain = boxes.ensure(topology.image, progress)
     with tempfile.TemporaryDirectory(prefix="primetime-bake-") as folder:
         text = _scratch_topology(yaml_text.load(topology.text), _choose_network(topology))
+        for node in topology.nodes:
+            text["groups"][node.name.rpartition("-")[0]].pop("optional", None)
         path = Path(folder) / f"{text['name']}.yml"
         path.write_text(yaml.safe_dump(text, sort_keys=False))
         other = load(str(path))
         with driver_for(other).ex_lock("up --bake"), _plain_machines(other, progress):
-            return [box.name for box in _build_boxes(other, text["groups"], plain, progress)]
+            return [box.name for box in _build_boxes(other, plain, progress)]
 
 
 def _scratch_topology(text: dict[str, Any], network: str) -> dict[str, Any]:
@@ -114,19 +116,17 @@ def _on_each(topology: Topology, do: Callable[[tuple[str, ...], jvm_class_archiv
         do(node.groups, partial(ssh.Host(located[node.name].ssh_config, node.name).run, within_s=ARCHIVED_S))
 
 
-def _build_boxes(
-    topology: Topology, groups: dict[str, dict[str, Any]], plain: Path, progress: Progress
-) -> Iterator[Path]:
+def _build_boxes(topology: Topology, plain: Path, progress: Progress) -> Iterator[Path]:
     """Stop all machines, then build a box from the first machine of each group."""
     driver: Any = driver_for(topology)  # vagrant's driver knows the names of its containers
     nodes = {node.name: node for node in driver.list_nodes()}
     values = [secrets.value(topology, name).text.encode() for name in secrets.declared(topology)]
     driver.ex_stop_nodes(list(nodes.values()))
     done = set[Path]()
-    for group, spec in groups.items():
-        box = lxc_box.box_of(plain, spec["roles"])
+    for node in topology.nodes:
+        box = lxc_box.box_of(plain, node.groups)
         if box not in done:
-            lxc_box.make(driver.ex_container(nodes[f"{group}-1"]), box, values, progress)
+            lxc_box.make(driver.ex_container(nodes[node.name]), box, values, progress)
             done.add(box)
             yield box
 

@@ -85,7 +85,7 @@ def _note(topology: Topology) -> Path:
 
 
 def is_generated(topology: Topology) -> bool:
-    """Whether primetime generated this file from the user's: for an additional collector, or for Vagrant."""
+    """Whether primetime generated this file from the user's: for an additional collector, or in the state folder."""
     file = Path(topology.file)
     return file == extra_collector.path(topology.name) or state_folder(topology) in file.parents
 

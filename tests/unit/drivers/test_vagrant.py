@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Sequence
+from dataclasses import asdict
+from ipaddress import IPv4Network
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -148,10 +150,11 @@ def vagrant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stand:
     def stand(recording: str, made: bool = True, code: int = 0, provider: str = "libvirt") -> VagrantNodeDriver:
         noted = f'echo "$VAGRANT_LOG$VAGRANT_DOTFILE_PATH $*" >> {tmp_path}/calls'
         stand_in(tmp_path, "vagrant", f"{noted}\ncat {RECORDED / recording}\nexit {code}\n")
-        if made:
+        if made:  # as 0.8.0 has recorded it
             here = project.recorded_or_new(NAME, provider)
-            here.network.folder.mkdir(parents=True, exist_ok=True)
-            here.remember(str(tmp_path / "t.yml"))
+            here.network.remember(IPv4Network("10.141.239.0/24"))
+            (here.network.folder / "vagrant.json").write_text(json.dumps(asdict(here)))
+            (here.network.folder / "topology.yml").write_text(TOPOLOGY)
             Path(here.dotfile).mkdir(exist_ok=True)
             addresses = {"redis-1": "10.141.239.133", "redis-2": "10.141.239.36"}
             (Path(here.dotfile) / "primetime.json").write_text(json.dumps(addresses))
@@ -223,7 +226,7 @@ def test_machines_are_removed_in_one_call(vagrant: Stand, tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(("id_of_another", "machines"), [(True, 2), (False, 1)])
-def test_the_saved_topology_is_not_replaced_by_one_that_lacks_an_existing_machine(
+def test_an_undeclared_machine_stays_recorded_while_it_exists(
     vagrant: Stand, tmp_path: Path, id_of_another: bool, machines: int
 ) -> None:
     vagrant("status-running")
@@ -232,9 +235,15 @@ def test_the_saved_topology_is_not_replaced_by_one_that_lacks_an_existing_machin
         note(made, "redis-2")
     narrower = tmp_path / "narrower.yml"
     narrower.write_text(TOPOLOGY.replace("count: 2", "count: 1"))
-    driver = VagrantNodeDriver(NAME, ex_provider="libvirt", ex_topology=narrower, ex_nodes=["redis-1"])
-    driver._update_topology(made)
-    assert len(load(str(made.topology)).nodes) == machines
+    get_driver("vagrant")(NAME, ex_provider="libvirt", ex_topology=narrower).ex_create_network()
+    assert [each.is_declared for each in made.declaration().machines.values()] == [True, False][:machines]
+
+
+def test_vagrant_does_not_get_another_topology_s_container_in_a_shared_folder(vagrant: Stand) -> None:
+    vagrant("status-none", provider="lxc")
+    note(made := project.recorded_or_new(NAME, "lxc"), "redis-1")
+    (made.folder_of("redis-1") / "id").write_text("primetime_other_redis-1")
+    assert (made.ids(), list(json.loads(made.environment()[project.MACHINES])["machines"])) == ({}, ["redis-2"])
 
 
 def test_network_faults_are_refused_for_machines_that_are_no_containers(tmp_path: Path) -> None:
@@ -279,13 +288,14 @@ def enlarged(vagrant: Stand, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
         "vagrant",
         f"""cd {tmp_path}
         case $2 in halt) touch off-$3 ;; up) rm -f off-$3 ;; esac
-        [ $2 = status ] || echo $2 $3 $(grep -o 'memory_mb: [0-9]*' $PRIMETIME_TOPOLOGY) >>calls
+        [ $2 = status ] ||
+            echo $2 $3 $(echo ${project.MACHINES} | grep -o 'memory_mb[^,]*' | uniq | tr -d '"') >>calls
         for name in redis-1 redis-2; do echo 1,$name,state,$([ -e off-$name ] && echo shutoff || echo running); done
         """,
     )
     monkeypatch.setattr(ssh_config, "admit", lambda *_: None)
     (tmp_path / "t.yml").write_text(TOPOLOGY.replace("256", "512").replace("lxc", "libvirt"))
-    return VagrantNodeDriver(NAME, "libvirt", tmp_path / "t.yml", ex_nodes=["redis-1", "redis-2"])
+    return get_driver("vagrant")(NAME, "libvirt", tmp_path / "t.yml", ex_nodes=["redis-1", "redis-2"])
 
 
 def test_a_machine_keeps_its_size_until_it_boots_with_the_new_topology(
@@ -305,9 +315,8 @@ def test_a_machine_keeps_its_size_until_it_boots_with_the_new_topology(
 def test_no_machine_is_restarted_for_a_size_that_vagrant_would_not_read(
     enlarged: VagrantNodeDriver, tmp_path: Path
 ) -> None:
-    driver = VagrantNodeDriver(NAME, "libvirt", tmp_path / "t.yml", ex_nodes=["redis-1"])
-    with pytest.raises(PrimetimeError, match="redis-1 cannot be resized while machines exist that are not declared"):
-        driver.ex_resize(driver.list_nodes()[0], 512, None, 100)
+    with pytest.raises(PrimetimeError, match="redis-1 is declared with another size"):
+        enlarged.ex_resize(enlarged.list_nodes()[0], 1024, None, 100)
     assert calls(tmp_path) == []
 
 

@@ -69,9 +69,11 @@ def test_sudo_runs_the_pipeline_s_steps_and_commands_on_servers(run_there):
 
 @pytest.mark.needs("namespaces", "ruby")
 def test_sudo_keeps_the_variables_of_vagrant(run_there):
-    [method] = re.findall(r"(?ms)^    def sudo\(.*?^    end", (REPO / "vagrant/topology.rb").read_text())
-    program = f'{method}\ndef Process.uid = 1001\nputs sudo("VAGRANT_HOME" => "").join(" ")'
+    [method] = re.findall(r"(?ms)^    def sudo$.*?^    end", (REPO / "vagrant/handover.rb").read_text())
+    program = f'{method}\ndef Process.uid = 1001\nputs sudo.join(" ")'
     sudo = subprocess.check_output(
-        [shutil.which("ruby"), "-W0", "-e", program], env={"AWS_PROFILE": "", "HOME": ""}, text=True
+        [shutil.which("ruby"), "-W0", "-e", program],
+        env={"AWS_PROFILE": "", "VAGRANT_HOME": "", "HOME": "/"},
+        text=True,
     )
     assert run_there(f"VAGRANT_HOME=/boxes {sudo.strip()} primetime up") == "up show /boxes"
