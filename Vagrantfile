@@ -1,4 +1,5 @@
-# The whole demo in one Debian VM, on macOS, Windows or Linux: `vagrant up`. See docs/start/demo.md.
+# The whole demo in one Debian VM, or without a box in Docker, on macOS, Windows or Linux: `vagrant up`.
+# See docs/start/demo.md.
 #
 #   PRIMETIME_TOPOLOGY  a name in inventories/ (default: the project's, or demo)
 #   PRIMETIME_PORT      the port of the live page (default: 8300)
@@ -28,23 +29,23 @@ address = "127.0.0.1" if ["", "0"].include?(address)
 # This only looks up the route, and sends nothing.
 address = UDPSocket.open { |probe| probe.connect("192.0.2.1", 9) && probe.addr.last } if address == "1"
 is_shared = address != "127.0.0.1"
-variables = ENV.slice("PRIMETIME_TOPOLOGY", "PRIMETIME_DEMO_OPTIONS", "PRIMETIME_TIME_FACTOR").map { |pair| pair.join("=") }
+variables = ENV.slice("PRIMETIME_TOPOLOGY", "PRIMETIME_DEMO_OPTIONS", "PRIMETIME_TIME_FACTOR")
 options = ["--port", port.to_s, "--share", "0.0.0.0", "--public", "http://#{address}:#{port}"]
-provision = ->(script) { ["env", *variables, "sh", script, *options].shelljoin }
+provision = ->(script) { ["env", *variables.map { |pair| pair.join("=") }, "sh", script, *options].shelljoin }
 
-# Adds a folder to a tar, without hidden files: they are a repository, Vagrant's state or secrets.
-pack = lambda do |tar, folder, inside|
+# Yields the path, content and mode of each file, without hidden ones: they are a repository, Vagrant's state or secrets.
+each_file = lambda do |folder, inside, &take|
   Dir.children(folder).sort.each do |name|
     path = File.join(folder, name)
     next if name.start_with?(".") || name.end_with?(".box") || %w[__pycache__ node_modules venv].include?(name)
-    next if inside == "primetime" && name == "tests"
+    next if inside == "primetime" && %w[cache home tests].include?(name)
 
     if File.directory?(path)
-      pack.call(tar, path, "#{inside}/#{name}")
+      each_file.call(path, "#{inside}/#{name}", &take)
     elsif File.file?(path)
       content = File.binread(path)
       mode = content.start_with?("#!") ? 0o755 : 0o644 # Windows has no modes
-      tar.add_file_simple("#{inside}/#{name}", mode, content.bytesize) { |file| file.write(content) }
+      take.call("#{inside}/#{name}", content, mode)
     end
   end
 end
@@ -79,8 +80,9 @@ start = lambda do |machine|
   Dir.mktmpdir do |scratch|
     File.open(archive = File.join(scratch, "files.tar"), "wb") do |file|
       Gem::Package::TarWriter.new(file) do |tar|
-        pack.call(tar, source, "primetime") if is_folder
-        pack.call(tar, project, "project") if project
+        add = ->(path, content, mode) { tar.add_file_simple(path, mode, content.bytesize) { |entry| entry.write(content) } }
+        each_file.call(source, "primetime", &add) if is_folder
+        each_file.call(project, "project", &add) if project
       end
     end
     machine.communicate.upload(archive, "/tmp/primetime-files.tar")
@@ -111,18 +113,29 @@ refuse_passwords = <<~SCRIPT
 SCRIPT
 
 require_relative "vagrant/box_source" unless is_packaged
+require_relative "vagrant/demo_container" unless is_packaged
+
+public_boxes = Hash.new("bento/debian-12").update("libvirt" => "debian/bookworm64")
+unless is_packaged
+  boxes = Primetime::BoxSource.new("bookworm", [__dir__, source])
+  state = File.expand_path(ENV["VAGRANT_DOTFILE_PATH"].to_s[/.+/] || ".vagrant", __dir__)
+  container = Primetime::DemoContainer.new(state, source, project, each_file)
+  is_container = container.choose { boxes.any?(public_boxes) }
+end
 
 Vagrant.configure("2") do |config|
   # Vagrant keeps a box by its name, so a newer file needs another one.
   config.vm.box, config.vm.box_url = "primetime-demo-#{File.size(ready_box)}", ready_box if ready_box
   config.vm.box_check_update = false
   config.vm.synced_folder ".", "/vagrant", disabled: true
-  config.ssh.insert_key = true # replaces the publicly known one
-  config.vm.provision "shell", name: "Refuse passwords", run: "always", inline: refuse_passwords
 
   listen = is_shared ? "0.0.0.0" : "127.0.0.1"
   config.vm.network "forwarded_port", id: "page", guest: port, host: port, host_ip: listen
   config.vm.network "forwarded_port", id: "https", guest: port + 1, host: port + 1, host_ip: listen if is_shared
+  next container.configure(config, variables, options) if is_container
+
+  config.ssh.insert_key = true # replaces the publicly known one
+  config.vm.provision "shell", name: "Refuse passwords", run: "always", inline: refuse_passwords
 
   %w[virtualbox parallels].each do |name|
     config.vm.provider(name) { |provider| provider.memory, provider.cpus = memory_mb, cpus }
@@ -141,10 +154,9 @@ Vagrant.configure("2") do |config|
   if is_packaged
     config.vm.provision "shell", run: "always", inline: provision.call(installed)
   else
-    boxes = Primetime::BoxSource.new("bookworm", [__dir__, source])
-    config.vm.box = Primetime::BoxSource.given || "bento/debian-12" # for other providers
+    config.vm.box = Primetime::BoxSource.given || public_boxes.default # for other providers
     %w[virtualbox vmware_desktop libvirt].each do |name|
-      box = boxes.find(name, name == "libvirt" ? "debian/bookworm64" : "bento/debian-12")
+      box = boxes.find(name, public_boxes[name])
       config.vm.provider(name) { |_, override| override.vm.box, override.vm.box_url = box }
     end
     config.trigger.after(:up, :reload, :provision) { |trigger| trigger.ruby { |_, machine| start.call(machine) } }

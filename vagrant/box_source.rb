@@ -49,6 +49,16 @@ module Primetime
       [!address && ENV["VAGRANT_SERVER_URL"] ? public_name : @name, address]
     end
 
+    # Whether a VM of any provider would get a box. `public_names` has one for each provider.
+    def any?(public_names)
+      return true if BoxSource.given || ENV["VAGRANT_SERVER_URL"]
+
+      (%w[libvirt virtualbox vmware_desktop] | Vagrant.plugin("2").manager.providers.keys.map(&:to_s)).any? do |provider|
+        name, address = find(provider, public_names[provider])
+        address || installed?(name, provider)
+      end
+    end
+
     private
 
     def files(*names)

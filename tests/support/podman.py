@@ -1,5 +1,7 @@
 """Debian's Podman with a storage of its own, and the Containerfile's image on a base that is built on this machine."""
 
+import json
+import os
 import shlex
 import subprocess
 from contextlib import contextmanager
@@ -65,3 +67,24 @@ def with_base(storage):
     finally:
         podman.run("rm", "--all", "--force", "--volumes", "--time", "0")
         podman.run("image", "prune", "--force")
+
+
+def as_docker(podman, folder):
+    """The variables with which `docker` is this Podman. Installing podman-docker would remove a real Docker."""
+    folder.mkdir()
+    subprocess.run("apt-get -qq download podman-docker && dpkg-deb -x *.deb .", shell=True, cwd=folder, check=True)
+    store = json.loads(podman.run("info", "--format", "json"))["store"]
+    (folder / "storage.conf").write_text(
+        f'[storage]\ndriver = "{store["graphDriverName"]}"\ngraphroot = "{podman.storage}"\n'
+        f'runroot = "{store["runRoot"]}"\n'
+    )
+    (folder / "containers.conf").write_text(
+        f'[containers]\ndefault_ulimits = {json.dumps(LIMITS[1::2])}\nnetns = "slirp4netns"\nlog_driver = "k8s-file"\n'
+        '[engine]\nruntime = "runc"\nnetwork_cmd_options = ["port_handler=slirp4netns"]\n'
+    )
+    return {
+        "PATH": f"{folder}/usr/bin:{os.environ['PATH']}",
+        "CONTAINERS_CONF": str(folder / "containers.conf"),
+        "CONTAINERS_STORAGE_CONF": str(folder / "storage.conf"),
+        "BUILDAH_ISOLATION": "chroot",  # builds use this machine's network
+    }

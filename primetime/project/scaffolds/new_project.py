@@ -24,7 +24,7 @@ README = """\
 | `group_data/` | settings that override primetime's defaults |
 | `roles/`, `templates/`, `deploy.py` | your own roles, if you need any |
 | `drills/` | scenarios with traffic and faults, in plain sentences |
-| `Vagrantfile` | `vagrant up` runs the demo in a VM, on any laptop |
+| `Vagrantfile` | `vagrant up` runs the demo in a VM or in Docker, on any laptop |
 | `box-catalog.txt` | the address from which Vagrant gets that VM's Debian box |
 | `primetime.toml` | the default topology, used without `-t` |
 
@@ -152,8 +152,8 @@ def _vagrantfile() -> str:
         source = re.sub(r"@[0-9a-f]+$", "", source.removeprefix("file://"))
     quoted = source.replace("\\", "\\\\").replace("'", "\\'")
     text = (REPO / "Vagrantfile").read_text().replace("source = __dir__\n", f"source = '{quoted}'\n")
-    box_source = (REPO / "vagrant" / "box_source.rb").read_text()  # a project's laptop may have no clone
-    return text.replace('require_relative "vagrant/box_source" unless is_packaged\n', box_source)
+    required = r'require_relative "(\S+)" unless is_packaged\n'  # a project's laptop may have no clone
+    return re.sub(required, lambda found: (REPO / f"{found[1]}.rb").read_text(), text)
 
 
 def _local(name: str) -> str:

@@ -1,0 +1,162 @@
+# The demo in Vagrant's Docker provider: docs/start/demo.md. `primetime init` copies this into a project's Vagrantfile.
+require "digest"
+require "open3"
+
+module Primetime
+  # A changed file or variable needs a new container, so the data is in volumes.
+  class DemoContainer
+    TOP = "/opt/primetime".freeze # as in the Containerfile
+    DATA = { "home" => "/root/.primetime", "hosts" => "/var/lib/primetime" }.freeze
+    FOR_HOSTS = %w[--privileged --cgroupns private --pids-limit -1].freeze
+    ANSWER_S = 20
+
+    # `state` is Vagrant's folder. `each_file` takes a folder and its name, and yields each file's path, content and mode.
+    def initialize(state, source, project, each_file)
+      @state, @source, @project, @each_file = state, source, project, each_file
+      @name = "primetime-demo-#{Digest::SHA256.hexdigest(state)[0, 8]}"
+      @folder = File.join(state, "primetime")
+      @context = File.join(@folder, "context")
+    end
+
+    # Whether the machine is a container. The block says whether a VM would have a box.
+    def choose
+      existing = Dir.glob("machines/*/*/id", base: @state).first&.split("/")&.at(2)
+      chosen = existing || ARGV.join(" ")[/--provider[= ](\S+)/, 1] || ENV["VAGRANT_DEFAULT_PROVIDER"].to_s[/\S+/]
+      preferred = ENV["VAGRANT_PREFERRED_PROVIDERS"].to_s[/\w+/]
+      return (chosen || preferred) == "docker" if chosen || preferred
+      return false if yield || !docker_answers?
+
+      @is_fallback = true
+      ENV["VAGRANT_DEFAULT_PROVIDER"] = "docker"
+    end
+
+    def configure(config, variables, page_options)
+      demo_options = variables["PRIMETIME_DEMO_OPTIONS"].to_s.shellsplit
+      @has_hosts = demo_options.join(" ").match?(/--provider[= ]nspawn\b/)
+      @settings = [variables.sort, page_options].inspect
+      script = ". #{TOP}/vm/run-demo.sh; run_demo primetime #{demo_options.shelljoin}; serve_page #{page_options.shelljoin}"
+      volumes = ["primetime-cache:/root/.cache/primetime", *DATA.map { |kind, path| "#{@name}-#{kind}:#{path}" }]
+      FileUtils.mkdir_p(@context)
+
+      config.vm.hostname = "primetime-demo"
+      config.vm.provider "docker" do |docker|
+        docker.name, docker.cmd = @name, ["sh", "-ec", script]
+        docker.build_dir, docker.dockerfile, docker.build_args = @context, "Containerfile", ["--label", "#{@name}=image"]
+        docker.env = variables.merge(@project ? { "PRIMETIME_PROJECT" => "#{TOP}/demo-project" } : {})
+        # Not `docker.volumes`, whose names Vagrant turns into paths on Windows.
+        docker.create_args = volumes.flat_map { |volume| ["-v", volume] } + (@has_hosts ? FOR_HOSTS : [])
+        docker.remains_running = false # `follow` has the better error
+        docker.stop_timeout = 30
+      end
+      add_triggers(config.trigger)
+    end
+
+    private
+
+    def add_triggers(triggers)
+      on = lambda do |moment, *actions, &work|
+        triggers.send(moment, *actions) { |trigger| trigger.ruby { |_, machine| work.call(machine) } }
+      end
+      on.call(:before, :up) { |machine| update_context(machine) { remove_container(machine) } }
+      on.call(:before, :reload) { |machine| update_context(machine) {} } # Vagrant replaces the container itself
+      on.call(:after, :up, :reload) { |machine| follow(machine) if machine.id }
+      on.call(:after, :provision) { |machine| machine.action(:up, lock: false) if machine.state.id == :running }
+      on.call(:after, :destroy) { |machine| delete_data unless machine.id }
+      on.call(:before, :ssh, :ssh_run) { abort "primetime: the container has no ssh: run `vagrant docker-exec -it -- bash`" }
+    end
+
+    def docker_answers?
+      Vagrant::Util::Subprocess.execute("docker", "version", timeout: ANSWER_S).exit_code.zero?
+    rescue Vagrant::Util::Subprocess::TimeoutExceeded => error
+      Process.kill("KILL", error.pid)
+      false
+    rescue Vagrant::Errors::CommandUnavailable
+      false
+    end
+
+    def docker(*words)
+      done = Vagrant::Util::Subprocess.execute("docker", *words)
+      done.exit_code.zero? ? done.stdout : abort("primetime: docker #{words.shelljoin}: #{done.stderr}")
+    end
+
+    # Copies the files for the image. If anything has changed, it yields first.
+    def update_context(machine)
+      machine.ui.info("There is no box for a VM, so the demo runs in Docker.") if @is_fallback
+      machine.ui.warn("For --provider nspawn, the container is privileged.") if @has_hosts
+      files = []
+      @each_file.call(File.directory?(@source) ? @source : fetch_source, "primetime") { |*file| files << file }
+      @each_file.call(@project, "primetime/demo-project") { |*file| files << file } if @project
+      digest = files.each_with_object(Digest::SHA256.new << @settings) { |(path, content), sum| sum << path << content }
+      renew(@context, digest.hexdigest) do
+        yield
+        files.each do |path, content, mode|
+          FileUtils.mkdir_p(File.dirname(file = File.join(@context, path.delete_prefix("primetime/"))))
+          File.binwrite(file, content.include?("\0") ? content : content.gsub("\r\n", "\n"))
+          File.chmod(mode, file)
+        end
+      end
+    end
+
+    def fetch_source
+      url, _, revision = @source.match?(%r{@[^/:@]+\z}) ? @source.rpartition("@") : [@source, "", "HEAD"]
+      renew(clone = File.join(@folder, "source"), Digest::SHA256.hexdigest(@source)) do
+        Vagrant::Util::Env.with_original_env do
+          system("git", "clone", "-q", "--", url, clone) && system("git", "-C", clone, "checkout", "-q", revision)
+        end or abort "primetime: git cannot read primetime's repository: set PRIMETIME_SOURCE to a clone on your laptop"
+        FileUtils.rm_rf(File.join(clone, ".git")) # its URL may have a token
+      end
+      clone
+    end
+
+    # Lets the block fill a folder again, unless it is complete with this digest.
+    def renew(folder, digest)
+      note = "#{folder}.digest"
+      return if File.file?(note) && File.read(note) == digest
+
+      FileUtils.rm_rf([note, folder])
+      yield
+      File.write(note, digest)
+    end
+
+    def remove_container(machine)
+      return unless machine.id
+
+      machine.ui.info("Files or variables have changed, so the container is replaced. Its data stays.")
+      machine.provider.driver.stop(machine.id, machine.provider_config.stop_timeout)
+      machine.provider.driver.rm(machine.id)
+      machine.id = nil
+    end
+
+    # Prints the log of the present start, until the live page answers.
+    def follow(machine)
+      delete_unused_images
+      started = machine.provider.driver.inspect_container(machine.id).dig("State", "StartedAt")
+      is_ready = Open3.popen2e("docker", "logs", "--follow", "--since", started, machine.id) do |_, log, process|
+        log.set_encoding("UTF-8").each_line.any? do |line|
+          machine.ui.detail(line.chomp, prefix: false) unless line.scrub!.match?(/\A($|next steps|press Ctrl-C|primetime )/)
+          line.start_with?("press Ctrl-C")
+        end
+      ensure
+        end_process(process.pid)
+      end
+      is_ready or abort "primetime: the demo has not started: see above"
+    end
+
+    def end_process(pid)
+      Process.kill("KILL", pid)
+    rescue Errno::ESRCH
+      nil
+    end
+
+    def delete_unused_images
+      docker("image", "prune", "--force", "--filter", "label=#{@name}=image")
+    end
+
+    def delete_data
+      volumes = docker("volume", "ls", "--quiet").split & DATA.keys.map { |kind| "#{@name}-#{kind}" }
+      docker("volume", "rm", *volumes) if volumes.any?
+      delete_unused_images
+      FileUtils.rm_rf(@folder)
+    end
+  end
+end
