@@ -1,6 +1,7 @@
 # The demo in Vagrant's Docker provider: docs/start/demo.md. `primetime init` copies this into a project's Vagrantfile.
 require "digest"
 require "open3"
+require "vagrant/util/safe_exec"
 
 module Primetime
   # A changed file or variable needs a new container, so the data is in volumes.
@@ -62,7 +63,15 @@ module Primetime
       on.call(:after, :up, :reload) { |machine| follow(machine) if machine.id }
       on.call(:after, :provision) { |machine| machine.action(:up, lock: false) if machine.state.id == :running }
       on.call(:after, :destroy) { |machine| delete_data unless machine.id }
-      on.call(:before, :ssh, :ssh_run) { abort "primetime: the container has no ssh: run `vagrant docker-exec -it -- bash`" }
+      on.call(:before, :ssh, :ssh_run) { |machine| open_shell(machine) if machine.state.id == :running }
+    end
+
+    # The container has neither sshd nor sudo, and `vagrant docker-exec` crashes in Vagrant 2.3.
+    def open_shell(machine)
+      own = ARGV.take_while { |word| word != "--" }
+      command = own.join("\0")[/\0(?:-c\0?|--command[\0=])([^\0]*)/, 1] || ARGV.drop(own.size + 1).join(" ")[/.+/m]
+      script = %(sudo() { "$@"; }; export -f sudo; #{command || "exec bash"})
+      Vagrant::Util::SafeExec.exec("docker", "exec", $stdin.tty? ? "-it" : "-i", machine.id, "bash", "-c", script)
     end
 
     def docker_answers?
@@ -101,7 +110,7 @@ module Primetime
       url, _, revision = @source.match?(%r{@[^/:@]+\z}) ? @source.rpartition("@") : [@source, "", "HEAD"]
       renew(clone = File.join(@folder, "source"), Digest::SHA256.hexdigest(@source)) do
         Vagrant::Util::Env.with_original_env do
-          system("git", "clone", "-q", "--", url, clone) && system("git", "-C", clone, "checkout", "-q", revision)
+          system("git", "clone", "-qn", "--", url, clone) && system("git", "-C", clone, "checkout", "-q", revision)
         end or abort "primetime: git cannot read primetime's repository: set PRIMETIME_SOURCE to a clone on your laptop"
         FileUtils.rm_rf(File.join(clone, ".git")) # its URL may have a token
       end

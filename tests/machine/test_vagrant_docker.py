@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import subprocess
 
 import pytest
@@ -44,7 +45,7 @@ def vagrant(podman, tmp_path):
 
     def run(folder, words, code=0, **variables):
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-        done = subprocess.run(["vagrant", *words.split()], cwd=folder, env=environment | variables, **pipes)
+        done = subprocess.run(["vagrant", *shlex.split(words)], cwd=folder, env=environment | variables, **pipes)
         print(f"$ vagrant {words}\n{done.stdout[-5000:]}")
         assert done.returncode == code
         return done.stdout
@@ -86,12 +87,12 @@ def test_a_clone_gives_a_burst_on_the_page_and_keeps_it_until_destroy(vagrant, p
     press(browser, "b")
     wait_for(lambda: " 0 missing" in text(browser, "told"), "the burst is stored", CLUSTER_S)
     assert vagrant(clone, "up").splitlines()[-2:] == output.splitlines()[-2:]
-    assert "docker-exec" in vagrant(clone, "ssh", 1)
+    vagrant(clone, "ssh -- exit 7", 7)
 
     vagrant(clone, "halt")
     assert podman.run("ps", "--quiet") == ""
     assert open_page(browser, vagrant(clone, "up")) > before + 100_000  # the burst, and a second rehearsal
-    vagrant(clone, "docker-exec -- primetime ledger")
+    vagrant(clone, "ssh -c 'sudo primetime ledger'")
     vagrant(clone, "destroy -f")
     require_nothing_left(podman)
 
