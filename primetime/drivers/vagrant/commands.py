@@ -48,6 +48,8 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
     """
     require()
     found: list[Row] = []
+    environment = project.environment() | {"VAGRANT_NO_COLOR": "1"}
+    environment.pop("VAGRANT_LOG", None)  # with an empty one, vagrant cannot add a box
     command = dies_with_parent(["vagrant", "--machine-readable", *words])
     with (
         tempfile.TemporaryFile("w+", errors="replace") as stderr,
@@ -58,7 +60,7 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
             stderr=stderr,
             text=True,
             errors="replace",
-            env=project.environment() | {"VAGRANT_NO_COLOR": "1", "VAGRANT_LOG": ""},
+            env=environment,
             umask=UMASK,
         ) as process,
     ):
@@ -70,5 +72,5 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
                         progress(text)
         if process.wait() != 0:
             stderr.seek(0)
-            raise error_of(words, found, stderr.read().strip() or f"no error message, status {process.returncode}")
+            raise error_of(words, found, stderr.read())
     return found

@@ -190,7 +190,8 @@ def _reasons(name: str, text: str = "") -> list[Reason]:
     kind = name.rpartition("::")[2]
     if kind != "BatchMultiError":
         return [Reason(kind, _REWORDED.get(text.strip(), text.strip()))]
-    parts = _PART.split(text)[1:]
+    if not (parts := _PART.split(text)[1:]):  # vagrant has crashed, and adds its backtrace
+        return [Reason("", re.sub(r"(?m)^\S+:\d+:in .*\n?", "", text).strip())]
     found = zip(parts[::2], (part.strip() for part in parts[1::2]), strict=True)
     return [Reason(_kind_of(message), _REWORDED.get(message, message), machine) for machine, message in found]
 

@@ -123,6 +123,12 @@ def test_an_error_before_the_first_row_is_shown_as_vagrant_printed_it() -> None:
     assert 'vagrant up: The "metadata.json" file for the box' in str(error)
 
 
+def test_a_crash_of_a_parallel_run_keeps_its_reason() -> None:
+    text = "Please report this as a bug:\n\nLog level must be in 0..8\n\n/lib/logger.rb:8:in `default'\n"
+    error = str(error_of(["up"], [Row(1, "", "error-exit", ("Vagrant::Errors::BatchMultiError", text))], ""))
+    assert "Log level" in error and "logger.rb" not in error
+
+
 def test_a_failure_without_a_message_is_an_error() -> None:
     assert "no error message" in str(error_of(["halt"], [], ""))
 
@@ -148,7 +154,7 @@ def vagrant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stand:
     (tmp_path / "t.yml").write_text(TOPOLOGY)
 
     def stand(recording: str, made: bool = True, code: int = 0, provider: str = "libvirt") -> VagrantNodeDriver:
-        noted = f'echo "$VAGRANT_LOG$VAGRANT_DOTFILE_PATH $*" >> {tmp_path}/calls'
+        noted = f'echo "${{VAGRANT_LOG+set}}$VAGRANT_DOTFILE_PATH $*" >> {tmp_path}/calls'
         stand_in(tmp_path, "vagrant", f"{noted}\ncat {RECORDED / recording}\nexit {code}\n")
         if made:  # as 0.8.0 has recorded it
             here = project.recorded_or_new(NAME, provider)
