@@ -4,10 +4,7 @@ import shutil
 
 import pytest
 
-from primetime.drivers.vagrant.project import MACHINES, recorded_or_new
-from primetime.inventory.vagrant_driver import declaration_of
 from primetime.project.scaffolds.new_project import files_of
-from primetime.topology import read_file
 from tests.support.qemu import own_boxes
 from tests.support.qemu.libvirt import libvirt, public_key
 from tests.support.qemu.own_boxes import CATALOG
@@ -68,8 +65,7 @@ def up(host, folder, place, tmp_path):
 
     def run(**variables):
         if place == "provider":
-            declared = declaration_of(read_file(str(folder / "inventories/show.yml")))
-            variables[MACHINES] = recorded_or_new("test-box-source", "libvirt").environment(declared)[MACHINES]
+            variables |= own_boxes.machines_in(folder / "inventories/show.yml")
         return host.attempt(["vagrant", "up", "--no-parallel"], where, **always, **variables).stdout
 
     return run

@@ -92,7 +92,7 @@ def test_a_failed_download_says_how_to_get_a_box(host, tmp_path, folder, variabl
     done = host.attempt(
         ["vagrant", "up", "--no-parallel"],
         own_boxes.clone(tmp_path / "clone") / folder,
-        PRIMETIME_DRIVES_VAGRANT="1",
+        **own_boxes.machines_in(REPO / "inventories/demo.yml"),
         **elsewhere,
         **variables,
     )

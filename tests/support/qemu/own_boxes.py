@@ -10,6 +10,8 @@ from pathlib import Path
 from primetime.core.build_once import build_once
 from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn.image_recipe import Recipe
+from primetime.drivers.vagrant.project import MACHINES, recorded_or_new
+from primetime.inventory.vagrant_driver import declaration_in
 from primetime.machines.doctor import prerequisites
 from tests.support.docs.documented import blocks
 from tests.support.hosts import small_demo
@@ -86,6 +88,11 @@ def write_catalog(boxes: Path) -> Path:
     file = boxes / "primetime-bookworm.json"
     file.write_bytes(subprocess.check_output(["sh", PARTS / "catalog.sh", "bookworm", URL], cwd=boxes))
     return file
+
+
+def machines_in(topology: Path) -> dict[str, str]:
+    """The variable with which vagrant/Vagrantfile works without primetime."""
+    return {MACHINES: recorded_or_new("test-boxes", "libvirt").environment(declaration_in(topology))[MACHINES]}
 
 
 def clone(folder: Path) -> Path:
