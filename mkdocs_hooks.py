@@ -14,8 +14,13 @@ from mkdocs.structure.pages import Page
 
 REPO = Path(__file__).resolve().parent
 DOCS = REPO / "docs"
-# Pages at the top of the repository, with their names in the site.
-OUTSIDE = {"../README.md": "start.md", "../CHANGELOG.md": "changes.md", "../CONTRIBUTING.md": "contributing.md"}
+# Pages outside docs/, with their names in the site.
+OUTSIDE = {
+    "../README.md": "start.md",
+    "../CHANGELOG.md": "changes.md",
+    "../CONTRIBUTING.md": "contributing.md",
+    "../tests/README.md": "slow-tests.md",
+}
 LINK = re.compile(r"\[([^\]]*)\]\((?!https?:)([^)#\s]+)(#[^)\s]*)?\)")
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 
@@ -40,7 +45,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
 
 def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
     in_site = (DOCS / page.file.src_uri).parent
-    in_repo = REPO if page.file.src_uri in OUTSIDE.values() else in_site
+    in_repo = next(((DOCS / path).parent for path, name in OUTSIDE.items() if name == page.file.src_uri), in_site)
     parts = FENCED.split(markdown)
     parts[::2] = [_tables(LINK.sub(lambda link: _link(link, in_repo, in_site), text)) for text in parts[::2]]
     # Python-Markdown knows neither indented blocks nor a second word after the language (`sh example`).

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from primetime.core.paths import REPO
 
-AT_THE_TOP = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md")
+OUTSIDE_DOCS = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "tests/README.md")
 BLOCK = re.compile(r"^( *)```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 

@@ -10,7 +10,15 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 DURATIONS = "tests/durations.json"
-_SEPARATE = ("docs/*", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "tests/*/test_*.py", DURATIONS)
+_SEPARATE = (
+    "docs/*",
+    "README.md",
+    "tests/README.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "tests/*/test_*.py",
+    DURATIONS,
+)
 
 
 @dataclass(frozen=True)

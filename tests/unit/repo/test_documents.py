@@ -14,7 +14,7 @@ from primetime.core.files import source_files
 from primetime.core.paths import REPO
 from primetime.topology import parse
 from tests.support.docs.demo_pages import PAGES as PAGES_ON_A_DEMO
-from tests.support.docs.documented import AT_THE_TOP, blocks, name, texts, typed
+from tests.support.docs.documented import OUTSIDE_DOCS, blocks, name, texts, typed
 from tests.support.docs.operations_page import RUNBOOKS
 
 EXAMPLE = re.compile(r"\b[A-Z][A-Z]+\b|\.\.\.|<|\{|\w\|\w")  # placeholders in capitals, choices
@@ -37,7 +37,7 @@ def words_of(command: str) -> list[str]:
     return words[: min(ends, default=None)]
 
 
-PAGES = sorted([*(REPO / page for page in AT_THE_TOP), *(REPO / "docs").rglob("*.md")])
+PAGES = sorted([*(REPO / page for page in OUTSIDE_DOCS), *(REPO / "docs").rglob("*.md")])
 MENTIONED = sorted({(name(page), command) for page in PAGES for command in commands(page)})
 # Pages whose commands a test types, from their text. (Those that run the suite itself are typed by every CI server.)
 TYPED = {
@@ -149,7 +149,7 @@ def test_no_change_is_listed_twice() -> None:
 
 
 def test_contributing_lists_the_packages_in_the_order_of_their_layers() -> None:
-    section = (REPO / "CONTRIBUTING.md").read_text().partition("## The source")[2]
+    section = (REPO / "CONTRIBUTING.md").read_text().partition("## The source")[2].partition("\n## ")[0]
     listed = re.findall(r"^\| `(\w+)/` \|", section, re.MULTILINE)
     assert listed == re.findall(r"^    (\w+)/ ", primetime.__doc__ or "", re.MULTILINE)
     assert set(listed) == {path.parent.name for path in (REPO / "primetime").glob("*/__init__.py")}
