@@ -57,7 +57,8 @@ def test_the_site_has_the_readme_the_runbooks_and_the_clients(site: Path) -> Non
 def test_a_broken_link_and_a_page_outside_the_index_fail_the_build(tmp_path: Path) -> None:
     shutil.copytree(REPO / "docs", tmp_path / "docs", ignore=shutil.ignore_patterns("__pycache__"))
     for name in (*OUTSIDE_DOCS, "mkdocs.yml", "mkdocs_hooks.py"):
-        shutil.copy(REPO / name, tmp_path)
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        shutil.copy(REPO / name, tmp_path / name)
     (tmp_path / "docs" / "unlisted.md").write_text("# Page\n\n[a](absent.md) [b](commands.md#no-heading)\n")
     done = build(tmp_path, tmp_path / "site")
     assert done.returncode == 1
