@@ -15,6 +15,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
+from functools import partial
 
 import pytest
 
@@ -47,6 +48,7 @@ from tests.support.first_show.steps import (
     move_show,
     remove_log_settings,
 )
+from tests.support.hbase.tools import type_tools
 from tests.support.monitoring.incidents import SILENT, has_replica, primary
 from tests.support.monitoring.on_call import Incident, handle, require_every_vote
 from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
@@ -139,6 +141,13 @@ def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
         and {line["check"] for line in result["checks"] if line["applies"] and line["state"] != "passed"} == set()
     )
     assert team.centre.channels.texts("pagerduty", "This is a trial by first@")
+
+
+def test_the_usual_tools_work_on_the_hosts_of_the_store(team: Team) -> None:
+    def on(node: str, line: str) -> str:
+        return team.first.run(f"primetime ssh {node} -- {line}")
+
+    type_tools(partial(on, "store-2"), partial(on, "master-2"))
 
 
 def test_it_is_no_go_while_the_public_port_is_closed(team: Team) -> None:
