@@ -9,7 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import INSTALLED, REPO, project
 from primetime.core.plurals import plural
 from primetime.core.program import command
-from primetime.project.project_checks import declarations, drills, role_checks, templates
+from primetime.project.project_checks import copied_templates, declarations, drills, role_checks, templates
 from primetime.project.scaffolds import pipelines
 from primetime.rolespec import role_folders
 
@@ -30,6 +30,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         else (
             *drills.warnings(findings.providers),
             *role_checks.warnings(),
+            *copied_templates.warnings(),
             *declarations.warnings(),
             *findings.warnings,
         )
