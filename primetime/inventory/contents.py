@@ -79,7 +79,8 @@ class History:
 
 def topology_values(data: dict[str, Any]) -> dict[str, str]:
     """Name → value for the data of a topology file. Comments and layout do not count."""
-    parts = {SHOW + name: show for name, show in zip(shows.names(data["shows"]), data["shows"], strict=True)}
+    declared = data.get("shows", [])
+    parts = {SHOW + name: show for name, show in zip(shows.names(declared), declared, strict=True)}
     whole: dict[str, object] = {WHOLE_FILE: data, **{name: [show] for name, show in parts.items()}}
     whole |= {key: data.get(key) for key, field in GUARDED.items() if field}
     backup = {name: value for name, value in (data.get("settings") or {}).items() if name.startswith("backup_")}

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from primetime.rolespec.endpoints import Endpoint
-from primetime.rolespec.settings import settings_classes
+from primetime.rolespec.settings import from_data, settings_classes
 
 ANY = "0.0.0.0/0"
 CLOSED = 4  # a port that no role declares (unassigned by IANA): it must be closed
@@ -103,6 +103,34 @@ def _within(source: str, network: str) -> bool:
         return IPv4Network(source).subnet_of(IPv4Network(network))
     except ValueError:
         return False
+
+
+def admitted(settings: Mapping[str, Any]) -> list[tuple[str, int, str]]:
+    """(transport, port, network) for each incoming rule of a host's `base_allow`."""
+    base: Any = from_data(settings_classes()["base"], settings)
+    rules = [rule for rule in base.allowed() if rule.direction == "in"]
+    return [(rule.transport, rule.port, str(IPv4Network(rule.network, strict=False))) for rule in rules]
+
+
+def by_base_allow(hosts: Mapping[str, Mapping[str, Any]], controller: str) -> list[Flow]:
+    """The flows that `base_allow` adds among hosts (address → settings), and from the controller.
+
+    Another host's own firewall must let the packet out, too.
+    """
+
+    def sends(source: str, transport: str, port: int, address: str) -> bool:
+        base: Any = from_data(settings_classes()["base"], hosts.get(source, {}))
+        networks = [rule.network for rule in base.allowed() if rule[:3] == ("out", transport, port)]
+        is_allowed = any(_within(address, str(IPv4Network(each, strict=False))) for each in networks)
+        return source == controller or is_allowed
+
+    return [
+        Flow("base_allow", address, port, transport, (source,))
+        for address, settings in hosts.items()
+        for transport, port, network in admitted(settings)
+        for source in (*hosts, controller)
+        if _within(source, network) and sends(source, transport, port, address)
+    ]
 
 
 def into(every: Iterable[Flow], address: str) -> list[Flow]:

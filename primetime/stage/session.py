@@ -178,6 +178,8 @@ def _end(director: Director, watch: Poller, kept: StateFile, reporter: Reporter)
 
 def _show_on_air(topology: Topology, now: datetime) -> str:
     """The first show, by the name of its broadcast while that is on air."""
+    if not topology.shows:
+        return series.rehearsal_show(topology)
     broadcast = series.next_broadcast(topology, topology.shows[0], now)
     return broadcast.name if broadcast and broadcast.since <= now else topology.shows[0]
 

@@ -31,6 +31,6 @@ def read(data: Mapping[str, Any]) -> Arrivals:
     """The arrivals in a validated file. Without declared phones, each request of the burst comes from another one."""
     by_show = {
         show.name: (show.phones or show.updates / show.batch) / (show.connecting_s or Load.connecting_s)
-        for show in shows.timed_shows(data["shows"])  # TLS at a balancer spares the app no request
+        for show in shows.timed_shows(data.get("shows", []))  # TLS at a balancer spares the app no request
     }
     return Arrivals(by_show, (data.get("app") or {}).get("phones_per_s", 0))

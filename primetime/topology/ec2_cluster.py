@@ -117,7 +117,7 @@ def read(data: dict[str, Any], groups: list[DeclaredGroup], sizing: Sizing) -> C
         network=data["network"],
         controllers=tuple(data.get("controllers") or ()),
         groups=tuple(_group(group) for group in groups),
-        shows=shows.timed_shows(data["shows"], "acm_certificate" in data),
+        shows=shows.timed_shows(data.get("shows", []), "acm_certificate" in data),
         arrivals=arrivals.read(data),
         sizing=sizing,
         dns=data.get("dns", ""),

@@ -81,7 +81,7 @@ KEYS: tuple[Key, ...] = (
     Key("parked", FLAG, (EC2,)),
     *(Key(name, value, (EC2,)) for name, value in ec2_account.KEYS.items()),
     Key("ssh", servers.LOGIN, (SSH,)),
-    Key("shows", shows.VALUE.required(), read=lambda source: tuple(shows.declared_names(source))),
+    Key("shows", shows.VALUE),
     Key("seeded", shows.SEEDED, (LOCAL,), read=True),
     Key("keep_shows", whole(1), read=True),
     Key("keep_days", whole(1), read=True),
@@ -118,6 +118,14 @@ def keys_of(family: str) -> dict[str, Value]:
     return {key.name: key.value for key in KEYS if family in key.families}
 
 
+def _needs_shows(data: dict[Any, Any]) -> bool:
+    """Whether a file, which is not validated yet, has a role or a key that is about shows."""
+    groups = data["groups"].values() if isinstance(data.get("groups"), dict) else ()
+    lists = [group.get("roles") for group in groups if isinstance(group, dict)]
+    roles = [role for each in lists if isinstance(each, list) for role in each]
+    return any(name in roles for name in ("collector", "shipper")) or any(key in data for key in ("seeded", "flows"))
+
+
 def check(source: Source, groups: list[DeclaredGroup], fresh: bool) -> Iterator[Problem]:
     """Every problem of a single key. The readable groups are added to `groups`."""
     data, start = source.data, f"{source.where}:1:1"
@@ -130,6 +138,8 @@ def check(source: Source, groups: list[DeclaredGroup], fresh: bool) -> Iterator[
     elif not any(values.meant(key, keys) for key in data):  # its content may be secret, so it is not quoted
         yield Problem(f"{start}: this is not a topology: a topology has the keys {', '.join(keys)}")
     else:
+        if _needs_shows(data):
+            keys["shows"] = shows.VALUE.required()
         yield from values.record(keys, "", misplaced=_hint_to_nest).problems(top)
         for name, group in data["groups"].items() if isinstance(data.get("groups"), dict) else ():
             if isinstance(group, dict):

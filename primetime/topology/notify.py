@@ -55,7 +55,7 @@ def settings(data: dict[str, Any]) -> dict[str, Any]:
 
 def roles(data: dict[str, Any]) -> set[str]:
     """The timer of `show ready` follows from a validated file with a channel and a show that has a start."""
-    is_scheduled = any(isinstance(show, dict) for show in data["shows"])
+    is_scheduled = any(isinstance(show, dict) for show in data.get("shows", []))
     return {READY} if is_scheduled and _all_channels(data.get("notify", {})) else set()
 
 

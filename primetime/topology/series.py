@@ -73,7 +73,7 @@ def has_time(topology: Topology, name: str) -> bool:
 
 def rehearsal_show(topology: Topology) -> str:
     """The default show of invented viewers: the first one, or `drill` if the first one has a declared time."""
-    if not has_time(topology, topology.shows[0]):
+    if topology.shows and not has_time(topology, topology.shows[0]):
         return topology.shows[0]
     name = DRILL_SHOW
     while has_time(topology, name):

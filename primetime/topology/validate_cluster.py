@@ -118,9 +118,6 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from servers.fits(source, groups)
     else:
         yield from _addresses(source, groups)
-    if sound.get("base_allow") and source.data.get("provider") != "ssh":
-        at = source.at("settings", "base_allow")
-        yield Problem(f"{at}: base_allow is for provider ssh", "declare the port in a role of your own")
 
 
 def _check_encryption(source: Source, groups: list[DeclaredGroup], settings: Mapping[str, Any]) -> Iterator[Problem]:
@@ -232,12 +229,13 @@ def _ports(source: Source, group: DeclaredGroup, roles: list[str], settings: Map
                 continue
             other, first = taken[place]
             both = f"{label(other)} ({first.name}) and {label(name)} ({endpoint.name})"
+            keys = " or ".join(_port_settings(mine, name, endpoint.port))
+            remedy = f"set {keys} under settings" if keys else "open the port to more addresses with base_allow"
             yield (
                 Problem(
                     f"{_port_at(source, group, name, other, endpoint.port)}: {both} would open port {endpoint.port} "
                     f"on each host of group {group.name}",
-                    f"set {' or '.join(_port_settings(mine, name, endpoint.port))} under settings, or use different "
-                    "groups",
+                    f"{remedy}, or use different groups",
                 )
             )
 

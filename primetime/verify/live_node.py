@@ -8,7 +8,7 @@ from functools import cached_property
 from types import SimpleNamespace
 from typing import Any, TypeVar
 
-from primetime.inventory.firewall import Flow
+from primetime.inventory.firewall import Flow, by_base_allow
 from primetime.inventory.host_data import host_data
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
@@ -103,4 +103,5 @@ def observe_network(inventory: Inventory, answering: list[LiveNode], names: Coll
     controller = locator_of(inventory.topology).probing_address(inventory)
     if controller is None:
         return listening(where)
-    return probe_network(where, inventory.flows, controller, [n.address for n in answering if n.name in names])
+    flows = [*inventory.flows, *by_base_allow({node.address: node.data for node in answering}, controller)]
+    return probe_network(where, flows, controller, [n.address for n in answering if n.name in names])

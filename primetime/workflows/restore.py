@@ -296,7 +296,7 @@ def _scratch_store(topology: Topology, backup: snapshot.Backup, reporter: Report
     name, commands = f"{topology.name[:24]}-drill", OwnCommands()
     file = home() / "drill" / f"{name}.yml"
     file.parent.mkdir(parents=True, exist_ok=True)
-    write_text(file, DRILL_TOPOLOGY.format(name=name, shows=", ".join(backup.shows or topology.shows)))
+    write_text(file, DRILL_TOPOLOGY.format(name=name, shows=", ".join(backup.shows or topology.shows or ["drill"])))
     try:
         with reporter.stage("hosts"):
             commands.run(["up", "--yes"], str(file), reporter.progress)

@@ -75,7 +75,6 @@ def firewall_values(settings: Base) -> dict[str, Any]:
         # sshd forwards connections as the user who has logged in, and these users can become root anyway
         "login_uids": sorted(set(host.get_fact(Command, command=accounts).split()) - {"0"}),
         "server_address": project_variables.own(host.data, "address"),
-        "allowed": settings.allowed(),
         "forward_policy": "accept",  # for the owner's containers and virtual machines
     }
 

@@ -56,7 +56,7 @@ class Base(RoleSettings):
 
     # names of pools or addresses of servers; default: a server's own time service, that of EC2, or Debian's pool
     time_servers: tuple[str, ...] = field(default=(), metadata=text_shapes.TIME_SERVER)
-    # on servers: connections of your own agents, like "in tcp 10050 from 10.0.3.0/24" or "out udp 514 to 10.0.3.9"
+    # more connections for the firewalls, like "in tcp 10050 from 10.0.3.0/24" or "out udp 514 to 10.0.3.9"
     allow: tuple[str, ...] = field(default=(), metadata=text_shapes.FIREWALL_RULE)
     # Endpoints of AWS for the hosts' services, like "AWS_ENDPOINT_URL_KINESIS=https://kinesis.example.org". An empty
     # list means AWS's own. "shell" stands for these variables in the shell that runs `up` or `converge`.

@@ -111,7 +111,7 @@ def copy_of(original: Original, other: Original, name: str) -> Copy:
         "name": name,
         "provider": "nspawn",
         "image": release if release in RELEASES else distributions.DEFAULT,
-        "shows": [*data["shows"], *([] if SHOW in data["shows"] else [SHOW])],
+        "shows": [*data.get("shows", []), *([] if SHOW in data.get("shows", []) else [SHOW])],
         **{key: data[key] for key in KEYS if key in data},
         **({"hardened": True} if data.get("hardened") else {}),  # never strict: the trial reads the store directly
         "groups": {name: group for name in data["groups"] if (group := _group(name, original, other))},

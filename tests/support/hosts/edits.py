@@ -24,6 +24,7 @@ OTHER_VALUES: dict[str, Any] = {
     "app_web_balancers": ["192.0.2.0/24"],
     "app_web_slot_ports": [18101, 18102],
     "app_worker_slot_ports": [18111, 18112],
+    "base_allow": ["in tcp 10050 from 192.0.2.0/24"],
     "base_exporter_collectors": ["cpu", "filesystem", "loadavg", "meminfo", "netdev", "textfile", "time", "uname"],
     "base_package_ports": [80, 443, 3142],
     "base_time_servers": ["time.invalid"],
@@ -63,7 +64,6 @@ OTHER_VALUES: dict[str, Any] = {
     "warehouse_shared_mb": 48,
 }
 NOT_EDITED = {
-    "base_allow": "only for provider ssh",
     **dict.fromkeys(("base_ssh_port", "hbase_regions_per_server"), "a converge refuses it"),
     **dict.fromkeys(("collector_plain", "collector_tokens", "balancer_plain"), "the test's phones would be refused"),
     **dict.fromkeys(("balancer_passes_to", "balancer_certificate"), "it needs an app behind the balancer"),

@@ -86,12 +86,6 @@ def test_a_mistake_is_named_with_its_line(changes: dict[str, Any], problem: str)
     assert problem in str(raised.value)
 
 
-def test_base_allow_is_refused_where_a_provider_s_own_firewall_would_ignore_it() -> None:
-    local = yaml.safe_load((REPO / "inventories" / "demo.yml").read_text())
-    with pytest.raises(UsageError, match="base_allow is for provider ssh"):
-        parse(yaml.safe_dump(local | {"settings": {"base_allow": ["in tcp 22 from 10.0.0.1"]}}), "t.yml")
-
-
 def test_the_groups_of_the_highly_available_topology_can_be_servers() -> None:
     local, numbers = yaml.safe_load((REPO / "inventories" / "ha.yml").read_text()), iter(range(1, 99))
     groups = {
