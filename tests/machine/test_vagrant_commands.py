@@ -90,11 +90,13 @@ def test_the_hosts_of_nspawn_are_left_alone(cli):
     assert cli.on("one-1", "true") == 0
 
 
-def test_on_windows_it_lists_the_machines_and_refuses_what_it_cannot_do(cli, tmp_path, monkeypatch):
-    """Only our Vagrantfile takes this machine for Windows."""
-    (tmp_path / "Vagrantfile").write_text(
-        'Vagrant::Util::Platform.define_singleton_method(:windows?) { caller.first.include?("vagrant/Vagrantfile") }'
-    )
+@pytest.mark.parametrize("pretence", ["Vagrant::Util::Platform.windows?() = OURS", "Process.uid() = OURS ? 1000 : 0"])
+def test_vagrant_works_alone_on_windows_and_beside_a_user_s_released_vm(cli, tmp_path, monkeypatch, pretence):
+    """Only our Vagrantfile sees another system or user."""
+    receiver, _, method = pretence.replace("OURS", 'caller.first.include?("vagrant/Vagrantfile")').partition(".")
+    (tmp_path / "Vagrantfile").write_text(f"def ({receiver}).{method}")
+    (machine := tmp_path / "state/machines/one-1/virtualbox").mkdir(parents=True)
+    (machine / "creator_uid").write_text("1000")
     monkeypatch.setenv("VAGRANT_HOME", str(tmp_path))
     monkeypatch.setenv("VAGRANT_DOTFILE_PATH", str(tmp_path / "state"))
     cli.topology.write_text(f"{TOPOLOGY}protect_data: true\n")
