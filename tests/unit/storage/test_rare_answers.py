@@ -28,7 +28,7 @@ from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, event
 from tests.support.waiting import TIMEOUT_S
 
-EVENTS = [SimpleNamespace(qualifier=b"events")]
+EVENTS = [SimpleNamespace(ns=b"default", qualifier=b"events")]
 LOST = HbaseUnavailable("lost the connection")
 
 
