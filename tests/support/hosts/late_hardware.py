@@ -10,6 +10,7 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 from tests.fault.volume import run
 from tests.support.hosts.company_servers import Company
@@ -44,7 +45,10 @@ class LateHardware:
         self._console("systemctl stop 'primetime-*.timer'; systemctl stop 'primetime-*.service'")
         for number, folder in enumerate(self._folders):
             self._console(_MOVE.format(disk=f"/run/disk{number}", folder=folder))
+        systemd = Path(f"/proc/{self._company.systemd_pid(self._node)}")
         self._console(_REBOOT)
+        # The shutdown suspends all processes. nsenter would then suspend itself, and block the reboot.
+        wait_for(lambda: not systemd.exists(), "the server has shut down", CLUSTER_S)
         wait_for(self._have_mounts_failed, "the server has booted without its disks", CLUSTER_S)
 
     def attach_disks(self) -> None:
