@@ -21,6 +21,7 @@ PREFIX = "primetime-job-"  # of units and folders
 NEW_SOCKET, ACCEPTED = "new", b"+"
 START, FIND = "start", "find"
 _JOB = (sys.executable, "-P", "-m", "primetime.jobs.host_process")
+_NO_PROPERTY = ("#", "[", "OnFailure=")  # the macro `hardened` writes these for unit files
 _CHUNK_BYTES = 1 << 16
 
 
@@ -58,7 +59,7 @@ def _start(properties: str) -> socket.socket:
 
 
 def _start_unit(folder: Path, properties: Path) -> Callable[[], bool]:
-    lines = [line for line in properties.read_text().splitlines() if line and not line.startswith("#")]
+    lines = [line for line in properties.read_text().splitlines() if line and not line.startswith(_NO_PROPERTY)]
     lines += [f"RuntimeDirectory={folder}", f"WorkingDirectory={folder.absolute()}"]
     command = ["systemd-run", "--quiet", "--collect", f"--unit={folder}", *(f"--property={line}" for line in lines)]
     if subprocess.run([*command, *_JOB], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL).returncode:

@@ -25,7 +25,7 @@ _SURVEY_COMMAND = (
     "cd / && export $(systemctl show -P Environment primetime-shipper) && exec runuser -u shipper -- "
     "nice -n 19 /usr/bin/python3 -B -m primetime.shipper.survey --config /etc/primetime/shipper/shipper.toml"
 )
-_COVERED = "a mount hides segments of its spool: ship them as in docs/repair/disks.md"
+_COVERED = "a mount hides segments of the spool of {node}: ship them as in docs/repair/disks.md"
 AT_ONCE = 64  # logins; each round of them takes about ten round trips
 TIMEOUT_S = 300  # a full spool takes a minute
 LAUNCHING_TIMEOUT_S = 3  # for a member that has not served yet, whose spool is empty
@@ -72,7 +72,7 @@ class SurveyedSpool:
         try:
             report = json.loads(output)
             last = msgspec.convert(report["last"], dict[str, int])
-            trouble = f"{node}: {_COVERED}" if report.get("covered") else ""
+            trouble = _COVERED.format(node=node) if report.get("covered") else ""
             return cls(node, int(report["at_ms"]), last, report["segments"], trouble, report.get("spools", ()))
         except (ValueError, KeyError, TypeError, msgspec.ValidationError) as error:
             return cls(node, trouble=f"{node}: the survey of its spool is invalid ({type(error).__name__}: {error})")

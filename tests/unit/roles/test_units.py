@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,6 +13,7 @@ import pytest
 from primetime.converge.engine import working_folder
 from primetime.core.paths import REPO
 from primetime.inventory import service_probe
+from primetime.jobs import relay
 from primetime.machines.maintenance import pause
 from primetime.rolespec import RoleSettings
 from roles.base import watched_units
@@ -48,9 +50,13 @@ def parse(text: str) -> dict[str, list[str]]:
     return found
 
 
-def render(path: Path, root: Path = REPO) -> dict[str, list[str]]:
+def render_text(path: Path, root: Path = REPO) -> str:
     templates = jinja2.Environment(loader=jinja2.FileSystemLoader(root), undefined=AnyValue)
-    return parse(templates.from_string(path.read_text()).render())
+    return templates.from_string(path.read_text()).render()
+
+
+def render(path: Path, root: Path = REPO) -> dict[str, list[str]]:
+    return parse(render_text(path, root))
 
 
 def assert_keeps_trying(unit: dict[str, list[str]]) -> None:
@@ -71,6 +77,16 @@ def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
 def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
     assert_keeps_trying(unit := parse(pause.arm(["relay", "relay.timer"], 1)))
     assert (unit["Unit.RequiresMountsFor"], unit["Unit.Before"]) == ([pause.FOLDER], ["relay.service", "relay.timer"])
+
+
+def test_a_job_passes_neither_sections_nor_specifiers_to_systemd_run(tmp_path, monkeypatch) -> None:
+    (file := tmp_path / "properties").write_text(render_text(REPO / "templates/hbase/job.properties.j2"))
+    words: list[str] = []
+    monkeypatch.setattr(subprocess, "run", lambda command, **_: subprocess.CompletedProcess(words.extend(command), 0))
+    relay._start_unit(Path("job"), file)
+    properties = [word.removeprefix("--property=") for word in words if word.startswith("--property=")]
+    assert "ProtectSystem=strict" in properties
+    assert [line for line in properties if not re.fullmatch(r"\w+=[^%]*", line)] == []
 
 
 def test_a_project_s_earlier_copy_of_the_sandbox_gets_the_same_rules(tmp_path, monkeypatch) -> None:
