@@ -10,8 +10,6 @@ from pathlib import Path
 from primetime.core.build_once import build_once
 from primetime.core.paths import INSTALLED, PACKAGE, REPO, cache, project, search_path
 
-_HARDENED = "templates/base/hardened.j2"
-# Completes a project's copy from version 0.8.0 or earlier, when each unit had its own limit of starts.
 _KEEPS_TRYING = """
 {% from "templates/base/keeps-trying.j2" import keeps_trying %}
 {% set own_hardened = hardened %}
@@ -63,12 +61,20 @@ def working_folder() -> Path:
     def make(making: Path) -> Path:
         for name, path in {**links, **copies}.items():
             (making / "all" / name).parent.mkdir(parents=True, exist_ok=True)
-            if name == _HARDENED and b"keeps_trying" not in (text := path.read_bytes()):
-                (making / "all" / name).write_bytes(text + _KEEPS_TRYING.encode())
-            elif name in copies:
-                shutil.copy(path, making / "all" / name)
+            if name in copies:
+                (making / "all" / name).write_bytes(_complete(name, path.read_bytes()))
+                shutil.copymode(path, making / "all" / name)
             else:
                 (making / "all" / name).symlink_to(path)
         return making / "all"
 
     return build_once(cache() / "working" / digest, make)
+
+
+def _complete(name: str, text: bytes) -> bytes:
+    """Adapt a project's copy from version 0.8.0 or earlier, when `hardened` had only the sandbox."""
+    if name == "templates/base/hardened.j2" and b"keeps_trying" not in text:
+        return text + _KEEPS_TRYING.encode()
+    if name == "templates/app/slots.py" and b"OnFailure" not in text:  # systemd-run would refuse that line of a unit
+        return text.replace(b'"TimeoutStop", ', b'"TimeoutStop", "OnFailure=", ')
+    return text

@@ -21,6 +21,7 @@ from roles.base.watched_units import OURS, declared_units, name_pattern
 
 FILES = [path for path in sorted(REPO.glob("templates/*/*")) if re.search(r"\.(service|timer|path)\b", path.name)]
 SERVICES = [*(path for path in FILES if ".service" in path.name), REPO / "primetime/project/scaffolds/role/unit.txt"]
+SLOTS = "templates/app/slots.py"
 REDIS = "templates/redis/primetime-redis.service.j2"
 
 
@@ -89,15 +90,19 @@ def test_a_job_passes_neither_sections_nor_specifiers_to_systemd_run(tmp_path, m
     assert [line for line in properties if not re.fullmatch(r"\w+=[^%]*", line)] == []
 
 
-def test_a_project_s_earlier_copy_of_the_sandbox_gets_the_same_rules(tmp_path, monkeypatch) -> None:
+def test_a_project_s_earlier_copies_get_the_same_rules(tmp_path, monkeypatch) -> None:
     (tmp_path / "templates/base").mkdir(parents=True)
     own = "{% macro hardened(writes=[], within=[]) -%}\nReadWritePaths={{ writes[0] }}\nOwn={{ within }}{% endmacro %}"
     (tmp_path / "templates/base/hardened.j2").write_text(own)
+    (tmp_path / "templates/app").mkdir()
+    slots = (REPO / SLOTS).read_text()
+    (tmp_path / SLOTS).write_text(slots.replace('"OnFailure=", ', ""))
     monkeypatch.setattr(working_folder, "project", lambda: tmp_path)
     monkeypatch.setattr(working_folder, "search_path", lambda: [REPO, tmp_path])
     monkeypatch.setattr(working_folder, "cache", lambda: tmp_path / ".cache")
     assert_keeps_trying(unit := render(REPO / REDIS, working_folder.working_folder()))
     assert (unit["Service.Own"], unit["Unit.RequiresMountsFor"]) == (["/within"], ["/data"])
+    assert (working_folder.working_folder() / SLOTS).read_text() == slots != (tmp_path / SLOTS).read_text()
 
 
 def test_only_instances_that_another_unit_follows_are_unwatched() -> None:
