@@ -23,7 +23,7 @@ def skipped_keys(failing, found, *edit, error=LimitReached):
         if step.resource.key == failing:
             raise error(refusal("Refused"))
 
-    builder.take = take
+    builder._take_batch = lambda batch: [take(step) for step in batch]
     with pytest.raises(error):
         builder.take_all(steps)
     return {step.resource.key for step in steps if step not in tried}

@@ -119,6 +119,7 @@ def test_plan_prints_how_two_topologies_differ(staging: str, capsys: pytest.Capt
     differences = json.loads(capsys.readouterr().out.splitlines()[-1])["differences"]
     assert {each["key"]: each["value"] for each in differences} == {
         "name": "tv-staging",
+        "shows": ["drill"],
         "groups.collector.min": 1,
         **{"groups.store.size": "m6i.large", "groups.store.cores": 2, "groups.store.memory_mb": 8192},
         **dict.fromkeys(("settings.collector_spool_budget_mb", "settings.hdfs_namenode_handlers")),  # of group_data/

@@ -102,8 +102,11 @@ def test_down_on_ec2_passes_a_spool_with_events_only_with_leave_spools(cluster_o
     groups = declaration("ec2")["groups"]
     groups["collector"]["roles"].append("guard")
     cluster.declare(groups=groups)
-    group = ExistingResource("group", "collector", "g", extra=SimpleNamespace(members=members, tags={}))
+    group = ExistingResource(
+        "group", "collector", "g", extra=SimpleNamespace(name="g", members=members, tags={}, desired=1, suspended=())
+    )
     scaling = SimpleNamespace(update_auto_scale_group=Answers(None), list_auto_scale_group_members=Answers([]))
+    scaling.list_auto_scale_groups = Answers([group.extra])
     monkeypatch.setattr(up_down, "services", lambda _: services(Answers({}), scaling=scaling))
     monkeypatch.setattr(up_down.lock, "require_free", lambda *words: cluster.calls.append(words[-1]))
     monkeypatch.setattr(up_down, "find", lambda *_: {group.key: group})
