@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 from primetime.core.files import write_text
-from primetime.core.paths import PROJECT_VARIABLE, REPO, cache, child_environment, home
+from primetime.core.paths import PROJECT_VARIABLE, REPO, STATE, cache, child_environment, home, project
 from primetime.core.unit_files import unit_word
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.providers import remembered
@@ -58,7 +58,9 @@ def _start_at_boot(name: str, words: list[str]) -> None:
     variables |= {"PRIMETIME_HOME": str(home()), "PRIMETIME_CACHE": str(cache())}
     command = ["/usr/bin/env", *(f"{key}={value}" for key, value in variables.items()), sys.executable, "-P", "-m"]
     unit, link = _unit_files(name)
-    write_text(unit, f"[Service]\nUser=root\nExecStart={' '.join(map(unit_word, [*command, MODULE, *words]))}\n")
+    folders = " ".join(unit_word(str(folder)) for folder in (REPO, project(), home(), cache(), STATE))
+    start = " ".join(map(unit_word, [*command, MODULE, *words]))
+    write_text(unit, f"[Unit]\nRequiresMountsFor={folders}\n[Service]\nUser=root\nExecStart={start}\n")
     link.parent.mkdir(exist_ok=True)
     link.unlink(missing_ok=True)
     link.symlink_to(unit)

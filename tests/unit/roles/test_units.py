@@ -11,9 +11,11 @@ import jinja2
 import pytest
 
 from primetime.converge.engine import working_folder
-from primetime.core.paths import REPO
+from primetime.core.paths import REPO, STATE, home
 from primetime.inventory import service_probe
 from primetime.jobs import relay
+from primetime.machines.ec2.demo import instance
+from primetime.machines.local import expiry
 from primetime.machines.maintenance import pause
 from primetime.rolespec import RoleSettings
 from roles.base import watched_units
@@ -78,6 +80,14 @@ def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
 def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
     assert_keeps_trying(unit := parse(pause.arm(["relay", "relay.timer"], 1)))
     assert (unit["Unit.RequiresMountsFor"], unit["Unit.Before"]) == ([pause.FOLDER], ["relay.service", "relay.timer"])
+
+
+def test_the_units_that_end_a_demo_wait_for_their_folders(tmp_path, monkeypatch) -> None:
+    on_ec2 = parse(instance._USER_DATA)
+    assert (on_ec2["Unit.StartLimitIntervalSec"], on_ec2["Unit.RequiresMountsFor"]) == (["0"], ["$PWD"])
+    monkeypatch.setattr(expiry, "_unit_files", lambda _: (tmp_path / "unit", tmp_path / "link"))
+    expiry._start_at_boot("demo", [])
+    assert {str(home()), str(STATE)} <= {*parse((tmp_path / "unit").read_text())["Unit.RequiresMountsFor"]}
 
 
 def test_a_job_passes_neither_sections_nor_specifiers_to_systemd_run(tmp_path, monkeypatch) -> None:

@@ -42,6 +42,9 @@ mkdir -p /var/lib/primetime-demo-expiry && cd /var/lib/primetime-demo-expiry
 printf %s {timer} >timer.py
 printf %s {expires} >end
 cat >/etc/systemd/system/primetime-demo-expiry.service <<END
+[Unit]
+StartLimitIntervalSec=0
+RequiresMountsFor=$PWD
 [Service]
 ExecStart=/usr/bin/python3 -I $PWD/timer.py {tag} $PWD/end
 Restart=always
