@@ -64,7 +64,7 @@ def render(path: Path, root: Path = REPO) -> dict[str, list[str]]:
 
 def assert_keeps_trying(unit: dict[str, list[str]]) -> None:
     assert unit["Unit.StartLimitIntervalSec"] == ["0"]
-    assert unit["Service.Type"] == ["oneshot"] or unit["Service.Restart"] != ["no"]
+    assert unit.get("Service.Type") == ["oneshot"] or unit["Service.Restart"] != ["no"]
     written = {folder.lstrip("-") for folder in unit.get("Service.ReadWritePaths", ())}
     assert written <= set(unit.get("Unit.RequiresMountsFor", ()))
 
