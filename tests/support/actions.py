@@ -27,7 +27,7 @@ ACTIONS = {
     "stage": ("stage", ""),
     "show ready": ("show ready quiz", "reads"),
     "show delete": ("show delete <quiz> --yes", "destroys"),
-    "show delete --compact": ("show delete <quiz> --compact --yes", "destroys refuses"),
+    "show delete --compact": ("show delete <pilot> --compact --yes", "destroys refuses"),
     "show freeze": ("show freeze", ""),
     "rehearse": ("rehearse", "lock"),
     "poll open": ("poll open <quiz> <q1>", ""),

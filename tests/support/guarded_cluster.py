@@ -183,6 +183,7 @@ _BEFORE_THE_GUARD = {
     "machines.ec2.up_down.scale": _shrink,
     "machines.ec2.provider.Ec2Provider.rehearsal_lock": lambda *_: nullcontext(),
     "machines.doctor.host.why_no_hosts": lambda: "",
+    "workflows.delete_shows.using": lambda inventory, *_: inventory,
     "workflows.demo._install_for_hosts": lambda *_: None,
     "workflows.demo._install_for_processes": lambda *_: None,
     "workflows.demo.plan_reset": lambda *_: [],
