@@ -27,7 +27,7 @@ def prepare_every_kind(moto, monkeypatch, **keys) -> str:
     client("route53").create_hosted_zone(Name="example.org", CallerReference="1")
     document = yaml.safe_load(with_workers(QUIET))
     document["groups"]["cache"] |= {"count": 1, "addresses": ["10.40.0.200"]}
-    del document["shows"][0]["repeat"]
+    del document["shows"][0]["repeat"], document["shows"][0]["until"]
     boundary = client("iam").create_policy(PolicyName="boundary", PolicyDocument=_EVERYTHING)["Policy"]["Arn"]
     key = client("kms").create_key()["KeyMetadata"]["Arn"]
     document |= {
