@@ -93,6 +93,7 @@ def test_the_page_with_all_groups_of_production(walk: Walk) -> None:
     Cluster.wait_until(
         lambda: "failed" not in page.run("primetime verify --node store-2 >&2 || echo failed"), "store-2 does not start"
     )
+    walk.park_and_wake(events)
     assert walk.result("primetime verify")["failed"] == []
     walk.finish(events)
 

@@ -82,6 +82,22 @@ class Walk:
                 ended.set()
             sending.result()
 
+    def stored_ids(self) -> set[str]:
+        return {json.loads(line)["id"] for line in self.page.run("primetime events quiz").splitlines()}
+
+    def park_and_wake(self, events: int) -> None:
+        """Stop all hosts and start them again, with this many stored events."""
+        page, aws = self.page, self.aws
+        ids, awake = self.stored_ids(), page.topology.read_text()
+        assert len(ids) == events
+        page.topology.write_text(f"{awake}parked: true\n")
+        assert "is parked" in page.run("primetime up --yes")
+        Cluster.wait_until(lambda: set(aws.hosts) == aws.stopped, "a host still runs")
+        page.topology.write_text(awake)
+        assert "was read back from HBase" in page.run("primetime up --yes")
+        assert self.stored_ids() == ids
+        assert self.result("primetime ledger --every-id")["verdict"]["outcome"] == "proved"
+
     def finish(self, events: int) -> None:
         """The morning after, with this many stored events."""
         page = self.page
