@@ -15,12 +15,8 @@ from primetime.drivers.aws.metadata import Metadata
 from primetime.drivers.aws.tags import is_held
 
 TARGETS_KEPT_S = 300.0  # `up` can add a target group while the member runs
-_RECEIVING_STATES = {
-    "initial",
-    "healthy",
-    "unhealthy",
-    "unhealthy.draining",
-}  # a load balancer uses unhealthy targets when it has no healthy ones
+# A load balancer uses unhealthy targets when it has no healthy ones.
+_RECEIVING_STATES = {"initial", "healthy", "unhealthy", "unhealthy.draining"}
 
 
 class Member:

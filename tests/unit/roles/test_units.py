@@ -77,6 +77,13 @@ def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
     assert "Service.RestartPreventExitStatus" not in unit or path.name == "primetime-warehouse.service.j2"
 
 
+def test_a_rare_timer_catches_up_after_its_host_was_off() -> None:
+    timers = {path.name: render(path) for path in FILES if ".timer" in path.name}
+    frequent = (None, ["minutely"], ["hourly"])
+    rare = [name for name, timer in timers.items() if timer.get("Timer.OnCalendar") not in frequent]
+    assert rare and [name for name in rare if timers[name].get("Timer.Persistent") != ["true"]] == []
+
+
 def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
     assert_keeps_trying(unit := parse(pause.arm(["relay", "relay.timer"], 1)))
     assert (unit["Unit.RequiresMountsFor"], unit["Unit.Before"]) == ([pause.FOLDER], ["relay.service", "relay.timer"])

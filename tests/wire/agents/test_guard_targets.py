@@ -19,6 +19,9 @@ def test_a_member_leaves_the_present_target_groups(moto, tmp_path, monkeypatch, 
 
     up(topology(f"settings: {{collector_certificate: given, collector_plain: {plain}}}"))
     assert member.is_healthy_target() and member.is_balanced()
+    with monkeypatch.context() as patch:  # moto lacks this state, in which a target keeps its connections
+        patch.setattr(aws.balancing, "ex_target_health", lambda _: {instance.id: "unhealthy.draining"})
+        assert member.is_balanced() and not member.is_healthy_target()
     member.leave()
     assert not member.is_balanced()
     assert not any(aws.balancing.ex_target_health(group.id) for group in aws.balancing.ex_list_target_groups())

@@ -9,11 +9,13 @@ import copy
 import json
 import re
 from collections import defaultdict
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from fnmatch import fnmatchcase
 from functools import reduce
 from operator import getitem
 from urllib.parse import unquote
+
+import yaml
 
 from primetime.core.paths import REPO
 from primetime.drivers.aws.connection import AwsConnection
@@ -130,9 +132,13 @@ def listed_patterns():
 
 
 def test_each_parameter_of_up_is_compared_or_listed(moto, small_bundle, monkeypatch):
-    topology, recording = parse(prepare_every_kind(moto, monkeypatch), "t.yml"), Recording(monkeypatch)
+    document = yaml.safe_load(prepare_every_kind(moto, monkeypatch))
+    distant = f"{datetime.now(UTC) + timedelta(days=60):%Y-%m-%d} 20:15"  # its actions are sent as a batch
+    document["shows"].append(document["shows"][0] | {"name": "gala", "start": distant})
+    topology, recording = parse(yaml.safe_dump(document), "t.yml"), Recording(monkeypatch)
     services = up_down.services(topology)
     up_down.up(services, topology, quiet, wait=False)
+    assert any(name.startswith("BatchPut") for name in recording.sent)
     recording.replays = True
     planned = preview.make_plan(services, topology)
     assert planned.clear and not planned.plan.warnings, planned.plan

@@ -273,6 +273,23 @@ def test_a_member_in_standby_is_refused_before_any_change(evening, moto):
     assert (evening.state(), evening.log) == (before, [])
 
 
+def test_a_protected_member_without_a_guard_is_refused_before_any_change(evening):
+    member, unguarded = min(evening.group.serving()), PARKED.replace("shipper, guard", "shipper")
+    evening.group.services.scaling.ex_protect_members("evening-collector", [member], True)
+    assert cluster.plan(evening.declare(PARKED)).refused == []
+    with pytest.raises(PrimetimeError, match=f"--no-protected-from-scale-in .* {member}"):
+        evening.up(unguarded)
+    assert (evening.state(), evening.log) == ((Phase.AWAKE, 3, 2), [])
+
+
+def test_a_removal_that_fails_later_says_that_votes_are_refused(evening, account):
+    notices.listen((sent := []).append)
+    account.proxy.answers["UpdateAutoScalingGroup"] = lambda _: (400, query_error("ValidationError").encode())
+    with pytest.raises(PrimetimeError):
+        up_down.down(evening.group.services, "evening", print, guarded=["collector"])
+    assert "the removal of evening has begun, so expect votes to be refused" in sent
+
+
 def test_a_failed_parking_a_reservation_and_a_near_show_are_reported(evening, account, capsys):
     notices.listen((sent := []).append)
     account.proxy.answers["UpdateAutoScalingGroup"] = lambda _: (400, query_error("ValidationError").encode())
