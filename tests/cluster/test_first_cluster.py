@@ -4,8 +4,9 @@ import re
 
 import pytest
 
-from tests.support.docs.documented import Shell, typed
+from tests.support.docs.documented import typed
 from tests.support.docs.shown_output import assert_shown
+from tests.support.workstation import Workstation
 
 PAGE = "docs/start/first-cluster.md"
 OWN = {
@@ -15,14 +16,20 @@ OWN = {
 }
 
 
+def own(line):
+    for written, replacement in OWN.items():
+        line = line.replace(written, replacement)
+    return line
+
+
 @pytest.mark.gate
 @pytest.mark.long
 def test_the_page_leads_to_a_working_cluster_and_removes_it(tmp_path):
-    shell = Shell(tmp_path, "test-first", OWN)
+    reader = Workstation(tmp_path / "r", "test-first")
     try:
-        output = shell.run(*(line for block in typed(PAGE) for line in block.commands))
+        output = reader.run(*(own(line) for block in typed(PAGE) for line in block.commands))
     finally:
-        shell.run("cd first-show", "primetime down")
+        reader.run("primetime down")
     assert "maxmemory 96mb" in output
     assert_shown(PAGE, output.replace("test-first", "first-show"))
     # On a busy machine, the segments are done and deleted before `ledger` looks.

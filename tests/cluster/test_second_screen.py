@@ -64,7 +64,7 @@ class Walk(ExitStack):
     def __init__(self, folder: Path) -> None:
         super().__init__()
         self.folder, self.lines, self.codes = folder, set[str](), dict[str, str]()
-        self.reader = Workstation(folder / "first", NAME, {"PRIMETIME_TOPOLOGY": NAME})
+        self.reader = Workstation(folder / "first", NAME)
         self.reader.resolve(NAMES)
         for part in ("clients", "examples"):  # pip builds in the source's folder
             shutil.copytree(REPO / part, self.reader.home / "clone" / part)

@@ -1,7 +1,6 @@
 """Follows docs/develop/pyinfra.md with an installed primetime, then adds deploys of other shapes and removes them."""
 
 import json
-import re
 
 import pytest
 
@@ -9,9 +8,7 @@ from primetime.machines.ec2 import up_down
 from primetime.topology import load
 from tests.support import installed
 from tests.support.aws.moto_server import REGION
-from tests.support.checkouts import checkout
 from tests.support.docs.documented import texts, typed
-from tests.support.docs.shown_output import missing_lines
 from tests.support.plain_roles import FILES, write_package
 from tests.support.projects import Project
 from tests.support.simulated_ec2.cluster import Cluster
@@ -94,15 +91,6 @@ def test_a_role_that_replaces_a_file_passes_all_steps_of_validate(lobby):
     lobby.shell("primetime validate motd --on bookworm --junit report.xml")
     assert 'tests="7" failures="0" errors="0" skipped="0"' in (lobby.folder / "report.xml").read_text()
     assert "it greets" in (lobby.folder / "report.xml").read_text()
-
-
-def test_the_role_of_the_readme_passes_validate_in_a_clone(tmp_path):
-    project = Project(checkout(tmp_path / "clone"), tmp_path)
-    [files] = texts("README.md", "python")
-    for text in re.split(r"\n(?=# roles/)", files):
-        project.write(text.split()[1], text)
-    [shown] = (text for text in texts("README.md", "text") if "motd" in text)
-    assert missing_lines(shown, project.shell("bin/primetime validate motd --on trixie").stdout) == []
 
 
 def test_an_instance_on_ec2_configures_itself_with_a_published_package(tmp_path, monkeypatch):

@@ -70,7 +70,9 @@ def move_show(topology: dict[str, Any], from_now: timedelta) -> None:
 @contextmanager
 def editing(operator: Workstation) -> Iterator[dict[str, Any]]:
     """The topology in an operator's clone, which is saved and committed after the block."""
-    file = operator.project / "inventories" / f"{operator.exported['PRIMETIME_TOPOLOGY']}.yml"
+    file = (
+        operator.project / "inventories" / f"{operator.exported.get('PRIMETIME_TOPOLOGY', operator.project_name)}.yml"
+    )
     data = yaml.safe_load(file.read_text()) if file.exists() else {}
     yield data
     file.write_text(yaml.safe_dump(data, sort_keys=False))

@@ -30,7 +30,10 @@ SERIES = {
         *("machine/test_plain_deploys.py", "machine/test_reboot.py"),
     ),
     "alerts": ("alerts/*",),
-    "validate": ("machine/test_roles.py", "machine/test_validate.py", "machine/test_pipeline*", "*/test_container.py"),
+    "validate": (
+        *("machine/test_roles.py", "machine/test_validate.py", "machine/test_pipeline*"),
+        *("*/test_container.py", "cluster/test_readme.py"),
+    ),
     "driver": ("machine/test_nspawn_*",),
 }
 

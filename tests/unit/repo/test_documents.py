@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 import primetime
-from primetime.cli import COMMANDS, _parser
+from primetime.cli import COMMANDS, _parser, _run
+from primetime.core.console import Console
 from primetime.core.files import source_files
 from primetime.core.paths import REPO
 from primetime.topology import parse
@@ -43,6 +44,7 @@ MENTIONED = sorted({(name(page), command) for page in PAGES for command in comma
 TYPED = {
     **dict.fromkeys([f"{page}.md" for page in PAGES_ON_A_DEMO], "tests/cluster/test_pages.py"),
     **dict.fromkeys(RUNBOOKS, "tests/alerts/test_firing.py"),
+    "README.md": "tests/cluster/test_readme.py",
     "docs/develop/add-a-role.md": "tests/machine/test_add_a_role.py",
     "docs/develop/pyinfra.md": "tests/machine/test_plain_deploys.py",
     "docs/develop/apps.md": "tests/machine/test_apps_page.py",
@@ -107,6 +109,18 @@ def test_every_page_that_another_file_names_exists() -> None:
 def test_the_readme_declares_a_complete_cluster() -> None:
     [text] = texts("README.md", "yaml")
     assert "partial" not in text and parse(text, "small.yml").name == "small"
+
+
+def test_the_readme_s_settings_for_logs_fit_its_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    [small] = texts("README.md", "yaml")
+    [settings] = (text for text in texts("README.md", "yaml example") if "logs_" in text)
+    monkeypatch.setenv("PRIMETIME_PROJECT", str(tmp_path))
+    (tmp_path / "primetime.toml").touch()
+    (tmp_path / "inventories").mkdir()
+    (tmp_path / "inventories/small.yml").write_text(
+        f"{small}  logs: {{roles: [logs/store], count: 1, memory_mb: 1024}}\n{settings}"
+    )
+    assert _run(["check"], Console()) == 0
 
 
 @pytest.mark.parametrize(("page", "command"), MENTIONED)

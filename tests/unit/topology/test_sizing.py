@@ -73,12 +73,11 @@ def test_the_readme_has_the_collectors_of_the_recommended_topology():
 def test_the_readme_has_lines_of_the_recommended_topology_and_its_costs():
     ec2 = yaml.safe_load(first_show_page.EC2)
     del ec2["operators"]
-    [excerpt] = (yaml.safe_load(text.replace(", ...", "")) for text in texts("README.md", "yaml example"))
-    assert excerpt["shows"] == ec2["shows"][:1]
-    assert excerpt["groups"]["collector"].items() <= ec2["groups"]["collector"].items()
-    [shown] = (text for text in texts("README.md", "text") if "cost:" in text)
+    [excerpt] = (yaml.safe_load(text) for text in texts("README.md", "yaml example") if "shows:" in text)
+    assert excerpt == {"shows": ec2["shows"][:1], "groups": {"collector": ec2["groups"]["collector"]}}
+    [price] = re.findall(r"at (\S+) US dollars", (REPO / "README.md").read_text())
     costs = estimate(parse(yaml.safe_dump(ec2), "t.yml"), {}, NOW)
-    assert set(shown.splitlines()) - set(costs.text_lines()) == {"..."}
+    assert f"show quiz: at least {price} more" in "".join(costs.text_lines())
 
 
 @pytest.mark.parametrize(
