@@ -89,11 +89,20 @@ def _run(arguments: argparse.Namespace, console: Console) -> int:
         partial(live, topology), arguments.show, arguments.poll, number=arguments.round, asks=asks
     )
     if arguments.action == "result":
-        return _result(topology, control, arguments, console)
+        wait_s = arguments.timeout or (math.inf if arguments.wait else 0)
+        print_result = partial(_print_result, topology, control, arguments, console)
+        return control.result(wait_s, console.progress, print_result).verdict.exit_code()
+    announce = partial(_print_order, topology, control, arguments, console)
     if arguments.action == "open":
-        poll = control.open(arguments.at, again=arguments.again, given_s=console.began_s)
+        control.open(arguments.at, again=arguments.again, given_s=console.began_s, announce=announce)
     else:
-        poll = control.close(arguments.grace, arguments.at, given_s=console.began_s)
+        control.close(arguments.grace, arguments.at, given_s=console.began_s, announce=announce)
+    return 0
+
+
+def _print_order(
+    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, poll: Poll
+) -> None:
     console.history_note = _period(poll, control.zone)
     console.print(_period(poll, control.zone))
     if arguments.action == "open":
@@ -106,7 +115,6 @@ def _run(arguments: argparse.Namespace, console: Console) -> int:
     options = ("--round", str(poll.round)) if arguments.round else ()
     console.print(f"next: {topology.command('poll', *words, *options)}")
     console.result({**times_as_json(poll), "clocks_off_ms": mark.clocks})
-    return 0
 
 
 def _require_show_and_poll(topology: Topology, arguments: argparse.Namespace) -> None:
@@ -134,8 +142,9 @@ def _likely_show(topology: Topology) -> str:
     return min(coming, key=lambda each: each.begins).name if coming else ("SHOW", *topology.shows)[-1]
 
 
-def _result(topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console) -> int:
-    standing = control.result(arguments.timeout or (math.inf if arguments.wait else 0), console.progress)
+def _print_result(
+    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, standing: Standing
+) -> None:
     _print_votes(standing, control.zone, console)
     _print_clocks(standing.clocks, console)
     page, poll = None, standing.poll
@@ -160,7 +169,6 @@ def _result(topology: Topology, control: polls.PollControl, arguments: argparse.
         for reason in standing.verdict.reasons:
             console.print(f"provisional: {reason} ({which})")
     console.result({**standing.to_json(), "output": page and str(page)})
-    return standing.verdict.exit_code()
 
 
 def _print_votes(standing: Standing, zone: tzinfo | None, console: Console) -> None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any
 
 import redis
 
-from primetime.core.job_calls import once_on_controller
+from primetime.core.job_calls import on_controller, once_on_controller
 from primetime.core.plurals import plural
 from primetime.core.verdict import Verdict
 from primetime.core.waiting import pause
@@ -61,11 +62,13 @@ def shipped_beyond(
     inventory: Inventory, hbase: Hbase, show: str, until_ms: int, since_ms: int = 0, client: redis.Redis | None = None
 ) -> ShippingCheck:
     """Run `check_shipped` once on a cluster's spools, including the volumes of lost members."""
-
-    def survey(positions: dict[str, Any]) -> list[SurveyedSpool]:
-        return [*spool_survey.awaiting_adoption(inventory), *spool_survey.survey(inventory, positions)]
-
+    survey = partial(_survey, inventory)
     return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=longest_commit_ms(inventory))
+
+
+@on_controller
+def _survey(inventory: Inventory, positions: dict[str, Any]) -> list[SurveyedSpool]:
+    return [*spool_survey.awaiting_adoption(inventory), *spool_survey.survey(inventory, positions)]
 
 
 def check_shipped(

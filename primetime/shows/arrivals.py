@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from primetime.core.event import MAX_POS_MS, SALTS, row_prefix
+from primetime.core.event import MAX_POS_MS, row_prefix
 from primetime.storage.classify import Rejected, select
 from primetime.storage.hbase import Hbase
-from primetime.storage.tables.events import received_events
+from primetime.storage.hbase.key_values import KeyValues
+from primetime.storage.tables.events import READERS, received_events
+from primetime.storage.tables.slices import read_slices
 
 STEP_MS = 10_000  # between two moves of the watermark, each of which asks all collectors
 MAX_LAG_MS = 15 * 60_000  # limits the memory while a collector is down
@@ -37,13 +39,16 @@ class Arrivals:
         watermark_ms = self._watermark(now_ms) if is_due else 0  # before the scans, which then have all older events
         seconds = self._positions.start // 1000, -(-self._positions.stop // 1000)
         seen, new = set[bytes](), []
-        for salt in range(SALTS):
+
+        def read(hbase: Hbase, salt: int) -> Iterator[KeyValues]:
             start, stop = (row_prefix(salt, self._show.encode(), second) for second in seconds)
-            for page in self._hbase.versions("events", start, stop, self._since_ms):
-                for _, qualifier, event, received_ms in page.cells():
-                    if qualifier not in seen and qualifier not in self._seen and self._is_in_range(event):
-                        new.append((received_ms, qualifier, event))
-                    seen.add(qualifier)
+            return hbase.versions("events", start, stop, self._since_ms)
+
+        for page in read_slices(self._hbase, read, at_once=READERS):
+            for _, qualifier, event, received_ms in page.cells():
+                if qualifier not in seen and qualifier not in self._seen and self._is_in_range(event):
+                    new.append((received_ms, qualifier, event))
+                seen.add(qualifier)
         self._seen = seen
         if is_due:
             self._since_ms, self._moved_ms = max(self._since_ms, watermark_ms), now_ms

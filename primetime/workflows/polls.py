@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple
 
 import redis
 
@@ -24,25 +23,25 @@ from primetime.core.waiting import pause
 from primetime.inventory.applied_polls import find_newer_spec
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
-from primetime.inventory.redis_client import client_of
 from primetime.inventory.warehouse_client import warehouse_of
-from primetime.jobs.marker import REDIS_GROUPS, beside_data
-from primetime.ledger.shipped import ShippingCheck, longest_commit_ms, shipped_beyond, wait_for_backlog
-from primetime.shows.polls import clocks, doubts, lifecycle, live_counts, read_tokens, results, times
+from primetime.shows.polls import clocks, cluster_stores, doubts, lifecycle, live_counts, read_tokens, results, times
+from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
+from primetime.shows.polls.count_jobs import Readings, count_finally, count_so_far
 from primetime.shows.polls.lifecycle import Order
 from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
 from primetime.shows.vote_results import spec_of
 from primetime.storage.classify import MAX_POLL
-from primetime.storage.hbase import Hbase, HbaseUnavailable, admin
 from primetime.storage.polls import in_hbase, in_warehouse
-from primetime.storage.polls.records import CLOSED, OPENED, Poll, Records, parse_polls
-from primetime.topology import Topology, series
+from primetime.storage.polls.records import CLOSED, OPENED, Poll, parse_polls
+from primetime.topology import series
 from primetime.workflows.changing import changing
 
-SHORT_TIMEOUT_S = 2.0  # on air, a store that hangs must not hold up the other one
-LONG_TIMEOUT_S = 30.0
 RETRY_S = 0.3
+
+
+def _ignore(answer: object) -> None:
+    pass
 
 
 class PollControl:
@@ -50,6 +49,8 @@ class PollControl:
 
     `spec` describes a poll that the topology does not declare. `number` chooses a round other than the latest. With
     `asks`, a doubtful opening or closing needs the operator's consent on a terminal.
+
+    An action passes its answer to `announce` as soon as that is recorded, and then does the work that can wait.
     """
 
     def __init__(
@@ -75,7 +76,14 @@ class PollControl:
     def _spec(self) -> PollSpec | None:
         return self._given_spec or find_newer_spec(self._topology, self._name) or spec_of(self._topology, self._name)
 
-    def open(self, at: str | None = None, *, again: bool = False, given_s: float | None = None) -> Poll:
+    def open(
+        self,
+        at: str | None = None,
+        *,
+        again: bool = False,
+        given_s: float | None = None,
+        announce: Callable[[Poll], None] = _ignore,
+    ) -> Poll:
         """Open the poll at `at`, or at the monotonic time `given_s`, or now. UsageError if it was closed."""
 
         def write(stores: Stores, poll: Poll, order: Order) -> Poll:
@@ -83,18 +91,28 @@ class PollControl:
                 return lifecycle.open_again(stores, poll, self._spec or poll.spec, order)
             return lifecycle.open_poll(stores, poll, order)
 
-        before, poll, order = self._give_order("open", write, at, given_s, again=again)
-        new_round = self._command("open", "--again")
-        if (poll.round, poll.opened) == (before.round, before.opened):
-            state = lifecycle.describe(
-                replace(poll, closed=None) if at is None else poll, order.clocks.now_ms(), self.zone
-            )
-            notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
-        if self._spec and poll.spec != self._spec:
-            notices.send(f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}")
+        with self._giving_order("open", write, at, given_s, again=again) as (before, poll, order):
+            new_round = self._command("open", "--again")
+            if (poll.round, poll.opened) == (before.round, before.opened):
+                state = lifecycle.describe(
+                    replace(poll, closed=None) if at is None else poll, order.clocks.now_ms(), self.zone
+                )
+                notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
+            if self._spec and poll.spec != self._spec:
+                notices.send(
+                    f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}"
+                )
+            announce(poll)
         return poll
 
-    def close(self, grace_s: float = 0, at: str | None = None, *, given_s: float | None = None) -> Poll:
+    def close(
+        self,
+        grace_s: float = 0,
+        at: str | None = None,
+        *,
+        given_s: float | None = None,
+        announce: Callable[[Poll], None] = _ignore,
+    ) -> Poll:
         """Close the poll `grace_s` after `at`, or after the monotonic time `given_s`, or from now."""
 
         def write(stores: Stores, before: Poll, order: Order) -> Poll:
@@ -108,15 +126,17 @@ class PollControl:
                 confirm(problem, hint, is_protected=False, yes=not self._asks)
             return lifecycle.close_poll(stores, before, order)
 
-        before, poll, order = self._give_order("close", write, at, given_s, grace_s=grace_s)
-        if poll.closed == before.closed:
-            wanted = self._command("close", "--at", times.utc(order.at_ms))
-            move = "" if poll.result or at else f": to move that, run {wanted}"
-            state = lifecycle.describe(poll, order.clocks.now_ms(), self.zone)
-            notices.send(f"warning: poll {poll.name} is already {state}{move}")
+        with self._giving_order("close", write, at, given_s, grace_s=grace_s) as (before, poll, order):
+            if poll.closed == before.closed:
+                wanted = self._command("close", "--at", times.utc(order.at_ms))
+                move = "" if poll.result or at else f": to move that, run {wanted}"
+                state = lifecycle.describe(poll, order.clocks.now_ms(), self.zone)
+                notices.send(f"warning: poll {poll.name} is already {state}{move}")
+            announce(poll)
         return poll
 
-    def _give_order(
+    @contextmanager
+    def _giving_order(
         self,
         action: str,
         write: Callable[[Stores, Poll, Order], Poll],
@@ -125,8 +145,8 @@ class PollControl:
         *,
         again: bool = False,
         grace_s: float = 0,
-    ) -> tuple[Poll, Poll, Order]:
-        """Record an opening or closing. Returns (poll before, poll after, order). Delays do not move its time."""
+    ) -> Iterator[tuple[Poll, Poll, Order]]:
+        """Record an opening or closing. Yields (poll before, poll after, order). Delays do not move its time."""
         # Rounded up, so that a vote from just before the command is before it by its millisecond too.
         local_ms = int((time.time() - (time.monotonic() - given_s if given_s else 0)) * 1000) + 1
         zone, order, doubted = self.zone, None, None
@@ -134,11 +154,12 @@ class PollControl:
         with changing(self._topology, f"poll {action}"):
             self._check_on_air(asks=self._asks)
             for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
+                collectors = self._ask_collectors()
                 try:
-                    with _stores(self._inventory, self._show, timeout_s) as stores:
+                    with cluster_stores.loaded(self._inventory, self._show, timeout_s) as stores:
                         before = self._selected_round(stores)
                         if not order:
-                            now = self._read_clocks(stores)
+                            now = _read_clocks(collectors, stores)
                             given_ms = local_ms + now.ahead_ms
                             at_ms = given_ms if at is None else times.parse_time(at, zone, given_ms)
                             order = Order(at_ms + round(grace_s * 1000), given_ms, now, at is not None, zone)
@@ -149,10 +170,14 @@ class PollControl:
                             undo = self._command(action, "--at", times.utc(doubted[0].undo_ms))
                             notices.send(f"if that was a mistake, run {undo}")
                         self._warn_of_failures(stores, poll)
-                        self._refill(stores, poll, now)
+                        try:
+                            yield before, poll, order
+                        finally:  # also if the answer's reader has exited
+                            self._refill(stores, poll, now)
+                            _upgrade_tables(stores)
                         if action == "close":
                             _warn_of_uncounted(stores, poll)
-                        return before, poll, order
+                        return
                 except NoStore as error:
                     cause = error.message
                     if urgency.relax():
@@ -176,7 +201,7 @@ class PollControl:
 
     def _refill(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> None:
         if stores.needs_refill and stores.client and REDIS not in stores.failures:
-            if poll.closed:  # the count reads all its votes, and must not hold up this news
+            if poll.closed:  # the count reads all its votes, which takes a while
                 state = lifecycle.describe(poll, now.now_ms(), self.zone)
                 notices.send(f"poll {poll.name} is {state}; correcting its live counts")
             try:
@@ -191,7 +216,9 @@ class PollControl:
                     f"warning: live counts may be too low until {repair} ({cause}). The result is not affected"
                 )
 
-    def result(self, wait_s: float = 0, progress: Progress = SILENT.progress) -> Standing:
+    def result(
+        self, wait_s: float = 0, progress: Progress = SILENT.progress, announce: Callable[[Standing], None] = _ignore
+    ) -> Standing:
         """Return the final result, and record it if it is new. After `wait_s` or a loss, return a provisional one."""
         began_s = time.monotonic()
         with changing(self._topology, "poll result"):
@@ -199,7 +226,7 @@ class PollControl:
             while True:
                 is_last = time.monotonic() >= began_s + wait_s
                 try:
-                    if standing := self._attempt_result(began_s + wait_s, progress):
+                    if standing := self._attempt_result(began_s + wait_s, progress, announce):
                         return standing
                 except NoStore as error:
                     if is_last:
@@ -208,22 +235,25 @@ class PollControl:
                 pause(min(RETRY_S + (time.monotonic() - began_s) / 30, SHORT_TIMEOUT_S))
                 self._inventory = self._current_inventory()
 
-    def _attempt_result(self, until: float, progress: Progress) -> Standing | None:
+    def _attempt_result(
+        self, until: float, progress: Progress, announce: Callable[[Standing], None]
+    ) -> Standing | None:
         """Try once to make the result final. None if it is worth trying again.
 
         The order matters. The poll's records come first, since they fix its window, then the clocks, which show that it
         is over. The spools are read before HBase is counted, because a vote only moves from a spool to HBase.
         """
-        is_last = time.monotonic() >= until
-        with _stores(self._inventory, self._show, LONG_TIMEOUT_S) as stores:
+        is_last, collectors = time.monotonic() >= until, self._ask_collectors()
+        with cluster_stores.loaded(self._inventory, self._show, LONG_TIMEOUT_S) as stores:
             poll = self._sync_round(stores)
             if not poll.result:
-                now = self._read_clocks(stores)
+                now = _read_clocks(collectors, stores)
                 verdict, poll = self._finalize(stores, poll, now, until, progress), stores.refreshed(poll)
             if poll.result:
-                return self._publish_result(stores, poll)
+                return self._publish_result(stores, poll, announce)
             if is_last or verdict.is_failed:
-                return _count_so_far(self._inventory, poll, _Readings.take(stores), verdict, now=now)
+                announce(standing := count_so_far(self._inventory, poll, Readings.take(stores), verdict, now=now))
+                return standing
             progress(f"waiting: {verdict.reasons[0]}")
             return None
 
@@ -233,19 +263,22 @@ class PollControl:
             notices.send(f"warning: poll {poll.name} was never opened, so votes count from the start")
         return poll
 
-    def _publish_result(self, stores: Stores, poll: Poll) -> Standing:
+    def _publish_result(self, stores: Stores, poll: Poll, announce: Callable[[Standing], None]) -> Standing:
         if HBASE not in stores.copies and not self._round:
             notices.send(f"warning: HBase does not answer, and may have a later round than round {poll.round}")
-        _copy_to_warehouse(self._inventory, stores)
-        return results.final_standing(poll)
+        try:
+            announce(standing := results.final_standing(poll))
+        finally:
+            _copy_to_warehouse(self._inventory, stores)
+        return standing
 
     def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress) -> Verdict:
         """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
         if not (reason := results.why_not_due(stores, poll, now.now_ms(), self.zone)):
-            verdict, readings = _count_finally(
+            verdict, readings = count_finally(
                 self._inventory,
                 poll,
-                _Readings.take(stores),
+                Readings.take(stores),
                 now=now,
                 wait_s=until - time.monotonic(),
                 progress=progress,
@@ -282,11 +315,11 @@ class PollControl:
             raise UsageError(f"{self._topology.given} declares no poll {self._name}", hint=hint)
         return Poll(self._show, self._name, self._spec)
 
-    def _read_clocks(self, stores: Stores) -> clocks.Clocks:
+    def _ask_collectors(self) -> clocks.CollectorClocks:
         inventory = self._inventory
         nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
         addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
-        return clocks.read(addresses, stores.client if REDIS in stores.copies else None)
+        return clocks.CollectorClocks(addresses)
 
     def _command(self, action: str, *options: str) -> str:
         number = ("--round", str(self._round)) if self._round and "--again" not in options else ()
@@ -308,55 +341,16 @@ class PollControl:
             notices.send(f"warning: {store} has not recorded the time ({cause}). {effects[store]}")
 
 
-class _Readings(NamedTuple):
-    """The state of `Stores`. A count must use the records that were read before the clocks, to notice a correction."""
-
-    copies: dict[str, Records]
-    failures: dict[str, str]
-
-    @classmethod
-    def take(cls, stores: Stores) -> _Readings:
-        return cls(stores.copies, stores.failures)
+def _read_clocks(collectors: clocks.CollectorClocks, stores: Stores) -> clocks.Clocks:
+    return collectors.agree_with(stores.client if REDIS in stores.copies else None)
 
 
-@beside_data(*REDIS_GROUPS)
-def _count_finally(
-    inventory: Inventory, poll: Poll, readings: _Readings, *, now: clocks.Clocks, wait_s: float, progress: Progress
-) -> tuple[Verdict | None, _Readings]:
-    """Count a poll that is due, and record its result if it is shipped. There is no verdict if HBase has failed."""
-    verdict, now, until = None, now.on_this_machine(), time.monotonic() + wait_s
-    with closing(_open_stores(inventory, poll.show, LONG_TIMEOUT_S)) as stores:
-        stores.copies, stores.failures = readings
-        with stores.recording_failure(HBASE):
-            shipped = _await_shipping(inventory, stores, poll, now, until, progress)
-            verdict = results.record_result(stores, poll, now, shipped)
-        if stores.refreshed(poll).result:  # a job that was killed may have written it only to HBase
-            stores.sync()
-        return verdict, _Readings.take(stores)
-
-
-@beside_data(*REDIS_GROUPS)
-def _count_so_far(
-    inventory: Inventory, poll: Poll, readings: _Readings, verdict: Verdict, *, now: clocks.Clocks
-) -> Standing:
-    with closing(_open_stores(inventory, poll.show, LONG_TIMEOUT_S)) as stores:
-        stores.copies, stores.failures = readings
-        return results.provisional_standing(stores, poll, now.on_this_machine(), verdict)
-
-
-def _await_shipping(
-    inventory: Inventory, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
-) -> ShippingCheck:
-    """Check that the poll's votes have left the spools. If some have not, wait for them and check once more."""
-    (opened_ms, closed_ms), client = poll.window[:2], stores.client if REDIS in stores.copies else None
-    # A check during the last commits would only say "wait", and takes as long as waiting for them.
-    pause(max(0, closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
-    shipped = shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
-    if not shipped.backlog or shipped.lost or time.monotonic() >= until:
-        return shipped
-    progress(f"waiting: {shipped.waiting[0]}")
-    wait_for_backlog(stores.hbase, poll.show, shipped, min(until, time.monotonic() + LONG_TIMEOUT_S))
-    return shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
+def _upgrade_tables(stores: Stores) -> None:
+    if HBASE not in stores.failures:
+        try:
+            cluster_stores.upgrade_tables(stores.hbase)
+        except PrimetimeError as error:
+            notices.send(f"warning: HBase's tables were not checked ({error.message}). The result will check them")
 
 
 def _warn_of_uncounted(stores: Stores, poll: Poll) -> None:
@@ -368,13 +362,13 @@ def _warn_of_uncounted(stores: Stores, poll: Poll) -> None:
 def create_token(inventory: Inventory, show: str) -> str:
     """A token that reads the polls of a show, or of all broadcasts of a series."""
     series.require_show(inventory.topology, show)
-    with changing(inventory.topology, "poll token"), _stores(inventory, show, LONG_TIMEOUT_S) as stores:
+    with changing(inventory.topology, "poll token"), cluster_stores.loaded(inventory, show, LONG_TIMEOUT_S) as stores:
         return read_tokens.create(stores)
 
 
 def revoke_tokens(inventory: Inventory, show: str) -> int:
     """Revoke the read tokens that were created for this name, and return their number."""
-    with changing(inventory.topology, "poll token"), _stores(inventory, show, LONG_TIMEOUT_S) as stores:
+    with changing(inventory.topology, "poll token"), cluster_stores.loaded(inventory, show, LONG_TIMEOUT_S) as stores:
         if not stores.records:
             series.require_show(inventory.topology, show)
         try:
@@ -393,38 +387,3 @@ def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:
                     raise PrimetimeError(f"it needs {topology.command('converge')}")
         except PrimetimeError as error:
             notices.send(f"warning: the warehouse lacks the result ({error.message}): run this again later")
-
-
-def _runs_beside(topology: Topology, counted: Poll, name: str) -> bool:
-    """Whether votes for a poll that nobody has opened are to be expected while the `counted` one is open."""
-    if name in topology.poll_specs:
-        return not counted.opened_ms
-    return counted.show == series.rehearsal_show(topology) and spec_of(topology, name) is not None
-
-
-@contextmanager
-def _stores(inventory: Inventory, show: str, timeout_s: float) -> Iterator[Stores]:
-    if not inventory.topology.in_group("hbase_thrift"):
-        raise UsageError(f"polls need HBase, which {inventory.topology.given} lacks", hint="choose another topology")
-    with closing(_open_stores(inventory, show, timeout_s)) as stores:
-        stores.load()
-        if HBASE in stores.copies:
-            with stores.recording_failure(HBASE):
-                upgrade_tables(stores.hbase)
-        yield stores
-
-
-def _open_stores(inventory: Inventory, show: str, timeout_s: float) -> Stores:
-    client, runs_beside = client_of(inventory, SHORT_TIMEOUT_S), partial(_runs_beside, inventory.topology)
-    return Stores(show, lambda: hbase_of(inventory, timeout_s), client, runs_beside)
-
-
-def upgrade_tables(hbase: Hbase) -> None:
-    """Change a store of version 0.3.0, or one that has returned to a snapshot of it, as a converge would."""
-    is_outdated = False
-    with suppress(HbaseUnavailable):  # only this request needs the master
-        is_outdated = not admin.keeps_receipts(*hbase.address, SHORT_TIMEOUT_S)
-    if is_outdated:
-        admin.keep_receipts(*hbase.address)
-    if not hbase.has_table(in_hbase.TABLE):
-        admin.create_table(*hbase.address, in_hbase.TABLE, [])

@@ -45,6 +45,7 @@ from primetime.ledger import after_restore, spool_survey
 from primetime.machines.doctor import prerequisites
 from primetime.shows import erasure_records
 from primetime.shows.erase_again import applying_new_erasures, erase_again
+from primetime.shows.polls.cluster_stores import upgrade_tables
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import parse_tokens
@@ -56,7 +57,6 @@ from primetime.workflows.changing import changing
 from primetime.workflows.control.own_commands import OwnCommands
 from primetime.workflows.ledger import create_evidence
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
-from primetime.workflows.polls import upgrade_tables
 from primetime.workflows.restored_keys import require_revoked
 
 # One host with a complete store, like the demo's. Reading events back needs no other role.

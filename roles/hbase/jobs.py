@@ -14,7 +14,7 @@ from primetime.topology import job_hosts
 from roles.hbase.settings import JOB_USER, HbaseJobs
 
 PROPERTIES = "/etc/primetime/jobs/unit.properties"
-FIRST_IMPORTS = "primetime.jobs.host_process, primetime.workflows.polls, primetime.workflows.forget"
+FIRST_IMPORTS = "primetime.jobs.host_process, primetime.shows.polls.count_jobs, primetime.workflows.forget"
 
 
 @deploy("HBase jobs")

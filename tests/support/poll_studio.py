@@ -20,7 +20,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory import redis_client
 from primetime.inventory.model import HostsDown
 from primetime.ledger import check, shipped, spool_survey, vanished_spools
-from primetime.shows.polls import live_counts
+from primetime.shows.polls import cluster_stores, count_jobs, live_counts
 from primetime.shows.ready import polls as ready
 from primetime.storage.spool.directory import Spool
 from primetime.topology import load
@@ -80,10 +80,10 @@ class Studio(ExitStack):
         for modules, name, replacement in (
             ((command, ledger), "live", self.inventory),
             ((ledger,), "using", lambda inventory, *_: inventory),
-            ((polls, ready, ledger), "hbase_of", lambda *_: self.hbase),
-            ((polls, ready, check), "client_of", self._client),
-            ((polls,), "upgrade_tables", lambda _: None),
-            ((polls, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
+            ((polls, cluster_stores, ready, ledger), "hbase_of", lambda *_: self.hbase),
+            ((cluster_stores, ready, check), "client_of", self._client),
+            ((cluster_stores,), "upgrade_tables", lambda _: None),
+            ((count_jobs, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
             ((spool_survey,), "locator_of", lambda _: locator),
             ((spool_survey,), "_run_on_node", self._survey),
             ((vanished_spools,), "HEARTBEAT_TIMEOUT_S", 0),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import time
 from array import array
@@ -34,7 +35,7 @@ from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.encoding import NO_HINT, Hint, Period, text_pattern
 from primetime.storage.hbase.key_values import KeyValues
 from primetime.storage.polls.records import INVALID, MALFORMED, MISNAMED, STRAY, Poll
-from primetime.storage.tables.slices import read_slices
+from primetime.storage.tables.slices import ORDER, SMALL_SCANS, read_slices
 
 MAX_BUFFERED_RECEIPTS = 200_000  # receipts in memory before they go to disk
 CHUNK_EVENTS = 250  # parsed together: more do not fit in the CPU cache
@@ -146,13 +147,14 @@ class Scan:
             yield from read_slices(hbase, read)
             return
         events, until_s = 0, time.monotonic() + self._sample.seconds
-        for salt in range(SALTS):
-            for page in read(hbase, salt):
+        done, wanted = 0, 1  # the first salt shows how many are needed
+        while done < wanted:
+            for page in read_slices(hbase, read, ORDER[done:wanted], SMALL_SCANS):
                 events += len(page[2])
                 yield page
-            self.share = (salt + 1) / SALTS
-            if events >= self._sample.events or time.monotonic() >= until_s:
-                return
+            done, self.share = wanted, wanted / SALTS
+            if time.monotonic() < until_s:
+                wanted = min(SALTS, done + SMALL_SCANS, math.ceil(done * self._sample.events / (events or 1)))
 
     def _add_page(self, show: str, salt: int, page: KeyValues) -> None:
         if show == self._poll.show:

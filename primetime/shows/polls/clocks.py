@@ -78,38 +78,40 @@ def agree(collectors: Mapping[str, Offset], others: Sequence[Offset] = ()) -> Cl
     return Clocks(ahead_ms, {node: off_ms for node, off_ms in differences.items() if abs(off_ms) > TOLERANCE_MS})
 
 
-def read(collectors: Mapping[str, tuple[str, int]], client: redis.Redis | None) -> Clocks:
-    """Ask the collectors at their HTTP addresses, and Redis. Those that do not answer in time are left out."""
-    readers = {"": partial(_redis_time, client)} if client else {}
-    readers |= {node: partial(_collector_time, *address) for node, address in collectors.items()}
-    answers = _measure_all(readers)
-    others = [answers.pop("")[0]] if "" in answers else []
-    clocks = agree({node: answers[node][0] for node in collectors if node in answers}, others)
-    return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
+class CollectorClocks:
+    """Asks the collectors at their HTTP addresses, in the background from its creation on.
 
+    Late threads are abandoned, because no socket timeout limits an ssh login.
+    """
 
-def _measure_all(readers: Mapping[str, Callable[[], _Reading]]) -> dict[str, tuple[Offset, str]]:
-    """Read all clocks in parallel. Late threads are abandoned, because no socket timeout limits an ssh login."""
-    queue, slots, ended = (
-        SimpleQueue[tuple[str, tuple[Offset, str] | None]](),
-        threading.Semaphore(MAX_PARALLEL_READS),
-        threading.Event(),
-    )
+    def __init__(self, collectors: Mapping[str, tuple[str, int]]) -> None:
+        self._collectors, self._began_s = collectors, time.monotonic()
+        self._answers = SimpleQueue[tuple[str, tuple[Offset, str] | None]]()
+        self._slots, self._has_ended = threading.Semaphore(MAX_PARALLEL_READS), False
+        for node in collectors:
+            threading.Thread(target=self._ask, args=(node,), daemon=True).start()
 
-    def ask(name: str) -> None:
-        with slots:
-            queue.put((name, None if ended.is_set() else _measure(readers[name])))
+    def agree_with(self, client: redis.Redis | None) -> Clocks:
+        """Ask Redis too, and return the cluster's time. Clocks that do not answer in time are left out."""
+        of_redis, answers = _measure(partial(_redis_time, client)) if client else None, self._wait()
+        offsets = {node: answers[node][0] for node in self._collectors if node in answers}
+        clocks = agree(offsets, [of_redis[0]] if of_redis else [])
+        return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
 
-    began_s, answers = time.monotonic(), dict[str, tuple[Offset, str]]()
-    for name in readers:
-        threading.Thread(target=ask, args=(name,), daemon=True).start()
-    with suppress(Empty):
-        for _ in readers:
-            limit_s = RESPONSE_S if answers.keys() - {""} else FIRST_RESPONSE_S
-            name, answer = queue.get(timeout=max(0.0, began_s + limit_s - time.monotonic()))
-            answers |= {name: answer} if answer else {}
-    ended.set()
-    return answers
+    def _ask(self, node: str) -> None:
+        with self._slots:
+            if not self._has_ended:
+                self._answers.put((node, _measure(partial(_collector_time, *self._collectors[node]))))
+
+    def _wait(self) -> dict[str, tuple[Offset, str]]:
+        answers: dict[str, tuple[Offset, str]] = {}
+        with suppress(Empty):
+            for _ in self._collectors:
+                until_s = self._began_s + (RESPONSE_S if answers else FIRST_RESPONSE_S)
+                node, answer = self._answers.get(timeout=max(0.0, until_s - time.monotonic()))
+                answers |= {node: answer} if answer else {}
+        self._has_ended = True
+        return answers
 
 
 def _measure(ask: Callable[[], _Reading]) -> tuple[Offset, str] | None:

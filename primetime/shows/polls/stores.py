@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from contextvars import copy_context
 from functools import cached_property, lru_cache, partial
 
 import redis
@@ -103,13 +105,15 @@ class Stores:
         self.save({}, obsolete_keys)
 
     def load(self) -> None:
-        """Read both stores. Raises NoStore."""
+        """Read both stores at once. Raises NoStore."""
         self.failures, self.copies = {}, {}
-        if self.client:
+        with ThreadPoolExecutor(1) as pool:
+            of_redis = pool.submit(copy_context().run, in_redis.read, self.client, self.show) if self.client else None
+            with self.recording_failure(HBASE):
+                self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
+        if of_redis:
             with self.recording_failure(REDIS):
-                self.copies[REDIS] = in_redis.read(self.client, self.show)
-        with self.recording_failure(HBASE):
-            self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
+                self.copies[REDIS] = of_redis.result()
         self._require_any_store()
 
     def save(self, new: Records, obsolete_keys: Sequence[str] = ()) -> None:

@@ -9,7 +9,7 @@ import redis
 
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError
-from primetime.core.event import SALTS, rows_of_show
+from primetime.core.event import rows_of_show
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -21,8 +21,10 @@ from primetime.inventory.redis_client import client_of, translate_redis_errors
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
 from primetime.ledger import check, spool_survey
 from primetime.shows.ready.result import NotApplicable, NotChecked, NotProved, listed
+from primetime.storage.hbase import Hbase
 from primetime.storage.spool.segment_stream import POSITION
 from primetime.storage.tables import probe
+from primetime.storage.tables.slices import SMALL_SCANS, read_slices
 
 RESPONSE_TIMEOUT_S = 10.0
 POLL_S = 0.2
@@ -32,8 +34,11 @@ def ping_hbase(inventory: Inventory) -> None:
     """Read an absent row from each slice of the events, and so from each RegionServer. Raises PrimetimeError."""
     if inventory.topology.in_group("hbase_thrift"):
         with closing(hbase_of(inventory, RESPONSE_TIMEOUT_S)) as hbase:
-            for number in range(SALTS):
-                hbase.get("events", rows_of_show(number, probe.SHOW)[0])
+            list(read_slices(hbase, _read_absent_row, at_once=SMALL_SCANS))
+
+
+def _read_absent_row(hbase: Hbase, salt: int) -> dict[bytes, bytes]:
+    return hbase.get("events", rows_of_show(salt, probe.SHOW)[0])
 
 
 def ping_redis(inventory: Inventory) -> None:

@@ -52,6 +52,13 @@ class _NoSentinel(MasterNotFoundError):
 class _Connection(redis.Connection):
     """A connection that tries each password of its login, and goes through ssh if the inventory says so."""
 
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.driver_info = self.lib_name = self.lib_version = None  # sending them takes two round trips
+
+    def activate_maint_notifications_handling_if_enabled(self, check_health: bool = True) -> None:
+        """Save the round trip of a request that our Redis refuses."""
+
     def connect_check_health(self, *words: Any, **named: Any) -> None:
         login = self.credential_provider
         for candidate in login.candidates() if isinstance(login, Login) else [login]:

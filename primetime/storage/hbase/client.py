@@ -139,6 +139,10 @@ class Hbase:
         """
         return self._scan(table, start, stop, prefix, keys_only, paging, None)
 
+    def scan_few(self, table: str, start: bytes, stop: bytes) -> Iterator[ScannedCell]:
+        """Like `scan`, for some small cells. It usually takes one round trip, and no further connection."""
+        return self.scan(table, start, stop, paging=Paging(MAX_PARTS))
+
     def versions(
         self, table: str, start: bytes, stop: bytes, since_ms: int = 0, until_ms: int = LATEST_MS, hint: Hint = NO_HINT
     ) -> Iterator[KeyValues]:

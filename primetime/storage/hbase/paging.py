@@ -18,8 +18,8 @@ GROWTH = 4  # maximum factor from one page to the next, in case cells become lar
 class Paging:
     """`parts` is the number of parts to request next."""
 
-    def __init__(self) -> None:
-        self.parts = FIRST_PARTS
+    def __init__(self, parts: int = FIRST_PARTS) -> None:
+        self.parts = parts
 
     def record_page(self, parts: int, size: int) -> None:
         """Adapt to a received page of `parts` parts and `size` bytes."""

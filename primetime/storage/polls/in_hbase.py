@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable, Iterator
 
 from primetime.storage.hbase import Hbase
-from primetime.storage.hbase.encoding import ConditionalPut
+from primetime.storage.hbase.encoding import ConditionalPut, RowRange
 from primetime.storage.hbase.key_values import ScannedCell
 from primetime.storage.polls.records import NEVER_MS, Records
 
@@ -20,7 +20,7 @@ def read(hbase: Hbase, show: str = "") -> Records:
     """The records of one show, or of all. A store of version 0.3.0 has no such table, and so no records."""
     if not hbase.has_table(TABLE):
         return {}
-    cells = _scan(hbase, f"{_RECORD}{show}:" if show else _RECORD)
+    cells = hbase.scan_few(TABLE, *_rows(f"{_RECORD}{show}:")) if show else _scan(hbase, _RECORD)
     return {f"{row.decode().removeprefix(_RECORD)}:{name.decode()}": value.decode() for row, name, value, _ in cells}
 
 
@@ -81,8 +81,12 @@ def remove_show(hbase: Hbase, show: str, until_ms: int = NEVER_MS) -> None:
 
 
 def _scan(hbase: Hbase, prefix: str, keys_only: bool = False) -> Iterator[ScannedCell]:
+    return hbase.scan(TABLE, *_rows(prefix), keys_only=keys_only)
+
+
+def _rows(prefix: str) -> RowRange:
     """The rows with a prefix that ends in a colon."""
-    return hbase.scan(TABLE, prefix.encode(), prefix[:-1].encode() + b";", keys_only=keys_only)
+    return prefix.encode(), prefix[:-1].encode() + b";"
 
 
 def _now_ms() -> int:

@@ -22,6 +22,7 @@ from primetime.core.refusals import DataProtected
 from primetime.inventory import backup_places
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.shows import erase_again, erasure_records
+from primetime.shows.polls import cluster_stores
 from primetime.storage.hbase import HbaseUnavailable, admin
 from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import parse_tokens
@@ -198,8 +199,8 @@ def test_with_protected_data_an_emptied_place_is_refused_but_not_one_whose_first
 @pytest.mark.usefixtures("no_local_hosts")
 @pytest.mark.parametrize("witness", ["the place", "this machine", "a later backup"])
 def test_a_restore_brings_back_a_valid_read_token_but_no_revoked_one(cluster, monkeypatch, tmp_path, witness):
-    monkeypatch.setattr(polls, "hbase_of", lambda *_: cluster.store)
-    for module in (polls, restoring):
+    monkeypatch.setattr(cluster_stores, "hbase_of", lambda *_: cluster.store)
+    for module in (cluster_stores, restoring):
         monkeypatch.setattr(module, "upgrade_tables", quiet)
     in_hbase.add(cluster.store, {f"{SHOWS[0]}::token-{'a' * 64}": "{}"})
     polls.create_token(cluster.inventory, SHOWS[1])

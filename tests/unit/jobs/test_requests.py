@@ -30,12 +30,11 @@ MODULES = [
         "delete_shows",
         "forget",
         "ledger",
-        "polls",
         "restore",
         "show_report",
         "warehouse",
     )
-] + ["primetime.shows.ready.services"]
+] + ["primetime.shows.polls.count_jobs", "primetime.shows.ready.services"]
 
 
 def hosts_of(topology):

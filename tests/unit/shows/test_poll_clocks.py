@@ -36,5 +36,5 @@ def test_a_login_that_hangs_is_not_waited_for(monkeypatch):
     released = threading.Event()
     monkeypatch.setattr(clocks, "_collector_time", ask)
     monkeypatch.setattr(clocks, "RESPONSE_S", 0.01)
-    assert clocks.read({"c1": ("silent", 1), "c2": ("marked", 1)}, None).tokens == ("marked",)
+    assert clocks.CollectorClocks({"c1": ("silent", 1), "c2": ("marked", 1)}).agree_with(None).tokens == ("marked",)
     released.set()

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import socket
+from collections import Counter
 from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from io import StringIO
 from pathlib import Path
@@ -11,6 +12,7 @@ from threading import current_thread
 from types import SimpleNamespace
 
 import pytest
+import redis
 
 from primetime import cli
 from primetime.core import http_client
@@ -22,6 +24,8 @@ from primetime.jobs.channel import Channel
 from primetime.jobs.follower import Follower
 from primetime.shows import leftovers
 from primetime.shows.ready import services
+from primetime.storage.hbase import rpc
+from primetime.storage.hbase.thrift_gateway import Gateway
 from primetime.storage.spool.directory import Spool
 from primetime.storage.tables import forgotten
 from primetime.topology import load
@@ -96,7 +100,7 @@ def run(cluster, way, *words, code=0):
         result.received = before
 
     def kill_at_survey(follower, call, run_call=Follower._run_call):
-        for process in Path("/proc").glob("[0-9]*") if call.function.endswith(":survey") else ():
+        for process in Path("/proc").glob("[0-9]*") if call.function.endswith("survey") else ():
             with suppress(OSError):
                 is_in_node = (process / "cwd").readlink().parent == cluster.node("store-1").folder
                 if is_in_node and (process / "cmdline").read_text().split("\0")[3:4] == ["primetime.jobs.host_process"]:
@@ -165,6 +169,26 @@ def test_show_ready_checks_the_ledger_without_reading_it_here(cluster, monkeypat
 def test_the_votes_so_far_are_equal(cluster):
     run(cluster, THERE, "poll", "open", "quiz-20261114", HERE)
     common_answer([run(cluster, way, "poll", "result", "quiz-20261114", HERE, code=3) for way in (HERE, THERE)])
+
+
+def test_few_requests_precede_the_answer_of_a_closing_and_of_a_result(cluster, monkeypatch):
+    requests, before_answer = Counter(), []
+
+    def count(owner, name, kind):
+        send = getattr(owner, name)
+        monkeypatch.setattr(owner, name, lambda *given, **named: requests.update([kind]) or send(*given, **named))
+
+    run(cluster, THERE, "poll", "open", "quiz-20261114", THERE)
+    count(Gateway, "_exchange", "gateway")
+    count(rpc.Connection, "send", "RegionServer")
+    count(redis.Connection, "send_packed_command", "Redis")
+    count(Follower, "_run_call", "job")
+    for printer in ("_print_order", "_print_result"):
+        monkeypatch.setattr(f"primetime.cli.poll.{printer}", lambda *_: before_answer.append(dict(requests)))
+    for action in ("close", "result"):
+        requests.clear()
+        run(cluster, THERE, "poll", action, "quiz-20261114", THERE)
+    assert before_answer == [{"gateway": 6, "Redis": 4}, {"gateway": 2, "Redis": 3, "job": 5}]
 
 
 def test_an_erasure_is_equal(cluster, monkeypatch):

@@ -125,7 +125,9 @@ def test_without_redis_votes_are_accepted_and_the_last_counts_age(nginx, server)
 def test_the_clocks_of_collector_and_redis_outvote_this_machine(nginx, server, monkeypatch):
     true_ns = clocks.time.time_ns
     monkeypatch.setattr(clocks.time, "time_ns", lambda: true_ns() - 3600 * 10**9)
-    agreed = clocks.read({"collector-1": ("127.0.0.1", nginx.settings.port)}, server.client("controller"))
+    agreed = clocks.CollectorClocks({"collector-1": ("127.0.0.1", nginx.settings.port)}).agree_with(
+        server.client("controller")
+    )
     assert round(agreed.ahead_ms / 60_000) == 60 and agreed.off_ms == {}
 
 

@@ -1,0 +1,71 @@
+"""The jobs that count a poll. An operator waits for their start, so they import no workflow."""
+
+from __future__ import annotations
+
+import time
+from contextlib import closing
+from typing import NamedTuple
+
+from primetime.core.progress import Progress
+from primetime.core.verdict import Verdict
+from primetime.core.waiting import pause
+from primetime.inventory.model import Inventory
+from primetime.jobs.marker import REDIS_GROUPS, beside_data
+from primetime.ledger.shipped import ShippingCheck, longest_commit_ms, shipped_beyond, wait_for_backlog
+from primetime.shows.polls import clocks, cluster_stores, results
+from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S
+from primetime.shows.polls.results import Standing
+from primetime.shows.polls.stores import HBASE, REDIS, Stores
+from primetime.storage.polls.records import Poll, Records
+
+
+class Readings(NamedTuple):
+    """The state of `Stores`. A count must use the records that were read before the clocks, to notice a correction."""
+
+    copies: dict[str, Records]
+    failures: dict[str, str]
+
+    @classmethod
+    def take(cls, stores: Stores) -> Readings:
+        return cls(stores.copies, stores.failures)
+
+
+@beside_data(*REDIS_GROUPS)
+def count_finally(
+    inventory: Inventory, poll: Poll, readings: Readings, *, now: clocks.Clocks, wait_s: float, progress: Progress
+) -> tuple[Verdict | None, Readings]:
+    """Count a poll that is due, and record its result if it is shipped. There is no verdict if HBase has failed."""
+    verdict, now, until = None, now.on_this_machine(), time.monotonic() + wait_s
+    with closing(cluster_stores.connect(inventory, poll.show, LONG_TIMEOUT_S)) as stores:
+        stores.copies, stores.failures = readings
+        with stores.recording_failure(HBASE):
+            cluster_stores.upgrade_tables(stores.hbase)
+            shipped = _await_shipping(inventory, stores, poll, now, until, progress)
+            verdict = results.record_result(stores, poll, now, shipped)
+        if stores.refreshed(poll).result:  # a job that was killed may have written it only to HBase
+            stores.sync()
+        return verdict, Readings.take(stores)
+
+
+@beside_data(*REDIS_GROUPS)
+def count_so_far(
+    inventory: Inventory, poll: Poll, readings: Readings, verdict: Verdict, *, now: clocks.Clocks
+) -> Standing:
+    with closing(cluster_stores.connect(inventory, poll.show, LONG_TIMEOUT_S)) as stores:
+        stores.copies, stores.failures = readings
+        return results.provisional_standing(stores, poll, now.on_this_machine(), verdict)
+
+
+def _await_shipping(
+    inventory: Inventory, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
+) -> ShippingCheck:
+    """Check that the poll's votes have left the spools. If some have not, wait for them and check once more."""
+    (opened_ms, closed_ms), client = poll.window[:2], stores.client if REDIS in stores.copies else None
+    # A check during the last commits would only say "wait", and takes as long as waiting for them.
+    pause(max(0, closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
+    shipped = shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
+    if not shipped.backlog or shipped.lost or time.monotonic() >= until:
+        return shipped
+    progress(f"waiting: {shipped.waiting[0]}")
+    wait_for_backlog(stores.hbase, poll.show, shipped, min(until, time.monotonic() + LONG_TIMEOUT_S))
+    return shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
