@@ -17,6 +17,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from primetime.archive.places import Destination, InColdStorage
+from primetime.core import job_calls, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.subprocesses import is_running
 from primetime.core.waiting import pause
@@ -51,7 +52,8 @@ class Lock:
                     hint=f"wait for it; if it was killed, its lock ends within {STALE_S // 60} minutes",
                 )
             self._place.remove(name)
-            if holder:  # it may only be cut off, and then stops at its next renewal
+            if holder and not job_calls.have_lost_runs_ended():  # it then stops at its next renewal
+                notices.send(f"waiting {2 * RENEW_S} s, because the backup on {holder['host']} may only be cut off")
                 pause(2 * RENEW_S)
                 return self.acquire()
 

@@ -6,6 +6,7 @@ A job has no ssh, no project, no roles and no secret store. Each function that n
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from functools import wraps
 from typing import Any, ParamSpec, Protocol, TypeVar, cast
 
@@ -22,6 +23,8 @@ class Command(Protocol):
 
 command: Command | None = None  # set in the process of a job
 CONTROLLER_FUNCTIONS: dict[str, Callable[..., Any]] = {}  # a command runs no other function for a host
+# For each run of the current job that its command has lost: whether the host has confirmed its end.
+lost_runs = ContextVar[tuple[bool, ...]]("lost_runs", default=())
 
 
 def name_of(function: Callable[..., Any]) -> str:
@@ -55,6 +58,12 @@ def once_on_controller(function: Callable[P, R]) -> Callable[P, R]:
         return results[key]
 
     return call
+
+
+@on_controller
+def have_lost_runs_ended() -> bool:
+    """Whether the job has started again, and no earlier run can still be at work on a host that is cut off."""
+    return bool(runs := lost_runs.get()) and all(runs)
 
 
 def wait_for_command() -> None:

@@ -9,12 +9,12 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, get_type_hints
 
-from primetime.core import job_calls, notices, program, waiting
+from primetime.core import job_calls, notices, program, version, waiting
 from primetime.core.progress import SILENT
 from primetime.inventory.answering import answering, using
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.jobs import arguments, messages, relay
-from primetime.jobs.follower import ConnectionLost, Follower, OtherVersion
+from primetime.jobs.follower import ConnectionLost, Follower, JobGone, OtherVersion
 from primetime.jobs.host_inventory import HostInventory, UnfitHost
 from primetime.jobs.messages import Answer, Failure, Outcome, Request
 from primetime.rolespec.settings import value
@@ -38,6 +38,14 @@ class Job:
 
 
 def run(job: Job) -> Any:
+    token = job_calls.lost_runs.set(())
+    try:
+        return _run_anywhere(job)
+    finally:
+        job_calls.lost_runs.reset(token)
+
+
+def _run_anywhere(job: Job) -> Any:
     try:
         return _run_on_hosts(job)
     except UnfitHost as error:
@@ -57,16 +65,15 @@ def _run_on_hosts(job: Job) -> Any:
         while node := next((name for name in _answering_hosts(inventory) if name not in reasons), None):
             try:
                 outcome = _follow_to_end(follower, inventory, node)
-            except OtherVersion:
-                reasons[node] = f"another version of primetime, until {inventory.topology.command('converge')}"
+            except OtherVersion as error:
+                reasons[node] = _describe_versions(inventory, str(error))
                 continue
             except ConnectionLost as error:
                 reasons[node] = "the job was lost"
-                notices.send(
-                    f"warning: the job on {node} was lost ({error}), so it starts again elsewhere. "
-                    "If your own network has failed, run this command again to continue"
-                )
-                waiting.pause(job.lease_s)
+                _note_loss(node, error)
+                if job.lease_s:
+                    notices.send(f"waiting {job.lease_s:g} s, until the lease of the lost job has ended")
+                    waiting.pause(job.lease_s)
                 continue
             if isinstance(outcome, Answer):
                 return messages.decode(outcome.result, get_type_hints(job.function)["return"])
@@ -74,6 +81,21 @@ def _run_on_hosts(job: Job) -> Any:
                 raise outcome.to_error()
             reasons[node] = outcome.reason
         raise UnfitHost(_join_reasons(reasons) or "no host for jobs answers")
+
+
+def _describe_versions(inventory: Inventory, of_host: str) -> str:
+    return (
+        f"another version of primetime, {of_host.removeprefix('primetime ') or 'which it does not name'}, "
+        f"while this is {version.text().removeprefix('primetime ')}: use the host's version, or if yours is newer, "
+        f"run {inventory.topology.command('converge')} when no show is on air"
+    )
+
+
+def _note_loss(node: str, error: ConnectionLost) -> None:
+    has_ended = isinstance(error, JobGone)
+    job_calls.lost_runs.set((*job_calls.lost_runs.get(), has_ended))
+    advice = "" if has_ended else ". If your own network has failed, run this command again to continue"
+    notices.send(f"warning: the job on {node} was lost ({error}), so it starts again elsewhere{advice}")
 
 
 def _follow_to_end(follower: Follower, inventory: Inventory, node: str) -> Outcome:
@@ -84,7 +106,7 @@ def _follow_to_end(follower: Follower, inventory: Inventory, node: str) -> Outco
             return follower.follow(node, mode)
         except ConnectionLost as error:
             if loss and not follower.has_reached_job:
-                raise loss from None
+                raise type(error)(*loss.args) from None
             if node in using(inventory, GROUP).down:  # so the next job also avoids the gateway of that host
                 raise
             mode, loss = relay.FIND, error

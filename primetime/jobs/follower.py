@@ -17,11 +17,15 @@ from primetime.jobs.messages import AlreadyRunning, Call, Failure, Line, Outcome
 
 
 class OtherVersion(Exception):
-    """The host has other code than the command."""
+    """The host has other code than the command. The text is its version, if it has told that."""
 
 
 class ConnectionLost(Exception):
     """The connection has ended without an outcome. The job may still run."""
+
+
+class JobGone(ConnectionLost):
+    """The host has confirmed that the job no longer runs."""
 
 
 class Follower:
@@ -52,7 +56,9 @@ class Follower:
                 connection.wait()
                 return outcome
             if (code := connection.wait()) == OTHER_VERSION:
-                raise OtherVersion
+                raise OtherVersion(said if (said := connection.last_error()).startswith("primetime ") else "")
+            if code == relay.GONE:
+                raise JobGone
             raise ConnectionLost(connection.last_error() or ("it was killed" if code == 0 else "no answer"))
 
     def _stop(self, connection: Connection, node: str) -> None:
@@ -71,7 +77,7 @@ class Follower:
             connection.channel.send(Stop())
             connection.wait()
             raise
-        return connection.wait() in (0, OTHER_VERSION)
+        return connection.wait() in (0, relay.GONE, OTHER_VERSION)
 
     def _read_outcome(self, connection: Connection, node: str) -> Outcome | None:
         while message := connection.channel.receive():

@@ -7,6 +7,7 @@ This program imports only the standard library, because it runs as root.
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from pathlib import Path
 PREFIX = "primetime-job-"  # of units and folders
 NEW_SOCKET, ACCEPTED = "new", b"+"
 START, FIND = "start", "find"
+GONE = 91  # the exit code of `find` if no process listens for that key
 _JOB = (sys.executable, "-P", "-m", "primetime.jobs.host_process")
 _NO_PROPERTY = ("#", "[", "OnFailure=")  # the macro `hardened` writes these for unit files
 _CHUNK_BYTES = 1 << 16
@@ -27,7 +29,8 @@ _CHUNK_BYTES = 1 << 16
 
 def main(folder: str, properties: str, key: str, mode: str) -> None:
     os.chdir(folder)  # the path of a socket must be short
-    connection = next(filter(None, map(_connect, Path().glob(f"{PREFIX}*/{key}"))), None)
+    paths = list(Path().glob(f"{PREFIX}*/{key}"))
+    connection = next(filter(None, map(_connect, paths)), None)
     if not connection and mode == START:
         connection = _start(properties)
     if connection:
@@ -36,6 +39,14 @@ def main(folder: str, properties: str, key: str, mode: str) -> None:
             while chunk := connection.recv(_CHUNK_BYTES):
                 sys.stdout.buffer.write(chunk)
                 sys.stdout.buffer.flush()
+    elif all(map(_is_dead, paths)):
+        sys.exit(GONE)
+
+
+def _is_dead(path: Path) -> bool:
+    """A job that has another command refuses this one, but still listens."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        return probe.connect_ex(str(path)) in (errno.ECONNREFUSED, errno.ENOENT)
 
 
 def _connect(path: Path) -> socket.socket | None:

@@ -1,5 +1,6 @@
 """The programs and the launcher with which commands run their jobs on this host (primetime/jobs/)."""
 
+import shlex
 from pathlib import Path
 
 from pyinfra import host
@@ -10,6 +11,7 @@ from pyinfra.operations import apt, files, server
 from primetime.converge import aws_endpoints, proxy, this_host
 from primetime.converge.firewall import allow_user
 from primetime.converge.operations import remove_other_versions, system_user, unpack_tar
+from primetime.core import version
 from primetime.topology import job_hosts
 from roles.hbase.settings import JOB_USER, HbaseJobs
 
@@ -26,10 +28,12 @@ def hbase_jobs() -> None:
     apt.packages(name="Install the Python of jobs", packages=this_host.packages(HbaseJobs))
     unpack_tar(name="Unpack the programs of jobs", tar=tar, into=bundle)
     # A job cannot write bytecode, and compiling would add seconds to each result.
+    # The mark names the first revision with this code, so that other commits change nothing.
     if not host.get_fact(File, path=f"{bundle}/compiled"):
         server.shell(
             name="Compile the programs of jobs",
-            commands=f"PYTHONPATH={bundle} {python} -P -c 'import {FIRST_IMPORTS}' && touch {bundle}/compiled",
+            commands=f"PYTHONPATH={bundle} {python} -P -c 'import {FIRST_IMPORTS}' && "
+            f"echo {shlex.quote(version.text())} >{bundle}/compiled",
         )
     system_user(name="Create the user of jobs", user=JOB_USER)
     allow_user(name="Let jobs through the firewall", user=JOB_USER)

@@ -172,3 +172,4 @@ def test_a_host_of_another_version_leaves_the_work_to_the_command(cli, inventory
         inventory.host("store-1").run(script)
         errors = cli.run("ledger").stderr
         assert FALLBACK in errors and "store-1: another version of primetime" in errors
+        assert ("which it does not name" in errors) == script.startswith("rm")

@@ -1,10 +1,14 @@
 """Jobs that need no store. Files in a folder record and control their steps."""
 
 import os
+import signal
 import time
 from collections import Counter
 from pathlib import Path
+from unittest.mock import patch
 
+from primetime.archive.places import open_destination
+from primetime.backup import lock
 from primetime.core import job_calls, notices
 from primetime.core.errors import NotAsDeclared
 from primetime.inventory import passwords
@@ -75,3 +79,15 @@ def allocate(inventory) -> str:
 @beside_data()
 def read_other_secret(inventory) -> str:
     return passwords.read_current(inventory, "collector_token_key")
+
+
+@beside_data()
+def die_with_lock(inventory, folder, fatal_places) -> str:
+    with (
+        patch.object(lock.socket, "gethostname", place),
+        patch.object(lock, "RENEW_S", 0),
+        lock.hold_lock(open_destination(folder, ""), "jobs", "one command"),
+    ):
+        if place() in fatal_places:
+            os.kill(os.getpid(), signal.SIGKILL)
+        return place()

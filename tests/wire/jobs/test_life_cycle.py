@@ -1,19 +1,24 @@
 """The life of a job, as real processes in the folders of two nodes."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import MagicMock, call
 
 import msgspec
 import pytest
+from jinja2 import Template
 
 from primetime.core import notices
 from primetime.core.errors import NotAsDeclared
-from primetime.core.paths import child_environment
+from primetime.core.paths import REPO, child_environment
+from primetime.core.version import VERSION
+from primetime.jobs import connection, dispatch
 from tests.support import sample_jobs
 from tests.support.waiting import wait_for
 
@@ -132,3 +137,23 @@ def test_two_operators_get_a_job_each(start, tmp_path):
 def test_a_job_that_blocks_others_stops_with_its_connection(start, tmp_path):
     start("hold_lease").kill()
     wait_for((tmp_path / "cleaned").exists)
+
+
+def test_the_lock_of_a_killed_job_is_taken_over_at_once(inventory, warnings, tmp_path):
+    assert sample_jobs.die_with_lock(inventory, str(tmp_path), sample_jobs.NODES) == "controller"
+    assert len(warnings) == 3 and not re.search("waiting|own network", str(warnings))
+
+
+def test_a_job_that_may_only_be_cut_off_is_waited_for_with_a_notice(inventory, warnings, tmp_path, monkeypatch):
+    monkeypatch.setattr(dispatch, "using", lambda *_: replace(inventory, down={"master-1": "does not answer"}))
+    assert sample_jobs.die_with_lock(inventory, str(tmp_path), ["master-1"]) == "master-2"
+    assert "because the backup on master-1 may only be cut off" in warnings[-1]
+
+
+def test_a_host_with_other_code_names_its_revision(inventory, warnings, tmp_path, monkeypatch):
+    (tmp_path / "compiled").write_text("primetime 9.0.0 (revision 0123456789ab)\n")
+    template = Template((REPO / "templates/hbase/job.sh.j2").read_text())
+    script = template.render(version="other", other_version=connection.OTHER_VERSION, bundle=tmp_path)
+    monkeypatch.setattr(connection, "dies_with_parent", lambda _: ["sh", "-c", script])
+    assert sample_jobs.talk(inventory, False, MagicMock()) == {"controller": 2}
+    assert f"9.0.0 (revision 0123456789ab), while this is {VERSION} (revision " in warnings[0]
