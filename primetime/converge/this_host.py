@@ -131,6 +131,11 @@ def named() -> list[Peer]:
     return [Peer(**peer) for peer in _data("named")]
 
 
+def zones() -> dict[str, str]:
+    """Address → zone of the fixed hosts on EC2, for built-in roles. Empty elsewhere."""
+    return dict(_data("host_zones")) if host.data.get("is_on_ec2") else {}
+
+
 def address() -> str:
     """This host's address, to which services bind."""
     return str(_data("address"))

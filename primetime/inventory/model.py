@@ -83,6 +83,7 @@ class HostAccess:
     proxy_command: tuple[str, ...] = ()  # carries ssh through a jump host or SSM
     has_only_ssh: bool = False  # its firewall opens no other port to this machine
     release: str = ""  # of its distribution; empty until `host_releases.observed`, unless its provider knows it
+    zone: str = ""  # on EC2
 
     @property
     def is_forwarded(self) -> bool:

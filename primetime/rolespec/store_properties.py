@@ -31,7 +31,7 @@ _HDFS = {
     ACCESS: "dfs.client.local.interfaces",
     TOPOLOGY: "fs.defaultFS fs.default.name dfs*.nameservices dfs.ha.namenodes.* dfs.client.failover.proxy.provider.* "
     "dfs.namenode.shared.edits.dir* dfs.namenode.safemode.min.datanodes dfs.namenode.secondary.http-address "
-    "dfs.datanode.hostname ha.zookeeper.quorum dfs.ha.automatic-failover.enabled",
+    "dfs.hosts dfs.hosts.exclude dfs.datanode.hostname ha.zookeeper.quorum dfs.ha.automatic-failover.enabled",
     FOLDER: "dfs*.data.dir dfs*.name.dir dfs*.name.dir.primetime* *.edits.dir *.edits.dir.primetime* *.checkpoint.dir",
 }
 _HBASE = {
@@ -60,7 +60,7 @@ _HBASE = {
     ACCESS: "hbase.coprocessor.enabled hbase.coprocessor.user.enabled hbase.coprocessor.region.* "
     "hbase.coprocessor.master.classes",
     TOPOLOGY: "hbase.zookeeper.quorum hbase.cluster.distributed hbase.*.hostname hbase.*.ipc.address "
-    "*.info.bindAddress *.thrift.ipaddress *.wait.on.regionservers.maxtostart *.wal.max.exclude.datanode.count",
+    "*.info.bindAddress *.thrift.ipaddress *.wait.on.regionservers.maxtostart",
     "the shippers speak Thrift's binary protocol without frames": "*.thrift.framed *.thrift.compact *.thrift.http",
 }
 _ZOOKEEPER = {

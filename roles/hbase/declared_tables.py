@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from primetime.core.event import SALTS
 
 
@@ -15,3 +17,12 @@ def salt_splits(regions: int) -> list[bytes]:
     """Return the row keys that split `events` into this many regions, at most one per salt, as evenly as possible."""
     regions = min(regions, SALTS)
     return [bytes((SALTS * region // regions,)) for region in range(1, regions)]
+
+
+def missing_splits(starts: Sequence[bytes], splits: Sequence[bytes]) -> list[bytes]:
+    """Return the `splits` that a table with these start keys lacks; none if its writes already reach as many regions.
+
+    Regions that begin within one salt count once, since only one of them takes a show's writes.
+    """
+    salts = {start[:1] or b"\0" for start in starts}
+    return [key for key in splits if key not in starts] if 0 < len(salts) <= len(splits) else []

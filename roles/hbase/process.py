@@ -85,7 +85,7 @@ def _site(node: NodeSetup) -> str:
         node_name=node.address,
         address=node.address,
         replication=1,
-        spare_datanodes=0,
+        spare_datanodes=0,  # for projects' copies of earlier templates
         servers=1,
         hbase=replace(node.settings(Hbase), session_timeout_ms=SESSION_MS),
         master=node.settings(HbaseMaster),

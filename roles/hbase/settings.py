@@ -28,7 +28,7 @@ class Hbase(RoleSettings):
 
     # after this a silent RegionServer is dead; well above the longest pause of its JVM
     session_timeout_ms: int = 10_000
-    # initial regions of the table `events`: enough to use all cores and to move, few enough for large files
+    # regions of the table `events`: enough to use all cores and to move, few enough for large files
     regions_per_server: int = 8
     region_mb: int = 10_240  # HBase splits a region whose files grow beyond this size; at least 2
     # time between a RegionServer's reports to the master; it also finds a new master only after this time

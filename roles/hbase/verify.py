@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core.event import SALTS
 from primetime.core.paths import page
 from primetime.core.waiting import wait_for
 from primetime.storage.hbase import admin
@@ -66,12 +67,11 @@ def test_every_regionserver_is_live(node: LiveNode) -> None:
 
 @master
 def test_tables_have_the_declared_regions(node: LiveNode) -> None:
-    """Tables from when there were fewer RegionServers keep their regions, but each server must get some events."""
-    there = {table: set(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
-    declared = tables(1, node.settings(Hbase).regions_per_server)
-    lacking = {table for table, splits in declared.items() if {b"", *splits} - there[table]}
-    assert lacking == set()
-    assert len(there["events"]) >= len(node.peers("hbase_regionserver"))
+    """Each server must get some events. The further splits of a grown table may have to wait for a show's end."""
+    there = {table: len(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
+    assert [table for table, regions in there.items() if not regions] == []
+    least = min(SALTS, max(node.settings(Hbase).regions_per_server, len(node.peers("hbase_regionserver"))))
+    assert there["events"] >= least, f"events has {there['events']} of {least} regions: converge between shows"
 
 
 @master

@@ -76,6 +76,8 @@ def test_every_datanode_is_live(node: LiveNode) -> None:
     info = java.bean(namenode_web(node), "Hadoop:service=NameNode,name=NameNodeInfo")
     live = {name.rsplit(":", 1)[0] for name in json.loads(info["LiveNodes"])}
     assert live - node.in_maintenance == {peer.name for peer in node.serving_peers("hdfs_datanode")}
+    leaving = [name for name, state in json.loads(info["LiveNodes"]).items() if state["adminState"] != "In Service"]
+    assert not leaving, f"{leaving[0]} gets no new blocks: finish its removal, or converge to keep it"
 
 
 @namenode

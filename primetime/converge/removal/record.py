@@ -57,7 +57,6 @@ class Record:
     left: Mapping[str, Resources] = field(default_factory=dict)
     spool: str = ""  # the folder of the host's spool, if it has or had one
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
-    regions: int = 0  # hbase_regions_per_server, on the hosts of HBase's masters
     contents: Mapping[str, list[str]] = field(default_factory=dict)  # folder in `paths` → the names copied into it
     secrets: tuple[str, ...] = ()  # files that were written as secrets
     folders: Mapping[str, str] = field(default_factory=dict)  # those that belong to a role → deletion.TREE or FOLDER
@@ -83,10 +82,10 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
             }
             for part in (content["roles"], content["left"])
         )
-        ports, regions = dict(content.get("ports", {})), content.get("regions", 0)
+        ports = dict(content.get("ports", {}))
         contents, secrets = dict(content.get("contents", {})), tuple(content.get("secrets", ()))
         folders, services = dict(content.get("folders", {})), tuple(content.get("services", ()))
-        return Record(roles, left, content["spool"], ports, regions, contents, secrets, folders, services)
+        return Record(roles, left, content["spool"], ports, contents, secrets, folders, services)
     except (IndexError, ValueError, KeyError, TypeError):
         return _infer_record([line for line in lines if line.startswith("primetime-")], groups, settings)
 

@@ -25,7 +25,6 @@ def refusals(
     """The refused changes of the hosts in `records`."""
     topology = inventory.topology
     yield from store_ports.refusals(inventory, records, ask)
-    yield from _region_count_refusals(inventory, records)
     for node in topology.nodes:
         if (record := records.get(node.name)) is None:
             continue
@@ -96,19 +95,3 @@ def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[st
 def segment_retention_s(inventory: Inventory, node: NodeSpec) -> float:
     """The longest time for which a host's shipper keeps a segment that all sinks have."""
     return float(value("shipper", "redis_keep_s", inventory.settings(node)))
-
-
-def regions_of(inventory: Inventory, node: NodeSpec) -> int:
-    """The regions for each RegionServer with which a host would create the table of events; 0 if it creates none."""
-    return int(value("hbase", "regions_per_server", inventory.settings(node))) if "hbase_master" in node.groups else 0
-
-
-def _region_count_refusals(inventory: Inventory, records: Mapping[str, Record]) -> Iterator[HostRefusal]:
-    for node in inventory.topology.in_group("hbase_master"):
-        if (before := records.get(node.name, Record()).regions) not in (0, regions_of(inventory, node)):
-            yield HostRefusal(
-                node.name,
-                f"hbase_regions_per_server cannot change, because the table of events exists: "
-                f"declare {before} again; to change it, restore a backup in a new cluster",
-            )
-            return

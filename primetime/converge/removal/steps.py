@@ -78,12 +78,12 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     }
     left = {group: placed for group, placed in before.left.items() if group not in roles}
     spool = before.spool or refusals.spool_of(inventory, node)
-    ports, regions = store_ports.declared(inventory, node), refusals.regions_of(inventory, node)
+    ports = store_ports.declared(inventory, node)
     roles = {**before.roles, **roles}
     secrets = tuple(sorted({*before.secrets, *declared.secrets}))
     contents, services = _contents(roles, before.contents, declared.contents), {*before.services, *declared.services}
     folders = dict(sorted({**before.folders, **declared.own_folders}.items()))
-    return Record(roles, left, spool, ports, regions, contents, secrets, folders, tuple(sorted(services)))
+    return Record(roles, left, spool, ports, contents, secrets, folders, tuple(sorted(services)))
 
 
 def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:

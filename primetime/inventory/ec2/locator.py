@@ -40,10 +40,12 @@ class Ec2Locator(Locator):
 
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
         cloud = cloud_of(self.topology)
+        fixed = [inventory.located[node.name] for node in inventory.fixed]
         return super().host_data(inventory) | {
             "is_network_shared": bool(cloud.vpc),
             "shared_key": ec2_names.key_comment(self.topology.name),
             "is_on_ec2": True,
+            "host_zones": {where.address: where.zone for where in fixed if where.zone},
             # a change of the others restarts no service
             "controllers": [cidr for cidr in inventory.controllers if cidr not in cloud.ssh_only],
         }

@@ -17,7 +17,7 @@ from primetime.machines.ec2.resources import dns_record
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.ec2.resources.resize import await_health
-from primetime.machines.maintenance import block_copies, decommission, handover
+from primetime.machines.maintenance import datanodes, decommission, handover
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
@@ -155,15 +155,18 @@ def _remove_node(
     store = [each for each in running if any(role(group) in ("hdfs", "hbase") for group in each.groups)]
     serving, state = replace(topology, nodes=(*topology.nodes, *store)), f"{node.name} was not removed"
     if any(topology.in_group(group) for group in node.groups if group != "base"):  # others must take over
-        inventory = await_health(services, serving, progress, state, "repair that first")
-        if "hdfs_datanode" in node.groups:
-            block_copies.report_blocks(inventory)
-            inventory = await_health(services, serving, progress, state, "repair that first")
-            block_copies.require_copies(inventory, node)
+        if node in store:
+            decommission.resume(live.inventory(serving, services), node)
+        is_decommissioned = node in store and "hdfs_datanode" in node.groups
+        inventory = await_health(services, serving, progress, state, "repair that first", not is_decommissioned)
+        if is_decommissioned:
+            datanodes.require_lists(inventory, node)
+        elif "hdfs_datanode" in node.groups:
+            datanodes.require_unneeded(inventory, node)
         if node in store:
             handover.hand_over(inventory, node)
     with_node = replace(serving, nodes=tuple(dict.fromkeys((*serving.nodes, node))))
-    if node in running and {"collector", "hdfs_datanode"} & set(node.groups):
+    if node in running and {"collector", "hdfs_datanode", "hbase_regionserver"} & set(node.groups):
         decommission.retire(live.inventory(with_node, services), node, progress)
     for key in (("node", node.name), ("disk", node.name)):
         Remover(services, progress).all({key: found[key]} if key in found else {})

@@ -14,7 +14,7 @@ from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import changes, hosts
-from primetime.machines.maintenance import block_copies, handover, health
+from primetime.machines.maintenance import datanodes, handover, health, silences, snapshots
 from primetime.machines.maintenance.drain import drain
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
@@ -22,6 +22,8 @@ from primetime.topology import NodeSpec, Topology, advice
 
 HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
 STOPPED_S = 900.0
+SILENCED_S = 900.0  # Prometheus looks for a removed host until the next converge
+REGIONS = "/opt/primetime/hbase/Regions.java"
 STORE = ("zookeeper", "hdfs", "hbase")
 
 
@@ -89,16 +91,13 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     progress(f"{node.name}: waiting until the cluster is healthy")
     peers = _peers(inventory, node, leaving)
     peers.require("base")
-    trouble = health.await_health(peers, HEALTHY_S, progress)
-    if not trouble and "hdfs_datanode" in node.groups:
-        block_copies.report_blocks(peers)
-        trouble = health.await_health(peers, HEALTHY_S, progress)
-    if trouble:
+    resume(inventory, node)
+    if trouble := health.await_health(peers, HEALTHY_S, progress, "hdfs_datanode" not in node.groups):
         raise PrimetimeError(
             f"{node.name} was not removed, because the cluster is degraded: {trouble}", hint="repair this first"
         )
     if "hdfs_datanode" in node.groups:
-        block_copies.require_copies(inventory, node)
+        datanodes.require_lists(inventory, node)
     progress(f"{node.name}: moving its services to other hosts")
     handover.hand_over(inventory, node)
     retire(inventory, node, progress)
@@ -107,21 +106,51 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     driver.destroy_node(next(found for found in driver.list_nodes() if found.name == node.name))
 
 
+def resume(inventory: Inventory, node: NodeSpec) -> None:
+    """Start the parts of the store that an interrupted removal may have stopped, so that all steps can be repeated."""
+    if "hdfs_datanode" in node.groups:
+        datanodes.resume(inventory, node)
+    if units := _units(node, "hdfs_datanode", "hbase_master", "hbase_regionserver", "hbase_thrift"):
+        inventory.host(node.name).attempt(f"systemctl start --no-block {units}")
+
+
 def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
     """Wait until a running host's events are stored, and its blocks replaced. If that fails, it serves again."""
-    host = inventory.host(node.name)
+    host, has_blocks = inventory.host(node.name), "hdfs_datanode" in node.groups
     drain(host, inventory.settings(node), progress)
-    if "hdfs_datanode" not in node.groups:
-        return
-    units = {group: f"primetime-{group.replace('_', '-')}" for group in node.groups}
-    store = " ".join(units[group] for group in ("hbase_regionserver", "hdfs_datanode") if group in units)
+    writers, alone = _units(node, "hbase_regionserver", "hbase_master"), replace(node, groups=())
+
+    def report(text: str) -> None:
+        progress(text)
+        silences.silence(inventory, alone, SILENCED_S)  # without its groups, the alerts of other hosts stay on
+
     try:
-        progress(f"{node.name}: waiting until HDFS has replicated its blocks")
-        host.run(f"for unit in {store}; do systemctl stop $unit; done", STOPPED_S)
-        block_copies.await_copies(inventory, node)
+        report(f"{node.name}: stopping its services")
+        if writers:  # they close their logs
+            host.run(f"for unit in {writers}; do systemctl stop $unit; done", STOPPED_S)
+        if "hbase_regionserver" in node.groups:
+            _forget_regionserver(inventory, node)
+        if has_blocks:
+            datanodes.decommission(inventory, node, report)
     except BaseException:
-        host.attempt(f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {store} {units.get('collector', '')}")
+        host.attempt(
+            f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {writers} {_units(node, 'collector')}"
+        )
+        silences.silence(inventory, alone, 0)
         raise
+    if has_blocks:
+        datanodes.strike_off(inventory, node)
+
+
+def _units(node: NodeSpec, *groups: str) -> str:
+    return " ".join(unit for group in groups if group in node.groups for unit in settings_classes()[group].services)
+
+
+def _forget_regionserver(inventory: Inventory, node: NodeSpec) -> None:
+    try:
+        snapshots.on_master(inventory, REGIONS)("forget", f"{HEALTHY_S:.0f}", node.name)
+    except PrimetimeError as error:
+        notices.send(f"warning: HBase counts {node.name} as dead until the next converge: {error.message}")
 
 
 def _peers(inventory: Inventory, node: NodeSpec, leaving: Collection[str]) -> Inventory:
@@ -149,8 +178,9 @@ def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:
             continue
         if cls.quorum and (cls.data_dirs or left < len(there)):
             raise UsageError(f"{label(group)} needs a majority of its hosts: a host can be replaced, but not removed")
-        if left < cls.min_hosts:
-            raise UsageError(f"{label(group)} would have {plural(left, 'host')} left, but needs {cls.min_hosts}")
+        if left < min(cls.min_hosts, len(there)):
+            problem = f"{label(group)} would have {plural(left, 'host')} left, but needs {cls.min_hosts}"
+            raise UsageError(problem, hint=f"to accept that, first remove the host from {declared.given}" * bool(left))
 
 
 def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool) -> None:

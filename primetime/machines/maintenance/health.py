@@ -33,6 +33,10 @@ class LastingProblem(str):
     """A problem that no wait ends. Its text has the command that does."""
 
 
+class FewCopies(str):
+    """Blocks lack copies. That is no obstacle to a decommission, which causes it, and waits for the copies itself."""
+
+
 @dataclass(frozen=True)
 class Master:
     """What a running HBase master reports."""
@@ -42,16 +46,22 @@ class Master:
     in_transition: int  # regions that no RegionServer serves
 
 
-def await_health(inventory: Inventory, within_s: float, progress: Progress = lambda _: None) -> str:
+def await_health(
+    inventory: Inventory, within_s: float, progress: Progress = lambda _: None, needs_copies: bool = True
+) -> str:
     """Wait until there is no problem, and report each new one. Returns one that lasts, or remains after `within_s`."""
     reported = ""
     for _ in attempts(within_s, RETRY_S):
-        problem = next(find_problems(inventory), "")
+        problem = first_problem(inventory, needs_copies)
         if not problem or isinstance(problem, LastingProblem):
             break
         if problem != reported:
             progress(f"waiting: {(reported := problem)}")
     return problem
+
+
+def first_problem(inventory: Inventory, needs_copies: bool = True) -> str:
+    return next((each for each in find_problems(inventory) if needs_copies or not isinstance(each, FewCopies)), "")
 
 
 def find_problems(inventory: Inventory) -> Iterator[str]:
@@ -65,13 +75,15 @@ def find_problems(inventory: Inventory) -> Iterator[str]:
 
 def read_bean(inventory: Inventory, node: NodeSpec, group: str, name: str) -> dict[str, Any]:
     """A JMX bean of a Hadoop daemon; empty if the daemon does not answer or has no such bean."""
-    return dict((json.loads(_read(inventory, node, group, f"jmx?qry={name}") or '{"beans": []}')["beans"] or [{}])[0])
+    return dict(
+        (json.loads(read_pages(inventory, node, group, f"jmx?qry={name}") or '{"beans": []}')["beans"] or [{}])[0]
+    )
 
 
 def read_master_state(inventory: Inventory, node: NodeSpec) -> Master | None:
     """The state of the HBase master on a host, or None if it does not answer. In /jmx it may be ten seconds old."""
     names = ("server_num_region_servers", "assignment_manager_rit_count")
-    text = _read(inventory, node, "hbase_master", *(f"prometheus?qry={name}" for name in names))
+    text = read_pages(inventory, node, "hbase_master", *(f"prometheus?qry={name}" for name in names))
     found = {name: re.search(rf"^{name}\{{(.*)\}} (\S+)$", text, re.MULTILINE) for name in names}
     servers, regions = found.values()
     if not servers or not regions:
@@ -79,7 +91,7 @@ def read_master_state(inventory: Inventory, node: NodeSpec) -> Master | None:
     return Master('isactivemaster="true"' in servers[1], int(float(servers[2])), int(float(regions[2])))
 
 
-def _read(inventory: Inventory, node: NodeSpec, group: str, *pages: str) -> str:
+def read_pages(inventory: Inventory, node: NodeSpec, group: str, *pages: str) -> str:
     """Pages of a daemon's web server; empty if it does not answer.
 
     The query runs on the daemon's host, because this machine may reach hosts only by SSH.
@@ -142,7 +154,11 @@ def _file_system(inventory: Inventory) -> Iterator[str]:
         elif state["NumLiveDataNodes"] < datanodes:
             yield f"{node.name}: {label('hdfs_namenode')} has {state['NumLiveDataNodes']} of {datanodes} DataNodes"
         elif state["UnderReplicatedBlocks"]:
-            yield (f"{node.name}: {plural(state['UnderReplicatedBlocks'], 'block has', 'blocks have')} too few copies")
+            problem = (
+                f"{node.name}: {plural(state['UnderReplicatedBlocks'], 'block has', 'blocks have')} too few copies"
+            )
+            info = read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=NameNodeInfo")
+            yield FewCopies(problem) if info.get("NumberOfMissingBlocks") == 0 else problem
 
 
 def _check_regions(inventory: Inventory) -> Iterator[str]:

@@ -100,9 +100,9 @@ def _family(gateway: Gateway) -> Any:
     return next(family for family in families if family.name == FAMILY)
 
 
-def regions(host: str, port: int, name: str) -> list[bytes]:
+def regions(host: str, port: int, name: str, timeout_s: float = TIMEOUT_S) -> list[bytes]:
     """Return the sorted start keys of a table's regions. The first one is empty."""
-    with _gateway(host, port) as gateway:
+    with _gateway(host, port, timeout_s) as gateway:
         locations = gateway.call("getAllRegionLocations", table=name.encode())
         return sorted(location.regionInfo.startKey or b"" for location in locations)
 

@@ -149,7 +149,6 @@ class LoopbackHbase:
             node_name="localhost",
             address=HOST,
             replication=1,
-            spare_datanodes=0,
             servers=2,
             hbase=Hbase(session_timeout_ms=120_000),  # a busy machine must not end the sessions
             master=HbaseMaster(port=0, http_port=self.web_ports["master"], balancer_period_ms=3_600_000),

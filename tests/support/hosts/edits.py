@@ -64,7 +64,8 @@ OTHER_VALUES: dict[str, Any] = {
     "warehouse_shared_mb": 48,
 }
 NOT_EDITED = {
-    **dict.fromkeys(("base_ssh_port", "hbase_regions_per_server"), "a converge refuses it"),
+    "base_ssh_port": "a converge refuses it",
+    "hbase_regions_per_server": "it changes a table, and no host",
     **dict.fromkeys(("collector_plain", "collector_tokens", "balancer_plain"), "the test's phones would be refused"),
     **dict.fromkeys(("balancer_passes_to", "balancer_certificate"), "it needs an app behind the balancer"),
     **dict.fromkeys(("collector_acme_dns", "monitoring_webhook"), "it names a server outside of the cluster"),

@@ -70,14 +70,6 @@ def test_a_port_of_the_store_changes_only_while_it_is_stopped(recorded: dict[str
     assert [says in reason for _, reason in refused] == ([True] if says else [])
 
 
-@pytest.mark.parametrize(("recorded", "is_refused"), [(0, False), (8, False), (4, True)])
-def test_the_regions_of_an_existing_table_do_not_change(recorded: int, is_refused: bool) -> None:
-    inventory = Inventory(load("ha"), {}, "10.0.0.0/24", ())
-    records = {"store-2": record.parse(Record(regions=recorded).text(), "store-2", (), {})}
-    refused = list(refusals(inventory, records, lambda host, command: ""))
-    assert [f"declare {recorded} again" in reason for _, reason in refused] == [True] * is_refused
-
-
 def change(before: Record, now: dict[str, Resources], role: str, purge: bool = False, answer: str = "") -> HostChange:
     inventory, everything = declaring(a=role), Resources()
     for placed in now.values():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from subprocess import CompletedProcess
 from types import SimpleNamespace
 
@@ -12,9 +13,10 @@ from primetime.converge.removal.record import Record, Resources
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.machines.maintenance import block_copies, health
+from primetime.machines.maintenance import datanodes, health
 from primetime.machines.maintenance import decommission as leaving
 from primetime.machines.maintenance.decommission import leave
+from primetime.rolespec.datanode_lists import EXCLUDE, INCLUDE
 from primetime.topology import Topology, load, parse
 from primetime.workflows.cluster import plan_down
 
@@ -56,15 +58,17 @@ def test_a_host_that_is_needed_is_not_removed(topology: Topology, nodes: list[st
 
 
 class Rack:
-    """Hosts that answer at the level of ssh. `surveys` are the answers of HDFS; the last one is repeated."""
+    """Hosts that answer at the level of ssh. `surveys` are the last copies that fsck finds; the last is repeated."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.topology = parse(RACK, "t.yml")
         self.records = {node.name: Record(dict.fromkeys(node.groups, Resources())) for node in self.topology.nodes}
-        self.surveys, self.scripts, self.deleted, self.failing, self.trouble = ["0 0"], [], [], "\0", ""
-        self.live_datanodes = 2
+        self.surveys, self.scripts, self.deleted, self.failing, self.trouble = [0], [], [], "\0", ""
+        self.live = {"data-3:9866": {"adminState": "Decommissioned"}}
+        self.properties = {"dfs.hosts.exclude": EXCLUDE, "dfs.replication": 3, "dfs.namenode.replication.min": 2}
         located = {name: HostAccess("127.0.0.1", "", "", "") for name in self.records}
-        driver = SimpleNamespace(list_nodes=lambda: self.topology.nodes, destroy_node=self.deleted.append)
+        machines = [SimpleNamespace(name=name, state="running") for name in self.records]
+        driver = SimpleNamespace(list_nodes=lambda: machines, destroy_node=self.deleted.append)
         monkeypatch.setattr(leaving, "driver_for", lambda _: driver)
         monkeypatch.setattr(leaving, "live", lambda topology: Inventory(topology, located, "127.0.0.0/24", ()))
         monkeypatch.setattr(leaving.hosts, "existing_states", lambda _: dict.fromkeys(self.records, "running"))
@@ -74,19 +78,19 @@ class Rack:
             "await_health",
             lambda peers, *_: self.trouble * len(peers.topology.in_group("hdfs_namenode")),
         )
-        monkeypatch.setattr(
-            health, "read_bean", lambda *_: {"State": "active", "NumLiveDataNodes": self.live_datanodes}
-        )
+        monkeypatch.setattr(health, "read_bean", lambda *_: {"State": "active", "LiveNodes": json.dumps(self.live)})
         monkeypatch.setattr(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))
-        for limit in ("REPORTED_S", "POLL_S"):
-            monkeypatch.setattr(block_copies, limit, 0)
+        for limit in ("REPORTED_S", "POLL_S", "CLOSED_S", "STALLED_S"):
+            monkeypatch.setattr(datanodes, limit, 0)
 
     def _answer(self, name: str, script: str) -> CompletedProcess[bytes]:
         self.scripts.append(script)
         output = self.records[name].text() if record.READ_COMMAND in script else ""
-        if ".java" in script:
-            assert script.endswith((" data-3", " edge-2")), "HDFS must be asked about the host that leaves"
-            output = self.surveys.pop(0) if self.surveys[1:] else self.surveys[0]
+        if "/conf" in script:
+            output = "".join(f"<name>{key}</name><value>{value}</value>" for key, value in self.properties.items())
+        if "fsck" in script:
+            blocks = self.surveys.pop(0) if self.surveys[1:] else self.surveys[0]
+            output = "" if blocks is None else "0. blk_1\n" * blocks + "The filesystem under path '/' is HEALTHY"
         return CompletedProcess(script, int(self.failing in script), output.encode(), b"")
 
     def refuses(self, name: str, reason: str, purge: bool = True) -> None:
@@ -100,27 +104,37 @@ def rack(monkeypatch: pytest.MonkeyPatch) -> Rack:
     return Rack(monkeypatch)
 
 
-@pytest.mark.parametrize(("answer", "reason"), [("13 0", "no other host has 13 blocks"), ("", "did not list")])
-def test_hdfs_decides_whether_a_block_has_another_copy(rack: Rack, answer: str, reason: str) -> None:
+@pytest.mark.parametrize(("answer", "reason"), [(13, "no other host has 13 blocks"), (None, "did not list")])
+def test_hdfs_decides_whether_a_block_has_another_copy(rack: Rack, answer: int | None, reason: str) -> None:
     rack.surveys = [answer]
     rack.refuses("data-3", reason)
-    assert not any("systemctl stop" in script for script in rack.scripts)
+    assert not any(f">>{EXCLUDE}" in script for script in rack.scripts)
 
 
 def test_a_datanode_that_got_a_last_copy_before_its_stop_serves_again(rack: Rack) -> None:
-    rack.surveys = ["0 0", "1 0"]
+    rack.surveys = [0, 1]
     rack.refuses("data-3", "no other host has 1 block")
-    assert "systemctl start --no-block primetime-hdfs-datanode" in rack.scripts[-1]
+    assert f"/d' {EXCLUDE}" in rack.scripts[-2]
 
 
-def test_a_datanode_stays_until_its_blocks_are_replaced(rack: Rack, monkeypatch: pytest.MonkeyPatch) -> None:
-    rack.surveys = ["0 9"]
-    with monkeypatch.context() as patch:
-        patch.setattr(block_copies, "COPIED_S", 0)
-        rack.refuses("data-3", "too few copies")
-    rack.surveys = ["0 9", "0 9", "0 9", "0 4", "0 0"]
+def test_a_decommissioned_datanode_is_forgotten_and_no_namenode_restarts(rack: Rack) -> None:
     leave(rack.topology, ["data-3"], len)
-    assert ([node.name for node in rack.deleted], rack.surveys) == (["data-3"], ["0 0"])
+    assert [node.name for node in rack.deleted] == ["data-3"]
+    scripts = "".join(rack.scripts)
+    assert f"/d' {INCLUDE}" in scripts and "exactly 2" in scripts and "restart" not in scripts
+
+
+def test_namenodes_without_lists_need_a_converge_first(rack: Rack) -> None:
+    del rack.properties["dfs.hosts.exclude"]
+    rack.refuses("data-3", "converge.* while data-3 is declared")
+
+
+def test_a_store_returns_to_one_datanode_if_its_file_says_so(rack: Rack) -> None:
+    rack.live["data-2:9866"] = rack.live["data-3:9866"]
+    rack.topology = parse(RACK.replace("count: 3", "count: 1"), "t.yml")
+    leave(rack.topology, ["data-2", "data-3"], len)
+    assert [node.name for node in rack.deleted] == ["data-2", "data-3"]
+    assert "".join(rack.scripts).count("restart primetime-hdfs-namenode") == 1
 
 
 @pytest.mark.parametrize(
@@ -132,7 +146,7 @@ def test_a_datanode_stays_until_its_blocks_are_replaced(rack: Rack, monkeypatch:
     ],
 )
 def test_a_role_counts_that_only_the_host_still_has(rack: Rack, recorded: Record, reason: str) -> None:
-    rack.records["edge-2"], rack.surveys = recorded, ["1 0"]
+    rack.records["edge-2"], rack.surveys = recorded, [1]
     rack.refuses("edge-2", reason, purge=False)
 
 
@@ -142,16 +156,16 @@ def test_the_recorded_spool_is_drained_and_not_the_declared_one(rack: Rack) -> N
 
 
 def test_no_host_leaves_a_degraded_cluster(rack: Rack) -> None:
-    rack.trouble = "2 blocks have too few copies"
+    rack.trouble = "hdfs/namenode has 2 of 3 DataNodes"
     rack.refuses("data-3", "the cluster is degraded")
     leave(rack.topology, ["edge-2"], len)  # the store takes nothing over from it
 
 
-@pytest.mark.parametrize("live_datanodes", [0, 3])
-def test_a_datanode_stays_until_hdfs_has_noticed_its_stop(rack, monkeypatch, live_datanodes):
-    monkeypatch.setattr(block_copies, "COPIED_S", 0)
-    rack.live_datanodes = live_datanodes
-    rack.refuses("data-3", "too few copies")
+@pytest.mark.parametrize("live", [{}, {"data-3:9866": {"adminState": "Decommission In Progress"}}])
+def test_a_datanode_stays_until_it_is_live_and_decommissioned(rack, live):
+    rack.live = live
+    rack.refuses("data-3", "copied none of its blocks")
+    assert not any("systemctl stop" in script for script in rack.scripts)
 
 
 def test_purge_gives_up_the_last_copy_of_a_role_but_never_of_the_events(rack):

@@ -20,7 +20,7 @@ from primetime.machines.ec2 import generators, undeclared, user_data
 from primetime.machines.ec2.resources import resize
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import StepContext
-from primetime.machines.maintenance import block_copies, decommission, handover, health
+from primetime.machines.maintenance import datanodes, decommission, handover, health
 from primetime.topology import NodeSpec, Topology
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology, world
@@ -47,7 +47,7 @@ class PartialInventory:
     located: dict[str, Any]
 
     def host(self, name: str) -> SimpleNamespace:
-        return SimpleNamespace(run=lambda *_: "")
+        return SimpleNamespace(run=lambda *_: "", attempt=lambda *_: None)
 
     def settings(self, node: object) -> dict[str, Any]:
         return {}
@@ -66,9 +66,8 @@ class Cluster:
         monkeypatch.setattr(Remover, "all", lambda _, found: self.calls.extend(f"delete {kind}" for kind, _ in found))
         monkeypatch.setattr(handover, "hand_over", self._recording_call("hand over"))
         monkeypatch.setattr(handover, "return_regions", self._recording_call("return regions"))
-        monkeypatch.setattr(block_copies, "report_blocks", self._recording_call("report blocks"))
-        monkeypatch.setattr(block_copies, "require_copies", self._recording_call("ask HDFS"))
-        monkeypatch.setattr(block_copies, "await_copies", self._recording_call("await copies"))
+        for step in ("resume", "require_lists", "decommission", "strike_off"):
+            monkeypatch.setattr(datanodes, step, self._recording_call(step))
 
     def _recording_call(self, name: str, result: Callable[[], Any] = lambda: None) -> Callable[..., Any]:
         def call(*arguments: Any, **_: Any) -> Any:
@@ -125,19 +124,19 @@ def test_a_node_without_needed_data_is_deleted(cluster: Cluster, group: str, pur
 
 
 def test_a_datanode_leaves_a_healthy_cluster_and_stays_until_its_blocks_are_copied(cluster: Cluster) -> None:
+    cluster.troubles = Answers([health.FewCopies("9 blocks have too few copies")])  # as after an interruption
     cluster.remove("data-3", "hdfs_datanode")
     assert cluster.calls == [
-        *("health", "report blocks", "health", "ask HDFS", "hand over"),
-        *("drain", "await copies", "delete node", "delete disk"),
+        *("resume", "health", "require_lists", "hand over"),
+        *("drain", "decommission", "strike_off", "delete node", "delete disk"),
     ]
 
 
-@pytest.mark.parametrize("healthy_looks", [0, 1], ids=["at once", "after the block reports"])
-def test_no_node_is_removed_from_a_degraded_cluster(cluster: Cluster, healthy_looks: int) -> None:
-    cluster.troubles = Answers(*[[]] * healthy_looks, ["2 blocks are missing"])
+def test_no_node_is_removed_from_a_degraded_cluster(cluster: Cluster) -> None:
+    cluster.troubles = Answers(["2 blocks are missing"])
     with pytest.raises(PrimetimeError, match="data-3 was not removed, and the cluster is degraded: 2 blocks"):
         cluster.remove("data-3", "hdfs_datanode")
-    assert set(cluster.calls) <= {"health", "report blocks"}
+    assert set(cluster.calls) <= {"resume", "health"}
 
 
 def test_a_collector_whose_spool_does_not_drain_stays(cluster: Cluster) -> None:

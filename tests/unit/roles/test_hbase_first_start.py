@@ -58,5 +58,9 @@ def test_a_plan_does_not_take_silence_for_missing_tables(monkeypatch, unit, answ
     monkeypatch.setattr(deploy.snappy, "works_everywhere", lambda: True)
     monkeypatch.setattr(deploy, "state_of", lambda _: {"UnitFileState": unit})
     monkeypatch.setattr(deploy, "create_tables", operation.update)
+    monkeypatch.setattr(this_host, "asked", lambda *_: unit)
+    monkeypatch.setattr(deploy.regions, "forget_removed_servers", dict)
+    monkeypatch.setattr(deploy.regions, "split_events", (splitting := {}).update)
     deploy.hbase_tables._inner()
+    assert bool(splitting) == (answers[-1] is False)
     assert name in operation["name"]

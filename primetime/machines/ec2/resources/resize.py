@@ -49,12 +49,14 @@ def when_stopped(context: StepContext, name: str, action: str, **values: object)
     )
 
 
-def await_health(services: Aws, topology: Topology, progress: Progress, state: str, hint: str) -> Inventory:
+def await_health(
+    services: Aws, topology: Topology, progress: Progress, state: str, hint: str, needs_copies: bool = True
+) -> Inventory:
     """The inventory, as soon as all services run. PrimetimeError at the deadline, which begins with `state`."""
     for _ in attempts(HEALTHY_S, health.RETRY_S):
         try:
             inventory = live.inventory(topology, services)  # each time, since a start changes a public address
-            if not (problem := next(health.find_problems(inventory), "")):
+            if not (problem := health.first_problem(inventory, needs_copies)):
                 return inventory
         except UsageError as error:  # a node does not run yet
             problem = str(error)
