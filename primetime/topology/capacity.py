@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from primetime.core.errors import UsageError
+from primetime.core.event import SALTS
 from primetime.core.plurals import plural
 
 
@@ -64,7 +65,7 @@ class Capacity:
         return {**self.needs, "steps": self.steps}
 
 
-REPLICATION = 3
+REPLICATION, MIN_REPLICATION = 3, 2  # copies of a block, and those without which no write is accepted
 HEADROOM = 0.7  # usable part of a measured core; the rest covers other load and real conditions
 GB = 1e9
 
@@ -183,17 +184,24 @@ def _storing(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: 
     per_store, row_bytes = figures["store_updates"].value, figures["stored_bytes"].value
     within_s = max(crowd.stored_within_s, crowd.seconds)  # no update is stored before it is sent
     storing = crowd.updates / within_s
-    needed = max(REPLICATION, math.ceil(storing / (per_store * HEADROOM)))
-    stores = surviving(needed, crowd.zones)
-    found.step(
-        "stores",
-        stores,
-        (
-            f"stores: {crowd.updates:,} within {within_s:g} s are {storing:,.0f} updates/s / "
-            f"({per_store:,.0f} per RegionServer x {HEADROOM}), at least {REPLICATION} for the replicas = {needed}; "
-            f"to keep {needed} when one of {plural(crowd.zones, 'zone')} is lost, take {stores}"
-        ),
+    salts = math.floor(SALTS * per_store * HEADROOM / max(storing, 1))  # that one server can take; a salt is not shared
+    needed = max(MIN_REPLICATION, math.ceil(SALTS / max(salts, 1)))
+    stores = max(REPLICATION, surviving(needed, crowd.zones))
+    sentence = (
+        f"stores: {crowd.updates:,} within {within_s:g} s are {storing:,.0f} updates/s / "
+        f"({per_store:,.0f} per RegionServer x {HEADROOM}), in whole shares of the table's {SALTS} salts, and at least "
+        f"{MIN_REPLICATION} for the copies of a write = {needed}; "
+        f"to keep {needed} when one of {plural(crowd.zones, 'zone')} is lost, take {stores}"
     )
+    if stores > REPLICATION:
+        sentence += (
+            f", {stores - REPLICATION} of them in a separate group with only hdfs/datanode and hbase/regionserver"
+        )
+    if not salts:
+        sentence += (
+            f"; more would get no writes, so storing takes {crowd.updates / (SALTS * per_store * HEADROOM):,.0f} s"
+        )
+    found.step("stores", stores, sentence)
     disk = crowd.updates * row_bytes * REPLICATION / GB
     found.step(
         "disk_gb",

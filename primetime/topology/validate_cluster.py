@@ -183,10 +183,12 @@ def _numbers_of_hosts(source: Source, groups: list[DeclaredGroup]) -> Iterator[P
             continue
         spread = f" (groups {', '.join(group.name for group in having)})" if len(having) > 1 else ""
         if cls.quorum and total % 2 == 0:
+            has_blocks = any("hdfs/datanode" in group.roles and group.count != 1 for group in having)
             yield (
                 Problem(
                     f"{at}: {total} {label(name)} hosts{spread} tolerate no more failures than {total - 1}",
-                    f"use {total - 1} or {total + 1}",
+                    f"use {total - 1} or {total + 1}"
+                    + ", or put further DataNodes into a separate group without it" * has_blocks,
                 )
             )
         if cls.single and total > 1:

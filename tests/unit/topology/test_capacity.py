@@ -36,12 +36,21 @@ def test_a_million_in_five_seconds_one_by_one() -> None:
 
 def test_the_store_and_the_spool_of_the_same_crowd() -> None:
     found = capacity(Load(1_000_000, 5, outage_s=100), ROUND).needs
-    # 16,667/s need one RegionServer; three replicas need 3, two in each of three zones so that 4 are left
-    assert found["stores"] == 6
+    # 16,667/s need one RegionServer; a write needs 2, one in each of three zones so that 2 are left
+    assert found["stores"] == 3
     assert found["disk_gb"] == pytest.approx(0.6)
     # 1,000,000 + 100 s of 200,000/s = 21,000,000 of 200 bytes, on the 2 collectors that are left
     assert (found["spool_gb"], found["spool_gb_each"]) == (pytest.approx(4.2), pytest.approx(2.1))
-    assert found["drain_s"] == pytest.approx(100)  # 21,000,000 / (3 x 70,000)
+    assert found["drain_s"] == pytest.approx(150)  # 21,000,000 / (2 x 70,000)
+
+
+@pytest.mark.parametrize(
+    ("servers", "stores", "advice"),
+    [(4, 6, "3 of them in a separate group"), (20, 33, "to keep 22 when"), (128, 96, "so storing takes 120 s")],
+)
+def test_stores_are_advised_as_a_topology_and_the_salts_allow(servers: int, stores: int, advice: str) -> None:
+    found = capacity(Load(servers * 70_000 * 60, 5), ROUND)
+    assert found.needs["stores"] == stores and advice in "".join(found.steps)
 
 
 def test_a_batch_takes_fewer_requests_connections_and_cores() -> None:
