@@ -87,6 +87,12 @@ class PlanWithCost:
         return not (self.plan.steps or self.plan.undeclared or self.plan.conflicts or self.plan.missing)
 
 
+def existing_zones(found: Mapping[Key, ExistingResource]) -> dict[str, str]:
+    """Node → the zone in which it or its disk exists."""
+    zones = {thing.name: thing.extra.zone for thing in found.values() if thing.kind == "disk"}
+    return zones | {thing.name: thing.values["zone"] for thing in found.values() if thing.kind == "node"}
+
+
 def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | None = None) -> PlanWithCost:
     """Preview `up`. `pinned`: base images of a saved plan; {} chooses the newest ones."""
     now = datetime.now(UTC)
@@ -96,10 +102,8 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
         architectures.check_deployed_release(topology)
     begun = base_images.choose_base_images(services, topology, found, pinned)
     baked = base_images.baked(found, begun)
-    zones = {thing.name: thing.extra.zone for thing in found.values() if thing.kind == "disk"}
-    zones |= {thing.name: thing.values["zone"] for thing in found.values() if thing.kind == "node"}
     is_stack = stacks.is_stack(found)
-    declared = desired_resources(topology, now, baked, begun, zones, is_stack)
+    declared = desired_resources(topology, now, baked, begun, existing_zones(found), is_stack)
     declared = list(size_steps.under_freeze(declared, found))
     if is_stack:
         declared, found = stacks.align(topology, declared, found)

@@ -71,6 +71,8 @@ from primetime.topology import (
     shared_calendar,
 )
 from primetime.topology.schedule import Broadcast
+from primetime.topology.weak_spots import zone_warnings
+from primetime.topology.zones import place_nodes
 
 _SEARCHED = "EC2, Auto Scaling, Elastic Load Balancing, S3, SSM and IAM"
 
@@ -94,6 +96,7 @@ class Ec2Provider(Provider):
         risks = size_status.find_risks(services, topology, groups)
         warnings = [*planned.plan.warnings, *shared_calendar.warnings(topology, now), *risks]
         warnings += reservations.warnings(services, topology, planned.found.values())
+        zones = place_nodes(topology, preview.existing_zones(planned.found), stacks.is_stack(planned.found))
         viewers, shared = real_viewers.of_shows(topology), shared_calendar.shared_collectors(topology, now)
         key, slow_key = check_stored_key(topology)
         needs = crowds.of_shows(topology, key)
@@ -102,6 +105,7 @@ class Ec2Provider(Provider):
         lines = [
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
+            *zone_warnings(topology, zones),
             *slow_key,
             *(real_viewers.sentence(show, estimate, shared.get(show, 0)) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),

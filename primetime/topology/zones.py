@@ -1,0 +1,38 @@
+"""Chooses the zones of fixed hosts on EC2."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+
+from primetime.rolespec.settings import settings_classes
+from primetime.topology import NodeSpec, Topology, cloud_of
+
+
+def place_nodes(topology: Topology, existing: Mapping[str, str], is_stack: bool = False) -> dict[str, str]:
+    """Node → zone. An existing node stays, and a new one goes where its roles have the fewest hosts, quorums first.
+
+    A stack spreads only each group. Its template is made without `existing`, so another rule would move its hosts.
+    """
+    zones = cloud_of(topology).zones
+    placed = {node.name: existing[node.name] for node in topology.nodes if existing.get(node.name) in zones}
+
+    def crowding(node: NodeSpec, zone: str) -> tuple[int, float, int]:
+        there = [other for other in topology.nodes if placed.get(other.name) == zone]
+        peers = {group: sum(group in other.groups for other in there) for group in _services(node) if not is_stack}
+        return (
+            sum(count for group, count in peers.items() if settings_classes()[group].quorum),
+            sum(count / len(topology.in_group(group)) for group, count in peers.items()),
+            sum(other.name.rpartition("-")[0] == node.name.rpartition("-")[0] for other in there),
+        )
+
+    for number, node in enumerate(topology.nodes):
+        turn = number % len(zones)
+        placed.setdefault(node.name, min((*zones[turn:], *zones[:turn]), key=partial(crowding, node)))
+    return placed
+
+
+def _services(node: NodeSpec) -> list[str]:
+    """Its inventory groups with a service, without those that only accompany another."""
+    known = [(group, settings_classes().get(group)) for group in node.groups if group != "base"]
+    return [group for group, cls in known if cls and cls.services and not cls.watches]
