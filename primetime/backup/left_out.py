@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable
 
 from primetime.core.errors import PrimetimeError
@@ -20,8 +21,10 @@ def files(shell: Callable[[str], str]) -> list[str]:
     """The same for the top of HDFS, without empty folders. `shell` runs `hdfs dfs` with these arguments."""
 
     def find() -> list[str]:
-        rows = [line.split(maxsplit=3) for line in shell("-count '/*'").splitlines()]  # folders, files, bytes, path
-        return [row[3] for row in rows if len(row) == 4 and row[1] != "0" and row[3] not in OWN_FOLDERS]
+        output = shell("-count '/*'")
+        if not (rows := re.findall(r"(?m)^ *\d+ +(\d+) +\d+ (/.*)", output)):  # folders, files, bytes, path
+            raise PrimetimeError(output.strip()[-200:] or "HDFS did not answer")
+        return [path for count, path in rows if count != "0" and path not in OWN_FOLDERS]
 
     return _warnings("files in HDFS", find)
 

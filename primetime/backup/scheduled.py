@@ -61,6 +61,7 @@ def run(folder: Path, metrics: Path) -> int:
     if not last_s or last_s // config.every_s != began_s // config.every_s:
         try:
             warnings = _back_up(vault, config, folder, began_s)
+            metrics.with_name("backed-up").touch()  # for templates/backup/left-out
         except Busy as error:
             journal.write(error.message)
         _export(vault, config, metrics)
@@ -125,6 +126,10 @@ def _export(vault: Vault, config: Config, metrics: Path) -> int:
 
 def main() -> int:
     notices.listen(lambda text: journal.write(text, logging.WARNING))
+    if sys.argv[1] == "--left-out":
+        for warning in left_out.files(lambda _: sys.stdin.read()):
+            notices.send(warning)
+        return 0
     try:
         return run(Path(sys.argv[1]), Path("metrics.prom"))
     except PrimetimeError as error:

@@ -37,10 +37,12 @@ def install(
     secrets: Mapping[str, Value],
     environment: Mapping[str, str],
     uses_proxy: bool = False,
+    afterwards: str = "",
 ) -> None:
     """Install the user, service and timer `primetime-NAME`. A run starts `every_s` after the last one has ended.
 
     `secrets` maps file names to values. The host needs Python, and a group that gets the artifact `jobs`.
+    `afterwards` is a command line of systemd, which runs as root after each successful run, and may fail.
     """
     unit, folder, tar = f"primetime-{name}", folder_of(name), this_host.artifacts("jobs")
     bundle = f"/opt/primetime/{Path(tar).stem}"
@@ -76,6 +78,7 @@ def install(
         bundle=bundle,
         python=this_host.python(),
         environment=environment,
+        afterwards=afterwards,
         exported=EXPORTED,
     )
     timer = systemd_unit.timer(

@@ -1,6 +1,10 @@
 """A backup names the data that it does not have."""
 
-from primetime.backup import left_out
+import io
+
+import pytest
+
+from primetime.backup import left_out, scheduled
 from primetime.core.errors import PrimetimeError
 from primetime.storage.hbase.gateway_api import TableName, full_name
 from roles.hbase.declared_tables import tables
@@ -26,3 +30,12 @@ def test_a_failed_listing_is_not_taken_for_an_empty_one():
         raise PrimetimeError("no answer")
 
     assert left_out.files(fail)[0].endswith("could not be listed: no answer")
+
+
+@pytest.mark.parametrize(
+    ("listed", "logged"), [(COUNTED, "HDFS: /old shows"), ("count: refused", "listed: count: refused")]
+)
+def test_a_scheduled_backup_logs_them(monkeypatch, capsys, listed, logged):
+    monkeypatch.setattr("sys.argv", ["", "--left-out"])
+    monkeypatch.setattr("sys.stdin", io.StringIO(listed))
+    assert scheduled.main() == 0 and capsys.readouterr().out.endswith(f"{logged}\n")
