@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core import notices
 from primetime.core.event import SALTS
 from primetime.core.paths import page
 from primetime.core.waiting import wait_for
@@ -54,7 +55,13 @@ def gateway(node: LiveNode) -> tuple[str, int]:
 @master
 @awaited
 def test_one_master_is_active(node: LiveNode) -> None:
-    active = cluster_metrics(node)["master_name"]["server_name"].split(",")[0]
+    metrics = cluster_metrics(node)
+    if metrics.get("balancer_on") is False:  # an operator may have a reason
+        notices.send(
+            f"warning: HBase's balancer is off, so a new or restarted RegionServer may stay empty: "
+            f"see {page('run/store.md')}#the-shell-and-the-java-client"
+        )
+    active = metrics["master_name"]["server_name"].split(",")[0]
     assert active in {peer.name for peer in node.peers("hbase_master")}
 
 

@@ -1,15 +1,20 @@
-"""Real HBase splits the table of events for more RegionServers."""
+"""Real HBase follows its RegionServers: splits, removed servers and the balancer."""
 
 import os
 import subprocess
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
+from primetime.converge import this_host
+from primetime.core import notices
 from primetime.core.event import SALTS
 from primetime.core.paths import REPO
 from primetime.storage.hbase import Hbase, admin
+from roles.hbase import regions, verify
 from roles.hbase.declared_tables import missing_splits, salt_splits
+from roles.hbase.settings import HbaseMaster
 
 pytestmark = pytest.mark.long
 
@@ -28,3 +33,26 @@ def test_a_grown_table_gets_the_regions_of_a_new_one_and_keeps_its_rows(real_hba
         assert split(megabytes="1") == before
         assert split(megabytes="100") == [b"", *salt_splits(12)]
         assert [cell[0] for cell in client.scan("events", b"", b"")] == rows
+
+
+def test_only_an_undeclared_regionserver_is_forgotten(real_hbase, monkeypatch):
+    masters = [f"127.0.0.1:{real_hbase.web_ports['master']}"]
+    monkeypatch.setattr(regions, "host", SimpleNamespace(noop=len))
+    for declared, forgotten in (("localhost", []), ("store-1", ["localhost"])):
+        monkeypatch.setattr(this_host, "peers", lambda _, name=declared: [this_host.Peer(name, "")])
+        assert [str(command).split()[-1] for command in regions.forget_removed_servers._inner(masters)] == forgotten
+
+
+def test_verify_warns_while_the_balancer_is_off(real_hbase, tmp_path):
+    peers, settings = [this_host.Peer("localhost", "127.0.0.1")], HbaseMaster(http_port=real_hbase.web_ports["master"])
+    node = SimpleNamespace(settings=lambda _: settings, peers=lambda _: peers, serving_peers=lambda _: peers)
+    (tmp_path / "Off.java").write_text(
+        "class Off { public static void main(String[] args) throws Exception { org.apache.hadoop.hbase.client"
+        ".ConnectionFactory.createConnection().getAdmin().balancerSwitch(false, true); System.exit(0); } }"
+    )
+    with notices.copied_to((warnings := []).append):
+        verify.test_one_master_is_active(node)
+        assert warnings == []
+        subprocess.run(real_hbase.java(str(tmp_path / "Off.java")), check=True)
+        verify.test_one_master_is_active(node)
+    assert "balancer is off" in warnings[0]
