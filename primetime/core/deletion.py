@@ -17,6 +17,7 @@ from typing import TypedDict
 OUR_FOLDERS = ("/etc/primetime", "/opt/primetime")
 # The kinds of paths that belong to a role.
 FILE = "file"  # a file or link that it wrote
+LINK = "link to "  # followed by the target: a link that it made, unless another has put something else there
 FOLDER = "folder"  # a folder that it created, which goes only when it is empty
 TREE = "tree"  # its data or program, which goes with everything in it
 CONTENT = "content"  # its data in a folder of the server's owner
@@ -68,6 +69,11 @@ def written_paths(
         kinds[path] = FOLDER if is_folder else TREE if is_whole else FILE
         kinds |= {str(Path(path, name)): FOLDER if name.endswith("/") else FILE for name in contents.get(path, ())}
     return kinds
+
+
+def link_kinds(links: Mapping[str, str]) -> dict[str, str]:
+    """The kinds of the `links` in the record of roles."""
+    return {path: LINK + target for path, target in links.items()}
 
 
 def our_parents(paths: Iterable[str]) -> set[str]:
@@ -137,6 +143,10 @@ class _Deletion:
             if self._kinds.get(path) not in (TREE, CONTENT) or not _is_our_volume(real):
                 return self._close(path, IS_MOUNT)
             kind = CONTENT
+        if kind.startswith(LINK):
+            if not (path.is_symlink() and path.readlink() == Path(kind.removeprefix(LINK))):
+                return self._close(path, IS_FOREIGN)
+            kind = FILE
         if kind == FOREIGN and not path.is_symlink():  # the role's own files in it have their own turn
             self.kept[str(path)] = IS_FOREIGN
             return False

@@ -48,6 +48,7 @@ class Declarations:
     replaced: set[str] = field(default_factory=set)  # existing files that a role without services overwrites
     contents: dict[str, list[str]] = field(default_factory=dict)  # folder → the names that a project copies into it
     secrets: set[str] = field(default_factory=set)  # files that are written as secrets
+    links: dict[str, str] = field(default_factory=dict)  # as `Record.links`
     own_folders: dict[str, str] = field(default_factory=dict)  # as `Record.folders`
     services: set[str] = field(default_factory=set)  # the units in the roles' `services`
     managed_units: set[str] = field(default_factory=set)  # those that an operation starts or stops
@@ -73,6 +74,9 @@ def declarations_of(state: State, host: Host, before: Record, ask: Callable[[str
         found.replaced.update(placed.paths if is_content else ())
         if function in _SECRET_OPERATIONS and "dest" in arguments:
             found.secrets.add(posixpath.normpath(str(arguments["dest"])))
+        if function == "link" and arguments.get("symbolic", True):
+            shared = (path for path in placed.paths if not path.startswith(OWN_PREFIXES))
+            found.links |= dict.fromkeys(shared, str(arguments.get("target")))
         if function == "service" and "service" in arguments:
             found.managed_units.add(unit_name(str(arguments["service"])))
         named[function].update(placed.paths, placed.data)

@@ -24,6 +24,7 @@ def configuration(group: str, paths: Iterable[str], record: Record, needed: Reso
     data = (*filter(SYSTEM_PATH.match, record.roles[group].data), *data_dirs([group]))
     kinds = deletion.written_paths(paths, record.contents, record.folders, is_built_in(group))
     kinds = {path: kind for path, kind in kinds.items() if not any(is_within(path, folder) for folder in data)}
+    kinds |= {path: kind for path, kind in deletion.link_kinds(record.links).items() if path in kinds}
     parents = Resources(paths=tuple(deletion.our_parents(kinds))).without(needed).paths
     return dict.fromkeys(parents, deletion.FOLDER) | kinds
 

@@ -61,9 +61,10 @@ class Record:
     secrets: tuple[str, ...] = ()  # files that were written as secrets
     folders: Mapping[str, str] = field(default_factory=dict)  # those that belong to a role → deletion.TREE or FOLDER
     services: tuple[str, ...] = ()  # the units in the roles' `services`
+    links: Mapping[str, str] = field(default_factory=dict)  # link in `paths`, outside of our folders → its target
 
     def text(self) -> str:
-        optional = ("contents", "secrets", "folders", "services")
+        optional = ("contents", "secrets", "folders", "services", "links")
         fields = {name: value for name, value in asdict(self).items() if value or name not in optional}
         return json.dumps({"format": FORMAT, **fields})
 
@@ -85,7 +86,8 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
         ports = dict(content.get("ports", {}))
         contents, secrets = dict(content.get("contents", {})), tuple(content.get("secrets", ()))
         folders, services = dict(content.get("folders", {})), tuple(content.get("services", ()))
-        return Record(roles, left, content["spool"], ports, contents, secrets, folders, services)
+        links = dict(content.get("links", {}))
+        return Record(roles, left, content["spool"], ports, contents, secrets, folders, services, links)
     except (IndexError, ValueError, KeyError, TypeError):
         return _infer_record([line for line in lines if line.startswith("primetime-")], groups, settings)
 

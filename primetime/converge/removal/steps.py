@@ -83,7 +83,9 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     secrets = tuple(sorted({*before.secrets, *declared.secrets}))
     contents, services = _contents(roles, before.contents, declared.contents), {*before.services, *declared.services}
     folders = dict(sorted({**before.folders, **declared.own_folders}.items()))
-    return Record(roles, left, spool, ports, contents, secrets, folders, tuple(sorted(services)))
+    links = {path: target for path, target in before.links.items() if path not in declared.everything.paths}
+    links |= {path: to for path, to in declared.links.items() if any(path in each.paths for each in roles.values())}
+    return Record(roles, left, spool, ports, contents, secrets, folders, tuple(sorted(services)), links)
 
 
 def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:
@@ -212,6 +214,7 @@ class _Plan:
             contents=_contents(self.roles, self._during.contents),
             secrets=tuple(sorted(self._declared.secrets)),
             folders={path: kind for path, kind in self._during.folders.items() if path in named},
+            links={path: target for path, target in self._during.links.items() if path in named},
             services=tuple(unit for unit in self._during.services if unit in units),
         )
 

@@ -125,6 +125,8 @@ def keep(wanted: dict[str, list[str]]) -> None:
             before["paths"][name] = _keep_path(Path(name))
     files = [name for name in wanted["files"] if name.startswith(deletion.OUR_FOLDERS) or not os.path.lexists(name)]
     own = _read_own()
+    with suppress(FileNotFoundError, ValueError):  # this converge may remove their role from the record
+        own["written"] |= deletion.link_kinds(json.loads(Path(ROLES).read_text()).get("links", {}))
     _write("own", own | {"written": dict.fromkeys(files, deletion.FILE) | own["written"]})
     for unit in wanted["units"]:
         if unit not in before["units"]:
@@ -305,6 +307,7 @@ def _own_paths(built_in: Collection[str]) -> Own:
             if not is_built_in:  # systemd creates a unit's StateDirectory, which no operation names
                 units = {Path(unit).stem for unit in placed["units"]}
                 data.update(path for path in _paths_with_our_prefix() if Path(path).name in units)
+        own["written"] |= deletion.link_kinds(record.get("links", {}))
         own["data"] = sorted(filter(None, data))
     return own
 

@@ -34,6 +34,8 @@ for folder in ("home/editor", "var/lib/rundowns", "var/lib/new", "mnt/media"):
     files.directory(f"{root}/{folder}", mode="700")
 files.sync("program", f"{root}/opt/trial", _run_once=True)
 files.put("program/lib/main.py", f"{root}/etc/trial/trial.conf", _run_once=True)
+for name in ("tool", "their tool", "their other tool"):
+    files.link(f"{root}/etc/trial/{name}", target="/bin/sh", _run_once=True)
 """
 
 
@@ -67,6 +69,10 @@ def test_a_removal_deletes_only_the_roles_own(project, tmp_path, monkeypatch, co
         plant(root / name)
     (root / "var/lib/new/data").touch()
     (root / "var/lib/new/link").symlink_to(root / "home/editor")
+    for link in root.glob("etc/trial/their*tool"):
+        link.unlink()
+    (root / "etc/trial/their tool").touch()
+    (root / "etc/trial/their other tool").symlink_to("their tool")
     foreign, named = set(root.rglob("their*")), set()
 
     for purge in purges:
