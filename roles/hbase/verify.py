@@ -52,16 +52,21 @@ def gateway(node: LiveNode) -> tuple[str, int]:
     return host.address, node.settings(HbaseThrift).port
 
 
+def warn_if_balancer_is_off(node: LiveNode) -> None:
+    """It is no failure, since an operator may have a reason. The master's REST API does not tell."""
+    with suppress(OSError):
+        status = java.fetch((node.address, node.settings(HbaseMaster).http_port), "/master-status")
+        if b"The Load Balancer is not enabled" in status:
+            notices.send(
+                "warning: HBase's balancer is off, so a new or restarted RegionServer may stay empty: "
+                f"see {page('run/store.md')}#the-shell-and-the-java-client"
+            )
+
+
 @master
 @awaited
 def test_one_master_is_active(node: LiveNode) -> None:
-    metrics = cluster_metrics(node)
-    if metrics.get("balancer_on") is False:  # an operator may have a reason
-        notices.send(
-            f"warning: HBase's balancer is off, so a new or restarted RegionServer may stay empty: "
-            f"see {page('run/store.md')}#the-shell-and-the-java-client"
-        )
-    active = metrics["master_name"]["server_name"].split(",")[0]
+    active = cluster_metrics(node)["master_name"]["server_name"].split(",")[0]
     assert active in {peer.name for peer in node.peers("hbase_master")}
 
 
@@ -75,6 +80,7 @@ def test_every_regionserver_is_live(node: LiveNode) -> None:
 @master
 def test_tables_have_the_declared_regions(node: LiveNode) -> None:
     """Each server must get some events. The further splits of a grown table may have to wait for a show's end."""
+    warn_if_balancer_is_off(node)
     there = {table: len(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
     assert [table for table, regions in there.items() if not regions] == []
     least = min(SALTS, max(node.settings(Hbase).regions_per_server, len(node.peers("hbase_regionserver"))))

@@ -44,15 +44,15 @@ def test_only_an_undeclared_regionserver_is_forgotten(real_hbase, monkeypatch):
 
 
 def test_verify_warns_while_the_balancer_is_off(real_hbase, tmp_path):
-    peers, settings = [this_host.Peer("localhost", "127.0.0.1")], HbaseMaster(http_port=real_hbase.web_ports["master"])
-    node = SimpleNamespace(settings=lambda _: settings, peers=lambda _: peers, serving_peers=lambda _: peers)
+    settings = HbaseMaster(http_port=real_hbase.web_ports["master"])
+    node = SimpleNamespace(address="127.0.0.1", settings=lambda _: settings)
     (tmp_path / "Off.java").write_text(
         "class Off { public static void main(String[] args) throws Exception { org.apache.hadoop.hbase.client"
         ".ConnectionFactory.createConnection().getAdmin().balancerSwitch(false, true); System.exit(0); } }"
     )
     with notices.copied_to((warnings := []).append):
-        verify.test_one_master_is_active(node)
+        verify.warn_if_balancer_is_off(node)
         assert warnings == []
         subprocess.run(real_hbase.java(str(tmp_path / "Off.java")), check=True)
-        verify.test_one_master_is_active(node)
+        verify.warn_if_balancer_is_off(node)
     assert "balancer is off" in warnings[0]
