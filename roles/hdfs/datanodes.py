@@ -54,6 +54,6 @@ def load_lists() -> None:
     refresh = refresh_command(this_host.address(), this_host.settings(HdfsNamenode).rpc_port)
     server.shell(
         name="Let it read its lists of DataNodes",
-        commands=[*([refresh] if is_active(java.unit("hdfs_namenode")) else []), f"touch {LOADED}"],
+        commands=[*([refresh] if is_active(java.unit("hdfs_namenode")) else []), f"install -m 644 /dev/null {LOADED}"],
         _if=load_due(*_written[host], reads=FOLDER, loaded=LOADED),
     )
