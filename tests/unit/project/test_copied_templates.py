@@ -10,7 +10,10 @@ from tests.support.checkouts import LAST_RELEASE
 
 NAME = "templates/hbase/hbase-site.xml.j2"
 TODAY = (REPO / NAME).read_text()
-WITHOUT_LIMITS = re.sub(r"(?s)\{%- for name, limit.*(?=</configuration>)", "", TODAY)  # they came with 0.8.0
+WITH_COUNTS = re.sub(r".*servers_file.*\n", "", TODAY).replace(  # as up to 0.8.0
+    "count</name><value>0", "count</name><value>{{ spare_datanodes }}"
+)
+WITHOUT_LIMITS = re.sub(r"(?s)\{%- for name, limit.*(?=</configuration>)", "", WITH_COUNTS)  # they came with 0.8.0
 OWN_LINE = "<property><name>hbase.offpeak.start.hour</name><value>2</value></property>\n"
 
 
