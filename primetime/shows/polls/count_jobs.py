@@ -18,6 +18,8 @@ from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.storage.polls.records import Poll, Records
 
+COUNTING = "counting the votes"
+
 
 class Readings(NamedTuple):
     """The state of `Stores`. A count must use the records that were read before the clocks, to notice a correction."""
@@ -41,6 +43,8 @@ def count_finally(
         with stores.recording_failure(HBASE):
             cluster_stores.upgrade_tables(stores.hbase)
             shipped = _await_shipping(inventory, stores, poll, now, until, progress)
+            if shipped.verdict.is_proved:
+                progress(COUNTING)
             verdict = results.record_result(stores, poll, now, shipped)
         if stores.refreshed(poll).result:  # a job that was killed may have written it only to HBase
             stores.sync()
