@@ -161,6 +161,21 @@ void partition(u64 count, const u8 *hashes, u64 *ends, u8 *out) {
     for (; count--; hashes += DIGEST_LENGTH) ends[*hashes] = put(out + ends[*hashes], hashes, DIGEST_LENGTH) - out;
 }
 
+/* Writes the distinct `hashes` from index `*excluded` on that are not among those before it, and returns their number.
+ *
+ * `table` has 2 * count zeros. A random odd `factor` keeps senders from choosing events that collide in it.
+ */
+u64 difference(u64 count, const u64 *hashes, const u64 *excluded, const u64 *factor, u64 *table, u64 *out) {
+    u64 kept = 0, slots = 2 * count;
+    for (u64 n = 0; n < count; n++) {
+        u64 slot = (hashes[n] * *factor >> 32) * slots >> 32;
+        while (table[slot] && hashes[table[slot] - 1] != hashes[n]) slot = slot + 1 < slots ? slot + 1 : 0;
+        if (!table[slot] && n >= *excluded) out[kept++] = hashes[n];
+        table[slot] = n + 1;
+    }
+    return kept;
+}
+
 /* Identities in Redis. */
 
 enum { BUCKET_BITS = 10, BUCKETS = 1 << BUCKET_BITS }; /* as in event.py */

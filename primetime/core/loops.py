@@ -7,12 +7,13 @@ The shipper's bundle contains their library, and the control machine has it in i
 from __future__ import annotations
 
 import ctypes
+import os
 from array import array
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from hashlib import sha256
-from itertools import accumulate, pairwise
+from itertools import accumulate, filterfalse, pairwise
 from pathlib import Path
 
 from primetime.core import paths
@@ -98,6 +99,15 @@ def partition(hashes: bytes | bytearray) -> list[bytes]:
     call("partition", count, hashes, ends, out)
     whole = bytes(out)
     return [whole[start:end] for start, end in pairwise([0, *ends])]
+
+
+def difference(hashes: array[int], excluded: Sequence[int]) -> bytes:
+    """The distinct digests that are not excluded, in their order."""
+    if not library():
+        return _numbers(list(filterfalse(set(excluded).__contains__, dict.fromkeys(hashes)))).tobytes()
+    both, out, factor = _numbers(excluded) + hashes, zeros(len(hashes)), int.from_bytes(os.urandom(8)) | 1
+    kept = call("difference", len(both), both, _numbers([len(excluded)]), _numbers([factor]), zeros(2 * len(both)), out)
+    return out[:kept].tobytes()
 
 
 def buckets(hashes: bytes, labels: Sequence[int]) -> tuple[list[int], list[int], list[int]]:

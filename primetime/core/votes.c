@@ -109,15 +109,17 @@ static u8 *pack(u8 *to, u8 marker, u64 number) {
 }
 
 /* Writes a Receipt for each usual vote to `out`, ordered by partition, and returns their number.
+ * Returns -1 if the `bytes` of `lines` have more than `count` newlines.
  *
  * `ends` has zeros, and gets the end of each partition. `counts` grow by their receipts. `are_left` gets a 1 for each
  * other line that matches PATTERN of lookalikes.py. `room` has 12 words for each line. `out` first holds the texts to
  * hash, so it has twice the size of the lines.
  */
-u64 read_votes(u64 count, const u8 *lines, const u64 *stored, const u64 *times, const Poll *poll, u64 *room,
-               u8 *are_left, u64 *counts, u64 *ends, u8 *out) {
+u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, const u64 *stored, const u64 *times, const Poll *poll,
+               u64 *room, u8 *are_left, u64 *counts, u64 *ends, u8 *out) {
     u64 *lengths = room, *hashes = room + 2 * count, usual = 0;
     Vote *votes = (Vote *)(room + 4 * count);
+    const u8 *after_lines = lines + *bytes;
     u8 *to = out;
     for (u64 n = 0; n < count; n++, lines++) {
         Vote *vote = votes + usual;
@@ -130,6 +132,7 @@ u64 read_votes(u64 count, const u8 *lines, const u64 *stored, const u64 *times, 
         for (; *lines != '\n'; lines++)
             if (*lines == '\\' || starts_with(lines, "vot") || starts_with(lines, "poll")) are_left[n] = 1;
     }
+    if (lines != after_lines) return -1;
     digests(2 * usual, out, lengths, (u8 *)hashes);
     for (u64 n = 0; n < usual; n++) {
         u64 partition = hashes[2 * n + 1] % PARTITIONS;

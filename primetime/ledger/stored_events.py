@@ -199,7 +199,7 @@ class Digests:
     """A multiset of digests with 8 bytes for each."""
 
     def __init__(self, joined: bytes | bytearray = b"") -> None:
-        self._parts = [array("Q") for _ in range(loops.PARTITIONS)]  # only one is a Python set at a time
+        self._parts = [array("Q") for _ in range(loops.PARTITIONS)]  # one at a time is compared
         self.add(joined)
 
     def __len__(self) -> int:
@@ -212,4 +212,4 @@ class Digests:
 
     def without(self, other: Digests) -> bytes:
         pairs = zip(self._parts, other._parts, strict=True)
-        return b"".join(array("Q", set(own).difference(others)).tobytes() for own, others in pairs)
+        return b"".join(loops.difference(own, others) for own, others in pairs if own)

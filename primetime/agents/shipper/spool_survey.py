@@ -63,9 +63,11 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
         reader = SegmentReader(fd, error_timeout_s=0)
         for record in _records(reader, spool, segment, kind):
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
-                seconds.append((record.received_ms, reader.events - len(record.events)))
+                seconds.append((record.received_ms, reader.events - record.number))
             valid["hbase"] |= [reader.offset, reader.records, reader.events] == list(hbase)
             valid["redis"] |= record.offset < redis <= record.end and _is_event_boundary(record, redis)
+            # The shipper has counted the lines up to its position, and the checksum shows that they are the same.
+            reader.unsplit = not redis and reader.offset < hbase[0]
         return {
             "kind": kind.value,
             "bytes": reader.offset,

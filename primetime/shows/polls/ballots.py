@@ -107,7 +107,7 @@ class Scan:
         self.share = 1.0  # of the events that were read: below 1 for a sample
         self._poll, self._window, self._is_open, self._sample = poll, poll.window, is_open, sample
         self.usual, self._only_votes = UsualVotes(poll), only_votes
-        self._last_digests: dict[int, int] = {}  # by salt
+        self._last_digests: dict[int, array[int]] = {}  # one for each salt
         self._receipts, self._faulty = _Partitions(), _Partitions()
 
     def parts(self, hbase: Hbase, periods: Sequence[Period], other_shows: Sequence[str] = ()) -> Iterator[Part]:
@@ -171,10 +171,8 @@ class Scan:
 
     def _add_identities(self, salt: int, digests: array[int]) -> None:
         """The versions of a cell follow each other, also from one page to the next."""
-        distinct = set(digests)
-        distinct.discard(self._last_digests.get(salt))
-        self.identities += (digests if len(distinct) == len(digests) else array("Q", distinct)).tobytes()
-        self._last_digests[salt] = digests[-1]
+        self.identities += loops.difference(digests, self._last_digests.get(salt, ()))
+        self._last_digests[salt] = digests[-1:]
 
     def _select_votes(self, show: str, columns: _Columns) -> _Columns:
         """The events of the type `vote`. The others are checked for votes with a wrong type."""

@@ -126,14 +126,13 @@ def _compare_segments(
     hbase: Hbase, poll: Poll, summaries: dict[str, Summary], count: Count, shipped: ShippingCheck
 ) -> tuple[list[str], list[str], bool]:
     """Return (losses, unknowns, whether events were written off) for the segments that overlap the window."""
-    listed, window = Digests(), poll.window
+    window = poll.window
     overlapping = {
         origin: summary.first_ms
         for origin, summary in summaries.items()
         if summary.first_ms < window.closed_ms and summary.last_ms >= window.opened_ms
     }
-    for part in digests.read_lists(hbase, poll.show, overlapping):
-        listed.add(part)
+    listed = Digests(b"".join(digests.read_lists(hbase, poll.show, overlapping)))
     absent = Digests(listed.without(Digests(count.identities)))
     if missing := len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
         digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too

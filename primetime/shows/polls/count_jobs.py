@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import closing
+from functools import partial
 from typing import NamedTuple
 
 from primetime.core.progress import Progress
@@ -63,13 +64,15 @@ def count_so_far(
 def _await_shipping(
     inventory: Inventory, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
 ) -> ShippingCheck:
-    """Check that the poll's votes have left the spools. If some have not, wait for them and check once more."""
+    """Check that the poll's votes have left the spools. If some have not, wait while the shippers advance."""
     (opened_ms, closed_ms), client = poll.window[:2], stores.client if REDIS in stores.copies else None
     # A check during the last commits would only say "wait", and takes as long as waiting for them.
     pause(max(0, closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
-    shipped = shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
-    if not shipped.backlog or shipped.lost or time.monotonic() >= until:
-        return shipped
-    progress(f"waiting: {shipped.waiting[0]}")
-    wait_for_backlog(stores.hbase, poll.show, shipped, min(until, time.monotonic() + LONG_TIMEOUT_S))
-    return shipped_beyond(inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
+    check = partial(shipped_beyond, inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
+    shipped, read_before = check(), -1
+    until = min(until, time.monotonic() + LONG_TIMEOUT_S)  # the command then looks for new hosts and corrections
+    while shipped.backlog and not shipped.lost and shipped.read > read_before and time.monotonic() < until:
+        progress(f"waiting: {shipped.waiting[0]}")
+        wait_for_backlog(stores.hbase, poll.show, shipped, until)
+        read_before, shipped = shipped.read, check()
+    return shipped

@@ -41,16 +41,19 @@ class UsualVotes:
 
         Events that resemble no vote leave the page too.
         """
-        if not self._is_compiled or (lines := page.lines()).count(b"\n") != len(page):
+        if not self._is_compiled:
             return 0
-        room, are_left = loops.zeros(_VOTE_WORDS * len(page)), bytearray(len(page))
+        lines, room, are_left = page.lines(), loops.zeros(_VOTE_WORDS * len(page)), bytearray(len(page))
         ends, out = loops.zeros(PARTITIONS), bytearray(2 * len(lines))
-        given = lines, *page.digests_and_times(), self._poll
+        given = lines, array("Q", [len(lines)]), *page.digests_and_times(), self._poll
         taken = loops.call("read_votes", len(page), *given, room, are_left, counts, ends, out)
-        page.starts = array("Q", compress(page.starts, are_left))
+        if taken < 0:
+            return 0
+        page.starts = array("Q", compress(page.starts, are_left) if 1 in are_left else ())
+        receipts = memoryview(out)
         for block, (start, end) in zip(blocks, pairwise([0, *ends]), strict=True):
             if start < end:
-                block += out[start:end]
+                block += receipts[start:end]
         return taken
 
     def count(

@@ -69,7 +69,7 @@ class SegmentReader:
         self._error_timeout_s, self._unreadable_since = error_timeout_s, float("inf")
         self.finished = False
         self.fault: Fault | None = None
-        self._fd, self._unsplit = fd, unsplit
+        self._fd, self.unsplit = fd, unsplit
         self._from_start = offset == 0  # and never read while live: only then is its verdict final
         self._buffer, self._base, self._at = b"", offset, 0
         self._chunk = _CHUNK_MIN
@@ -101,7 +101,7 @@ class SegmentReader:
         count, until = 0, self.offset + MAX_READ_BYTES
         self._update_state(state)
         while count < max_events and self.offset < until and not self.ended:
-            item = parse(self._buffer, self._at, self._base, self.records + 1, self._unsplit)
+            item = parse(self._buffer, self._at, self._base, self.records + 1, self.unsplit)
             if isinstance(item, Record):
                 records.append(item)
                 count += item.number

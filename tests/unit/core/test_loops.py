@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import json
 import struct
+from array import array
 from hashlib import blake2b
 from itertools import product
 from random import Random
@@ -44,6 +45,14 @@ def test_digests_are_blake2b_at_every_length(avx2, monkeypatch):
     every = [chance.randbytes(length) for length in (*range(520), 256 * 1024, 0)]
     for texts in (every, *(chance.sample(every, count) for count in range(50))):
         assert loops.Texts(texts).digests() == b"".join(blake2b(text, digest_size=8).digest() for text in texts)
+
+
+def test_a_difference_has_each_digest_once_unless_it_is_excluded():
+    chance = Random(3)
+    for size, others in product((0, 1, 2, 30, 3000), repeat=2):
+        pool = [0, 2**64 - 1, *(chance.getrandbits(64) for _ in range(size))]
+        own, excluded = (array("Q", chance.choices(pool, k=count)) for count in (size, others))
+        assert sorted(array("Q", loops.difference(own, excluded))) == sorted(set(own) - set(excluded))
 
 
 def test_salts_are_the_crc_of_the_id():

@@ -92,3 +92,10 @@ def test_a_cell_that_is_cut_off_anywhere_is_no_usual_vote():
     vote = ballot("ann", "a")
     [page] = in_pages((b"row", digest(vote), vote[:size], OPENED_MS) for size in range(len(vote) + 1))
     assert UsualVotes(poll_with(1)).take(page, [bytearray() for _ in range(PARTITIONS)], loops.zeros(PARTITIONS)) == 1
+
+
+def test_a_page_with_a_newline_in_a_cell_is_left_to_python():
+    lines, counts = [ballot("ann", "a") + b"\n", ballot("bob", "a")], loops.zeros(PARTITIONS)
+    [page] = in_pages((b"row", digest(line), line, OPENED_MS) for line in lines)
+    assert UsualVotes(poll_with(1)).take(page, [bytearray() for _ in range(PARTITIONS)], counts) == sum(counts) == 0
+    assert page.values() == lines

@@ -6,11 +6,12 @@ from threading import Barrier
 import pytest
 
 from primetime.cli import poll as command
-from primetime.shows.polls import clocks
+from primetime.shows.polls import clocks, count_jobs
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.tables.slices import ORDER, SMALL_SCANS
 from primetime.workflows import polls
 from tests.support.poll_studio import Studio
+from tests.support.polls import ballot
 
 MEETING_S = 60
 
@@ -61,3 +62,14 @@ def test_the_warehouse_gets_a_result_after_it_is_printed_and_also_if_that_fails(
     assert "final: a wins" in printed.pop()
     precede(monkeypatch, command, "_print_votes", lambda *_: (studio.folder / "absent/file").touch())
     assert studio.poll("result").code and printed
+
+
+def test_a_pause_of_the_shippers_costs_one_survey(studio, monkeypatch):
+    studio.launch("collector-2")
+    for member in studio.members:
+        studio.send([ballot(member, "b", show=studio.show)], member)
+    studio.poll("close")
+    surveys, members = [], iter(studio.members.values())
+    precede(monkeypatch, count_jobs, "shipped_beyond", lambda *_: surveys.append(1))
+    monkeypatch.setattr(count_jobs, "wait_for_backlog", lambda *_: studio._ship(next(members)))
+    assert (studio.poll("result", "--wait").data["votes"], len(surveys)) == ({"a": 1, "b": 2}, 3)
