@@ -53,7 +53,7 @@ class _Connection(redis.Connection):
     """A connection that tries each password of its login, and goes through ssh if the inventory says so."""
 
     def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
+        super().__init__(**options)  # type: ignore[no-untyped-call]
         self.driver_info = self.lib_name = self.lib_version = None  # sending them takes two round trips
 
     def activate_maint_notifications_handling_if_enabled(self, check_health: bool = True) -> None:
