@@ -117,7 +117,7 @@ def result_beside(earlier: str, provider: str, voters: int, within_s: float, rou
             side, columns = Side("poll", code, Path(scratch), provider=provider), []
             try:
                 for number in range(rounds):  # the demo's Redis has room for one million voters
-                    side.command("demo", "reset" if number else "--no-stage")
+                    side.command("demo", *(["reset"] if number else ["--no-stage", "--updates", "100"]))
                     wait_until_quiet()
                     columns.append(result(str(side.file), voters, within_s, code))
             finally:
