@@ -92,7 +92,8 @@ _LOCKS = REPO / "requirements"
 _COMMON = (
     *("__init__.py", "released_names.py", "agents/__init__.py", "storage/__init__.py"),
     *("core/__init__.py", "core/connections.py", "core/ssh_forward.py", "core/errors.py", "core/event.py"),
-    *("core/journal.py", "core/plurals.py", "core/ssh.py", "core/urgency.py", "core/waiting.py"),
+    *("core/journal.py", "core/plurals.py", "core/ssh.py", "core/ssh_logins.py", "core/urgency.py"),
+    "core/waiting.py",
 )
 _AWS = (
     *("core/files.py", "core/notices.py", "core/paths.py", "core/program.py", "core/proxy.py", "core/tls.py"),

@@ -26,6 +26,7 @@ from primetime.core.project_file import default_topology
 from primetime.core.refusals import Refusal, is_empty_variable, require_named
 from primetime.core.run_log import RunLog
 from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, READ, action_of
+from primetime.workflows.needed_hosts import knowledge_for
 from primetime.workflows.policy import Effect, Policy, Trace
 
 if TYPE_CHECKING:
@@ -94,6 +95,7 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         confirmation.ask_with(console.ask if console.can_ask() else None)
         policy = POLICIES[action_of(arguments)]
         _require_selected(policy, arguments, words)
+        cleanup.enter_context(knowledge_for(action_of(arguments)))
         loaded: list[Topology] = []
         if hasattr(arguments, "topology"):
             program.select_topology(arguments.topology)

@@ -10,6 +10,7 @@ from typing import Any
 
 from primetime.cli import add_topology, journal
 from primetime.cli.host_options import add_during_show, overrides_of
+from primetime.core import ssh
 from primetime.core.console import Console, table
 from primetime.core.plurals import plural
 from primetime.core.quantities import age
@@ -154,7 +155,5 @@ def _logs(topology: Topology, arguments: argparse.Namespace, console: Console) -
 
 
 def _run(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    command = command_in_release(topology, arguments.node, arguments.command)
-    if os.isatty(0):
-        command.insert(1, "-t")
-    os.execvp(command[0], command)
+    options = ["-t"] if os.isatty(0) else []
+    return ssh.run_attached(command_in_release(topology, arguments.node, arguments.command, options))

@@ -9,7 +9,8 @@ from contextlib import closing, suppress
 from primetime.cli import add_topology
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.ssh_forward import Forward
+from primetime.core.ssh_forward import forward
+from primetime.core.waiting import pause
 from primetime.inventory.answering import using
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown, Inventory
@@ -55,14 +56,16 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     listen = f"{LOOPBACK}:{port}"
     url, page = url.format(listen), PAGES.get(arguments.service, url).format(listen)
     try:
-        with closing(Forward(inventory.located[node].ssh_config, node, listen, target)) as forward:
-            with suppress(KeyboardInterrupt):
-                console.print(f"{arguments.service} of {node}: {page} (until Ctrl-C)")
-                if page != url:
-                    console.print(f"its metrics: {url}")
-                console.result({"service": arguments.service, "node": node, "url": url, "page": page})
-                raise ConnectionError(forward.wait())
-            return 0
+        login = forward(inventory.located[node].ssh_config, node, listen, target)
+        with closing(login), suppress(KeyboardInterrupt):
+            console.print(f"{arguments.service} of {node}: {page} (until Ctrl-C)")
+            if page != url:
+                console.print(f"its metrics: {url}")
+            console.result({"service": arguments.service, "node": node, "url": url, "page": page})
+            while not login.has_ended:
+                pause(0.2)
+            raise ConnectionError(f"ssh to {node}: {login.problem()}")
+        return 0
     except ConnectionError as error:
         raise PrimetimeError(str(error), hint=f"check {inventory.topology.command('status')}") from None
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import os
 import shlex
 
 from primetime.core import ssh
@@ -36,7 +35,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.node == "all" or set(arguments.node) & set(",*?"):
         on_many = topology.command("exec", "--node", arguments.node, "--", *(words or ["uptime"]))
         raise UsageError("ssh connects to one host", hint=f"for several, run {on_many}")
-    os.execvp("ssh", ssh.plain_command(locator_of(topology).ssh_config(arguments.node), arguments.node, _line(words)))
+    config = locator_of(topology).ssh_config(arguments.node)
+    return ssh.run_attached(ssh.plain_command(config, arguments.node, _line(words)))
 
 
 def _line(words: list[str]) -> str:

@@ -10,7 +10,7 @@ from functools import partial
 
 from primetime.cli import add_topology
 from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_other_clusters, print_result
-from primetime.core import run_log, urgency
+from primetime.core import run_log, ssh, urgency
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
@@ -43,7 +43,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return 0
     shows_health = sys.stdout.isatty() and not console.as_json
     print_overview = partial(_print_overview, console, shows_health)
-    with urgency.finding_slow_hosts() as slow:
+    with urgency.finding_slow_hosts(ssh.login_limit(urgency.LATE_LOGIN_S)) as slow:
         cluster = status(topology, print_overview)
         for line in maintenance.status_lines(topology):
             console.print(line)

@@ -17,7 +17,7 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import Prediction
 from primetime.converge.removal.record import is_within
 from primetime.core import ssh
-from primetime.core.ssh_forward import reason
+from primetime.core.ssh_logins import reason
 from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.site import OURS, ReachedServer, in_parallel
@@ -50,8 +50,8 @@ class ServerSafetyNet:
 
 def new_login(host: Host, line: str, connect_s: int | None = None) -> str:
     """Run a command line in a new ssh connection. Returns the reason if that fails."""
-    program, *words = ssh.plain_command(host.data.ssh_config, str(host.name), line, connect_s)
-    done = subprocess.run([program, "-oControlPath=none", *words], stdin=subprocess.DEVNULL, capture_output=True)
+    words = ssh.new_login_command(host.data.ssh_config, str(host.name), line, connect_s)
+    done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True)
     return (reason(done.stderr.decode(errors="replace")) or f"exit code {done.returncode}") if done.returncode else ""
 
 

@@ -20,7 +20,7 @@ from primetime.converge.guest import new_login
 from primetime.converge.project_code.state import ProjectState
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
-from primetime.drivers.ssh import lock
+from primetime.drivers.ssh.site import LOCK
 
 LOGIN_ATTEMPTS = 4  # sshd refuses connections for a moment while it reloads
 OPERATION = "Base | Try a login after the change of sshd"
@@ -62,7 +62,7 @@ class LoginGuard:
         """Also start a unit that restores the state when the converge's lock or connection ends without a login."""
         abandon = f"test ! -d {self._folder} || bash {self._folder}/program abandon {self._folder}"
         if host.data.get("is_guest"):
-            waiting = f"flock {lock.PATH} sh -c {shlex.quote(abandon)}"
+            waiting = f"flock {LOCK} sh -c {shlex.quote(abandon)}"
         else:
             waiting = f'sh -c "while test -d /proc/$PPID -a -d {self._folder}; do sleep 1; done; {abandon}"'
         is_saved, output = self._run(host, "save", f" && systemd-run --quiet --collect {waiting}")

@@ -69,7 +69,7 @@ def connect(where: Address, timeout_s: float | None) -> socket.socket:
 def socket_path(where: Address) -> Path | None:
     """The Unix socket that leads to a port of a host, or None if the port is reached directly.
 
-    Starts ssh if it does not run, and raises OSError if it cannot log in.
+    Raises OSError if ssh cannot log in.
     """
     route = _routes.get(where[0])
     if route is None:

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import base64
 import gzip
+import math
 import shlex
 import subprocess
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from primetime.core import urgency
+from primetime.core import ssh_logins, urgency
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
 from primetime.core.waiting import load_factor, stretch
 
 CONNECT_S, SCRIPT_S = 10, 60.0
+AUTHENTICATE_S = 20  # ConnectTimeout ends with the greeting, and a host whose disk hangs still sends that
 ORDINARY_LOAD = 2  # for each core
 # Endings of a server's ssh configuration, by its user. Such a login may have any shell, umask and greeting.
 ROOT_ENDING, SUDO_ENDING = ".root", ".sudo"
@@ -29,32 +32,97 @@ while read -r line; do [[ $line != *{_MARKER}* ]] || exec cat; last=$line; done;
 
 def login_limit(seconds: float = CONNECT_S) -> int:
     """How long a host may take to answer. Above an ordinary load this grows, since local hosts share the cores."""
-    slowdown = max(1.0, load_factor() / ORDINARY_LOAD)
     if urgency.is_urgent():
-        seconds, slowdown = min(seconds, urgency.LOGIN_S), min(slowdown, urgency.MAX_SLOWDOWN)
-    return round(stretch(seconds) * slowdown)
+        return round(stretch(min(seconds, urgency.LOGIN_S)) * min(_slowdown(), urgency.MAX_SLOWDOWN))
+    return _usual_limit(seconds)
+
+
+def _usual_limit(seconds: float) -> int:
+    return round(stretch(seconds) * _slowdown())
+
+
+def _slowdown() -> float:
+    return max(1.0, load_factor() / ORDINARY_LOAD)
+
+
+def start_login(config: str, node: str, connect_s: int | None = None) -> ssh_logins.SharedLogin:
+    """The host's login, which begins now if there is none. It goes on when an urgent command stops waiting for it."""
+    if not config:
+        raise UsageError(f"{node} has no ssh login", hint=f"this needs hosts: see {page('start/demo.md')}")
+    return ssh_logins.start(config, node, _connect_limit(connect_s))
+
+
+def _connect_limit(connect_s: int | None) -> int:
+    return connect_s if connect_s and not urgency.is_urgent() else _usual_limit(CONNECT_S)
+
+
+def log_in(config: str, node: str, connect_s: int | None = None, within_s: float = math.inf) -> ssh_logins.SharedLogin:
+    """Wait for the host's login. Raises ConnectionError with ssh's reason."""
+    if urgency.is_skipped(config, node):
+        raise ConnectionError(ssh_logins.TIMED_OUT)
+    login = start_login(config, node, connect_s)
+    hopeless_s = login.began_s + _connect_limit(connect_s) + _usual_limit(AUTHENTICATE_S)
+    until_s = min(login.began_s + login_limit() if urgency.is_urgent() else hopeless_s, time.monotonic() + within_s)
+    if login.wait(until_s) and not login.has_failed:
+        return login
+    if time.monotonic() >= hopeless_s and not login.has_ended:
+        login.close(has_timed_out=True)
+    if is_no_answer(problem := login.problem()):
+        urgency.note_silence(config, node)
+    raise ConnectionError(problem)
 
 
 def command(
-    config: str, node: str, remote: str = "", connect_s: int | None = None, options: Sequence[str] = ()
+    config: str,
+    node: str,
+    remote: str = "",
+    connect_s: int | None = None,
+    options: Sequence[str] = (),
+    *,
+    within_s: float = math.inf,
 ) -> list[str]:
     """The ssh command for a host; `remote` is a shell command line to run there as root.
 
+    This waits for the host's login, for at most `within_s`. If that fails, the command only reports it, as ssh would.
     Its output is that of `remote` alone. Read it from a pipe of its own, to the end.
     """
-    program, *words = plain_command(config, node, remote, connect_s)
+    words = plain_command(config, node, remote, connect_s, options, within_s=within_s)
     if not (remote and config.endswith((ROOT_ENDING, SUDO_ENDING))):
-        return [program, *options, *words]
-    line = as_root(config, remote, first=f"echo {_MARKER}; ")
-    return ["bash", "--norc", "-c", _DROP_GREETING, program, *options, *words[:-1], line]
+        return words
+    return ["bash", "--norc", "-c", _DROP_GREETING, *words[:-1], as_root(config, remote, first=f"echo {_MARKER}; ")]
 
 
-def plain_command(config: str, node: str, remote: str = "", connect_s: int | None = None) -> list[str]:
+def plain_command(
+    config: str,
+    node: str,
+    remote: str = "",
+    connect_s: int | None = None,
+    options: Sequence[str] = (),
+    *,
+    within_s: float = math.inf,
+) -> list[str]:
     """The same for a terminal, a socket, or no reader. The output begins with the login's greeting, if it has one."""
-    if not config:
-        raise UsageError(f"{node} has no ssh login", hint=f"this needs hosts: see {page('start/demo.md')}")
+    try:
+        client = log_in(config, node, connect_s, within_s).client(config)
+    except ConnectionError as error:
+        client = ["sh", "-c", f'printf "%s\\n" "$0" >&2; exit {ssh_logins.SSH_ERROR}', str(error)]
+    return [*client, *options, *_arguments(config, node, remote, connect_s)]
+
+
+def new_login_command(config: str, node: str, remote: str, connect_s: int | None = None) -> list[str]:
+    """Like `plain_command`, but with a login of its own, to prove that the host still admits one."""
+    return ["ssh", "-F", config, "-oControlPath=none", *_arguments(config, node, remote, connect_s)]
+
+
+def _arguments(config: str, node: str, remote: str, connect_s: int | None) -> list[str]:
     options = ["-o", f"ConnectTimeout={connect_s}"] if connect_s else []
-    return ["ssh", "-F", config, *options, node, *(["--", as_root(config, remote)] if remote else [])]
+    return [*options, node, *(["--", as_root(config, remote)] if remote else [])]
+
+
+def run_attached(words: Sequence[str]) -> int:
+    """Run an ssh command with this process's input and output, and return its exit code as a shell would."""
+    code = subprocess.call(words)  # exec would end the login
+    return code if code >= 0 else 128 - code
 
 
 def as_root(config: str, remote: str, first: str = "") -> str:
@@ -92,7 +160,8 @@ class Host:
         """Run a script and return its result, whatever its exit code. Raises TimedOut."""
         if urgency.is_skipped(self.config, self.name):
             raise TimedOut(f"{self.name}: the login timed out")
-        words, within_s = self.command(f"sh -ec {shlex.quote(script)}"), stretch(within_s)
+        within_s, line = stretch(within_s), f"sh -ec {shlex.quote(script)}"
+        words = command(self.config, self.name, line, connect_s=login_limit(), within_s=within_s)
         content = stdin.encode() if isinstance(stdin, str) else stdin
         try:
             return subprocess.run(words, input=content, capture_output=True, timeout=within_s)

@@ -1,8 +1,9 @@
 """ssh's ProxyCommand for a jump host: `python ssh_jump.py FOLDER [USER@]HOST[:PORT] ADDRESS:PORT [CONFIG]`.
 
 All connections share one login at the jump host. A command opens dozens at once, and sshd drops logins when more than
-ten are under way (MaxStartups). The login uses the operator's own ssh configuration, keys and known hosts, and ends by
-itself when it is idle. This file imports only the standard library, because it starts for every connection.
+ten are under way (MaxStartups). The login uses the operator's own ssh configuration, keys and known hosts, and ends
+with the command (see ssh_logins.py). Under another program, such as plain pyinfra, it uses FOLDER and ends when idle.
+This file imports only the standard library, because it starts for every connection.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ _LOGIN = (
 def main(folder: str, jump: str, target: str, config: str = "") -> int:
     """Become an ssh that connects standard input and output to `target`. Returns 255 if the login fails."""
     destination, _, port = jump.partition(":")
-    os.chdir(folder)  # the socket's path is relative, because it has at most 104 bytes
+    os.chdir(os.environ.get("PRIMETIME_LOGINS") or folder)  # a socket's path has at most 104 bytes, so it is relative
     socket = f"./jump-{hashlib.sha256(f'{jump} {config}'.encode()).hexdigest()[:12]}"
     ssh = ["ssh", *(["-F", config] if config else []), *(["-p", port] if port else []), "-S", socket]
     ssh += ["-oBatchMode=yes", "-oLogLevel=ERROR"]

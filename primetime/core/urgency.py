@@ -9,7 +9,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import Future, wait
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, TypeVar
@@ -18,6 +18,7 @@ T = TypeVar("T")
 
 LOGIN_S = 5.0
 MAX_SLOWDOWN = 1.4  # for this machine's load; with more, `status` could exceed 15 s
+LATE_LOGIN_S = 11.0  # from the start of `status`, which must end within 15 s
 REMEMBERED_S = 30.0
 
 _is_urgent = threading.Event()
@@ -38,17 +39,18 @@ def urgent() -> Iterator[None]:
 
 
 @contextmanager
-def finding_slow_hosts() -> Iterator[list[str]]:
-    """An urgent block whose late logins go on with the usual limits. Its end waits for them.
+def finding_slow_hosts(within_s: float) -> Iterator[list[str]]:
+    """An urgent block whose late logins go on with the usual limits. Its end waits for them until `within_s` is over.
 
     The list then has the hosts that the block has taken for silent, although they were only slow.
     """
     global _late_logins
-    _late_logins, slow = {}, list[str]()
+    _late_logins, slow, until_s = {}, list[str](), time.monotonic() + within_s
     try:
         with urgent():
             yield slow
-        slow += [host for host, login in _late_logins.items() if login.result()]
+        ended = wait(_late_logins.values(), max(0.0, until_s - time.monotonic())).done
+        slow += [host for host, login in _late_logins.items() if login in ended and login.result()]
     finally:
         _late_logins = None
 
@@ -59,7 +61,7 @@ def attempt(config: str, host: str, log_in: Callable[[], T | None], within_s: fl
         return None
     if _late_logins is None or not is_urgent():
         result = log_in()
-    elif wait([login := _start_with_usual_limits(log_in)], within_s).done or not is_urgent():
+    elif wait([login := start_with_usual_limits(log_in)], within_s).done or not is_urgent():
         result = login.result()
     else:
         result, _late_logins[host] = None, login
@@ -68,10 +70,18 @@ def attempt(config: str, host: str, log_in: Callable[[], T | None], within_s: fl
     return result
 
 
-def _start_with_usual_limits(log_in: Callable[[], T]) -> Future[T]:
-    pool = ThreadPoolExecutor(1, initializer=_has_time.set, initargs=(True,))
-    login = pool.submit(log_in)
-    pool.shutdown(wait=False)
+def start_with_usual_limits(log_in: Callable[[], T]) -> Future[T]:
+    """Run it in a thread that does not delay the end of the process."""
+    login = Future[T]()
+
+    def run() -> None:
+        _has_time.set(True)
+        try:
+            login.set_result(log_in())
+        except BaseException as error:
+            login.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
     return login
 
 
@@ -89,9 +99,11 @@ def relax() -> bool:
     return has_missed
 
 
-def note_silence(config: str, host: str) -> None:
+def note_silence(config: str, host: str, late_login: Future[Any] | None = None) -> None:
     if is_urgent():
         _silent_at[config, host] = time.monotonic()
+        if late_login and _late_logins is not None:
+            _late_logins[host] = late_login
 
 
 def was_silent(config: str, host: str) -> bool:

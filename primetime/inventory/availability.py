@@ -1,17 +1,19 @@
 """Finds hosts that run but do not answer: they are cut off, or they hang.
 
-The provider only knows which hosts are stopped. The probe is an ssh login, so it takes the same way as the command.
+The provider only knows which hosts are stopped. The probe uses the command's ssh login, so it takes the same way.
 """
 
 from __future__ import annotations
 
 import subprocess
+import time
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 
-from primetime.core import notices, ssh, urgency
+from primetime.core import host_knowledge, notices, ssh, urgency
+from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import stretch
 from primetime.inventory.model import SILENT, Inventory
 from primetime.topology import NodeSpec
@@ -27,7 +29,9 @@ def mark_silent_hosts(inventory: Inventory, nodes: Iterable[NodeSpec]) -> Invent
 
     A host that refuses the login has answered: the command reports that error by itself.
     """
-    names = [node.name for node in nodes if node.name not in inventory.down]
+    names = [node.name for node in nodes]
+    inventory = _with_surveys(inventory, inventory.unsurveyed.intersection(names))
+    names = [name for name in names if name not in inventory.down]
     was_urgent = urgency.is_urgent()  # another thread may relax the limits meanwhile
     with ThreadPoolExecutor(AT_ONCE) as pool:
         answers = pool.map(lambda name: _is_reachable(inventory, name), names)
@@ -37,6 +41,16 @@ def mark_silent_hosts(inventory: Inventory, nodes: Iterable[NodeSpec]) -> Invent
         return mark_silent_hosts(inventory, [node for node in inventory.topology.nodes if node.name in names])
     announce(silent)
     return replace(inventory, down={**inventory.down, **silent}) if silent else inventory
+
+
+def _with_surveys(inventory: Inventory, names: frozenset[str]) -> Inventory:
+    """A server may be unclaimed or another's, so it is surveyed before its first use."""
+    if not names:
+        return inventory
+    from primetime.inventory.servers_locator import down_among, survey_named  # imported late: it imports this module
+
+    announce(down := down_among(inventory.topology, survey_named(inventory.topology, names)))
+    return replace(inventory, down={**inventory.down, **down}, unsurveyed=inventory.unsurveyed - names)
 
 
 def announce(down: dict[str, str]) -> None:
@@ -55,11 +69,24 @@ def _is_reachable(inventory: Inventory, name: str) -> bool:
 
 
 def _answers(config: str, node: str) -> bool:
-    program, *words = ssh.plain_command(config, node, "true", connect_s=ssh.login_limit(CONNECT_S))
-    for options, within_s in (([], stretch(SHARED_S)), (["-o", "ControlPath=none"], ssh.login_limit(LOGIN_S))):
+    connect_s, began_s = ssh.login_limit(CONNECT_S), time.monotonic()
+    try:
+        login = ssh.log_in(config, node, connect_s)
+    except ConnectionError as error:
+        return not ssh.is_no_answer(str(error))
+    if host_knowledge.is_valid(login.answered_s):
+        return True
+    shared, within_s = ssh.plain_command(config, node, "true", connect_s), ssh.login_limit(LOGIN_S)
+    probes = [(shared, within_s)]
+    if not host_knowledge.is_valid(login.began_s) and login.began_s < began_s:  # it may be lost, unlike its host
+        probes = [(shared, stretch(SHARED_S)), (ssh.new_login_command(config, node, "true", connect_s), within_s)]
+    for words, limit_s in probes:
         with suppress(subprocess.TimeoutExpired):
             done = subprocess.run(
-                [program, *options, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=within_s
+                dies_with_parent(words), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=limit_s
             )
-            return not (done.returncode and ssh.is_no_answer(done.stderr))
+            if done.returncode and ssh.is_no_answer(done.stderr):
+                return False
+            login.answered_s = time.monotonic()
+            return True
     return False

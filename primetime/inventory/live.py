@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from primetime.core import host_knowledge, ssh
 from primetime.inventory import availability
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
@@ -16,4 +17,14 @@ def live(topology: Topology, here: bool = False) -> Inventory:
     """
     inventory = locator_of(topology).inventory(here)
     availability.announce(dict(inventory.down))
+    _start_logins(inventory)
     return inventory
+
+
+def _start_logins(inventory: Inventory) -> None:
+    """Log in side by side to the hosts whose ports the command will use. Its clients would do so one by one."""
+    needs = host_knowledge.needs()
+    for group in (*needs.groups, *needs.optional) if needs and not inventory.topology.servers else ():
+        for node in inventory.topology.in_group(group):
+            if node.name not in inventory.down and inventory.located[node.name].is_forwarded:
+                ssh.start_login(inventory.located[node.name].ssh_config, node.name)

@@ -67,7 +67,7 @@ class LocalState(ClusterState):
         copy = f"cd {on_servers.JOB_FOLDER} && cat >.history && chmod 644 .history && mv .history {history.JOB_FILE}"
         for node in self.topology.in_group(backups.ROLE):
             with suppress(subprocess.TimeoutExpired), self._history.open() as lines:  # the next command retries
-                words = ssh.command(str(Network(self.topology.name).ssh_config), node.name, copy)
+                words = ssh.command(str(Network(self.topology.name).ssh_config), node.name, copy, within_s=within_s)
                 subprocess.run(
                     words, stdin=lines, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=within_s
                 )

@@ -121,6 +121,7 @@ class Inventory:
     coming: tuple[NodeSpec, ...] = ()  # a model of future members for each scaling group, with the group's name
     members: frozenset[str] = frozenset()  # the nodes in scaling groups
     down: Mapping[str, str] = field(default_factory=dict)  # host → STOPPED, MISSING or SILENT
+    unsurveyed: frozenset[str] = frozenset()  # servers that the command has not waited for; a probe surveys them
 
     def __post_init__(self) -> None:
         """Tell this process's clients how each host is reached."""

@@ -5,18 +5,48 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any
 
-from primetime.core import ssh
-from primetime.core.errors import NotAsDeclared
+from primetime.core import host_knowledge
+from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.drivers.ssh import site
+from primetime.drivers.ssh.login import config_for
 from primetime.inventory.locator import Locator
 from primetime.inventory.model import SILENT, UNCLAIMED, HostAccess, HostsDown, Inventory, advice_for_down
+from primetime.topology import Topology
 
 
 def why_down(server: site.ReachedServer) -> str:
     """The reason in `Inventory.down` for a server that cannot be used."""
     if server.state != site.UNREACHABLE:
         return UNCLAIMED
-    return SILENT if ssh.is_no_answer(server.problem) else server.problem
+    return SILENT if server.is_silent else server.problem
+
+
+def down_among(topology: Topology, surveys: Collection[site.ReachedServer]) -> dict[str, str]:
+    """The servers that cannot be used, with the reasons. NotAsDeclared if one belongs to others."""
+    for host in surveys:
+        if host.state == site.FOREIGN:
+            raise NotAsDeclared(f"{host.server} {host.problem}", hint=f"run {topology.command('doctor')}")
+    return {host.server.name: why_down(host) for host in surveys if host.state != site.OURS}
+
+
+def survey_named(topology: Topology, names: Collection[str]) -> list[site.ReachedServer]:
+    """The state of these declared servers. No other one is asked."""
+    assert topology.servers
+    named = [server for server in topology.servers.site.servers if server.name in names]
+    return topology.servers.site.survey(named) if named else []
+
+
+def _access_to(host: site.ReachedServer) -> HostAccess:
+    return HostAccess(
+        host.server.address,
+        "",
+        "",
+        host.config,
+        host.server.reached_at,
+        architecture=host.architecture,
+        has_only_ssh=True,
+        release=host.release,
+    )
 
 
 class ServersLocator(Locator):
@@ -24,34 +54,33 @@ class ServersLocator(Locator):
         topology = self.topology
         assert topology.servers
         servers, names = topology.servers.site, {node.name for node in topology.nodes}
-        is_declared = names <= {server.name for server in servers.servers}  # `down --node` adds undeclared ones
-        located, down = {}, {}
-        for host in servers.survey() if is_declared else servers.survey_all():
-            server = host.server
-            if host.state == site.FOREIGN:
-                raise NotAsDeclared(f"{server} {host.problem}", hint=f"run {topology.command('doctor')}")
-            located[server.name] = HostAccess(
-                server.address,
-                "",
-                "",
-                host.config,
-                server.reached_at,
-                architecture=host.architecture,
-                has_only_ssh=True,
-                release=host.release,
-            )
-            if host.state != site.OURS:
-                down[server.name] = why_down(host)
-        if len(down) == len(located):
+        if not names <= {server.name for server in servers.servers}:  # `down --node` adds undeclared ones
+            surveys = servers.survey_all()
+        elif (needs := host_knowledge.needs()) and not needs.has_state:
+            surveys = survey_named(topology, [server.name for server in servers.in_groups(needs.groups)])
+        else:
+            surveys = servers.survey_promptly()
+        surveyed = {host.server.name: host for host in surveys}
+        assumed = {
+            server.name: site.ReachedServer(server, config_for(servers.topology, servers.login, server), site.OURS)
+            for server in servers.servers
+        }
+        located = {name: _access_to(host) for name, host in (assumed | surveyed).items()}
+        if len(down := down_among(topology, surveys)) == len(located):
             raise HostsDown(topology, down)
-        return Inventory(topology, located, str(topology.network), topology.servers.controllers, down=down)
+        controllers, unsurveyed = topology.servers.controllers, frozenset(located.keys() - surveyed.keys())
+        return Inventory(topology, located, str(topology.network), controllers, down=down, unsurveyed=unsurveyed)
+
+    def ssh_config(self, name: str) -> str:
+        self.topology.require_nodes([name])
+        [host] = survey_named(self.topology, [name])
+        if host.state != site.OURS:
+            raise UsageError(f"{self.topology.name}: {name} is not running", self.advice_for_stopped([name]))
+        return host.config
 
     def advice_for_stopped(self, names: Collection[str]) -> str:
-        assert self.topology.servers
-        surveys = self.topology.servers.site.survey()
-        return advice_for_down(
-            self.topology, {each.server.name: why_down(each) for each in surveys if each.server.name in names}
-        )
+        surveys = survey_named(self.topology, names)
+        return advice_for_down(self.topology, {each.server.name: why_down(each) for each in surveys})
 
     def lost_among(self, undeclared: Collection[str]) -> list[str]:
         assert self.topology.servers

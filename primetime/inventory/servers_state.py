@@ -33,14 +33,14 @@ class ServersState(LocalState):
 
     def read_if_any(self, name: str) -> str:
         """Also asks released servers, which still have data. NotAsDeclared if only a silent server may have it."""
-        servers = self._site.survey()
+        servers = self._site.survey_promptly()
         keepers = [server for server in servers if server.keeps_state]
         if not keepers and (silent := [server for server in servers if server.state == UNREACHABLE]):
             raise NotAsDeclared(f"no claimed server answers, and {silent[0].server} {silent[0].problem}")
         return newest(keepers).get(name, (0, ""))[1].strip()
 
     def exists(self) -> bool:
-        return any(server.state == OURS for server in self._site.survey())
+        return any(server.state == OURS for server in self._site.survey_promptly())
 
     def write(self, name: str, text: str) -> None:
         self._site.write(name, text)

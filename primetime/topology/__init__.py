@@ -374,11 +374,12 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         group.roles = app.roles_of(roles[group.name], data, deciding)
     file_settings = resolve((inventory_groups(group.roles) for group in groups), settings)
     settings = {**file_settings.cluster, **settings}
+    nodes = tuple(_nodes(groups))
     return Topology(
         **keys.read(source),
         poll_specs=polls.read_specs(source),
         image=data.get("image", distributions.DEFAULT),
-        nodes=tuple(_nodes(groups)),
+        nodes=nodes,
         settings=settings,
         file_settings=file_settings,
         extends=tuple(str(base.data["name"]) for base in source.bases if "name" in base.data),
@@ -393,7 +394,7 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         timed=shows.timed_shows(data.get("shows", []), "acm_certificate" in data),
         cloud=ec2_cluster.read(data, groups, Sizing.from_settings(settings)) if on_ec2 else None,
         optional=tuple(optional),
-        servers=servers.read(source, groups) if on_servers else None,
+        servers=servers.read(source, groups, {node.name: node.groups for node in nodes}) if on_servers else None,
     )
 
 

@@ -29,12 +29,13 @@ class Servers:
     listed: dict[str, Any]
 
 
-def read(source: Source, groups: list[DeclaredGroup]) -> Servers:
-    """The settings in a valid topology."""
+def read(source: Source, groups: list[DeclaredGroup], groups_of: dict[str, tuple[str, ...]]) -> Servers:
+    """The settings in a valid topology. `groups_of` has the inventory groups of each node."""
     given = dict(source.data.get("ssh", {}))
     for key in given.keys() & {"key", "known_hosts", "config"}:
         given[key] = str(Path(source.where).absolute().parent / Path(given[key]).expanduser())
-    site = Site(source.data["name"], Login(**given), tuple(each for group in groups for each in group.servers))
+    servers = tuple(each for group in groups for each in group.servers)
+    site = Site(source.data["name"], Login(**given), servers, groups_of)
     specs = {group.name: source.data["groups"][group.name].get("hosts_from") for group in groups}
     listed = {
         group.name: hosts_from.build_entry(specs[group.name], group.servers) for group in groups if specs[group.name]

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import atexit
 import shlex
-import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cache, cached_property
-from pathlib import Path
+from functools import cached_property
 from typing import IO, Any
 from urllib.parse import unquote
 
@@ -79,19 +76,7 @@ class Cluster:
         if name not in self._nodes:
             self._inventory.topology.require_nodes([name])
         config = (self._nodes.get(name) or self._inventory.located[name]).ssh_config
-        return ssh.command(config, name, line, ssh.login_limit(), _shared_login(config, name))
-
-
-@cache
-def _shared_login(config: str, name: str) -> tuple[str, ...]:
-    """Options with which all commands use one connection, until this process ends. A login through SSM is slow."""
-    if not config or "ControlPath" in Path(config).read_text():
-        return ()
-    folder = tempfile.mkdtemp(prefix="primetime-ssh-", dir="/tmp")  # the path of a socket must be short
-    socket = f"-oControlPath={folder}/socket"
-    atexit.register(shutil.rmtree, folder, ignore_errors=True)
-    atexit.register(subprocess.run, ["ssh", "-F", config, socket, "-O", "exit", name], capture_output=True)
-    return socket, "-oControlMaster=auto", "-oControlPersist=60"
+        return ssh.command(config, name, line, ssh.login_limit())
 
 
 CLUSTERS: dict[str, Cluster] = {}  # by the word after @

@@ -20,7 +20,7 @@ from pathlib import Path
 
 import msgspec
 
-from primetime.core import notices
+from primetime.core import notices, ssh_logins
 from primetime.core.connections import Route
 from primetime.core.masking import masked
 from primetime.core.paths import child_environment, project
@@ -118,6 +118,7 @@ def _started(job: Job, scratch: Path) -> Iterator[subprocess.Popen[bytes]]:
     (scratch / EVENTS_FILE).touch()
     command = dies_with_parent([sys.executable, "-P", "-m", "primetime.verify.pytest_session", str(scratch)])
     environment = {name: text for name, text in child_environment().items() if name not in IGNORED_VARIABLES}
+    environment |= ssh_logins.lend()
     with (scratch / "output").open("wb") as output:
         process = subprocess.Popen(
             command, cwd=project(), env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output

@@ -7,7 +7,6 @@ import socket
 import subprocess
 import sys
 import tempfile
-from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -15,8 +14,6 @@ import pytest
 
 from primetime.core import http_client
 from primetime.core.paths import REPO
-from primetime.core.ssh_forward import SocketForward
-from primetime.inventory.live import live
 from primetime.inventory.model import FORWARD
 from primetime.topology import load
 from tests.support.hosts.outside import outside
@@ -103,17 +100,3 @@ def test_a_socket_is_private_and_disappears_with_a_killed_command(demo):
         assert path.is_socket() and path.parent.stat().st_mode & 0o077 == 0
         process.kill()
     wait_for(lambda: not path.parent.exists(), "the removal of the socket's folder")
-
-
-def test_an_ssh_that_has_ended_is_started_again(demo):
-    inventory = live(load(str(demo.topology)))
-    where = inventory.endpoint("redis", "redis")
-    node = inventory.topology.in_group("redis")[0].name
-    with closing(SocketForward(inventory.located[node].ssh_config, node, where)) as forward:
-        first = forward.ensure()
-        demo.ssh(node, "pkill", "-x", "cat")  # the session of the forward
-        wait_for(lambda: forward.ensure() != first, "a new ssh")
-        with socket.socket(socket.AF_UNIX) as connection:
-            connection.connect(str(forward.ensure()))
-            connection.sendall(b"PING\r\n")
-            assert connection.recv(100).startswith(b"-NOAUTH")

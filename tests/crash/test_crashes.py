@@ -88,12 +88,12 @@ class Crashing:
         return f"PRIMETIME_HOME={self.folder}".encode()
 
     def running(self) -> list[str]:
-        """Processes that the demo started and that work for it: all but ssh's shared connections."""
+        """Processes that the demo started."""
         found = []
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
                 title = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
-                if self._mark in (process / "environ").read_bytes() and not title.startswith("ssh: "):
+                if self._mark in (process / "environ").read_bytes():
                     found.append(f"{process.name} {title}")
         return found
 

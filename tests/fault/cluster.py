@@ -17,6 +17,7 @@ import redis
 from libcloud.compute.base import Node
 
 from primetime.core.event import row_key, ulid
+from primetime.core.ssh import plain_command
 from primetime.inventory.providers import driver_for
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.plan import Plan
@@ -66,7 +67,7 @@ class Cluster:
     def ssh(self, node: str, script: str) -> str:
         """Standard output of a shell script on a node; AssertionError when it fails."""
         config = self.node(node).extra["ssh_config"]
-        command = ["ssh", "-F", config, node, f"sh -ec {shlex.quote(script)}"]
+        command = plain_command(str(config), node, f"sh -ec {shlex.quote(script)}")
         done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=stretch(180))
         assert done.returncode == 0, f"{node}: {script!r} exited {done.returncode}: {done.stdout}{done.stderr}"
         return done.stdout

@@ -84,7 +84,7 @@ HEALTHY = {
     'redis_memory_max_bytes{node="store-1"}': 512 * MB,
 }
 _SSH = """#!/bin/sh
-case "$*" in *true) [ ! -e "$0.down" ] && exit 0;; esac
+case "$*" in *true | *ControlMaster=yes*) [ ! -e "$0.down" ] && exit 0;; esac
 echo 'ssh: connect to host: Connection timed out' >&2; exit 255
 """
 

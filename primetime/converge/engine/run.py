@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from primetime.converge.engine.report import BEGINS, ConvergeReport, Failure, NotTried, Planned, RoleError, refusal
-from primetime.core import first_change, notices
+from primetime.core import first_change, host_knowledge, notices, ssh_logins
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.paths import REPO, child_environment
 from primetime.core.progress import Progress
@@ -36,7 +36,13 @@ def start_runner() -> Iterator[Runner]:
     with (
         tempfile.TemporaryFile("w+") as log,
         subprocess.Popen(
-            command, cwd=REPO, stdin=pipe, stdout=pipe, stderr=log, text=True, env=child_environment()
+            command,
+            cwd=REPO,
+            stdin=pipe,
+            stdout=pipe,
+            stderr=log,
+            text=True,
+            env=child_environment() | ssh_logins.lend(),
         ) as process,
     ):
         try:
@@ -103,6 +109,8 @@ def converge(
         if result == BEGINS:
             result = _follow(process.stdout, progress, output or progress)
         process.wait()
+        if not dry:
+            host_knowledge.forget()  # roles write records
         if result is None:
             raise PrimetimeError(
                 f"converge of {declared.given} was aborted (exit code {process.returncode}):\n{_tail(log)}"

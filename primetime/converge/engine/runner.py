@@ -54,7 +54,7 @@ from primetime.converge.project_code import loading, ordinary_packages, repetiti
 from primetime.converge.project_code.prediction import ProjectPredictor  # noqa: E402
 from primetime.converge.project_code.state import Hosts, ProjectState  # noqa: E402
 from primetime.converge.removal.operations import Removals  # noqa: E402
-from primetime.core import program  # noqa: E402
+from primetime.core import host_knowledge, program  # noqa: E402
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError  # noqa: E402
 from primetime.core.paths import REPO  # noqa: E402
 from primetime.core.plurals import plural  # noqa: E402
@@ -77,6 +77,7 @@ def main() -> None:
     pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
     try:
         with ExitStack() as stack:
+            stack.enter_context(host_knowledge.of_command())
             topology = stack.enter_context(handover.pinned(handover.decode(arguments.loaded)))
             inventory = live(topology, here=bool(arguments.here))
             limit = arguments.limit.split(",") if arguments.limit else []

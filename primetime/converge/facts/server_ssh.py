@@ -23,7 +23,7 @@ from primetime.converge.facts.fast_ssh import FastSSH, read_upload
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.core import ssh
 from primetime.core.remote_shell import RemoteShell
-from primetime.core.ssh_forward import reason
+from primetime.core.ssh_logins import reason
 from primetime.core.ssh_proxy import ProxyProcess
 from primetime.drivers.ssh.on_server import APT_CONFIG
 

@@ -281,7 +281,7 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, TopologyDriver):
         return self._end(self._network.record(node.name), machine.kill)
 
     def _end(self, record: NodeRecord, end: Callable[[Network, NodeRecord], None]) -> bool:
-        ssh.close_master(self._network, record.address)
+        ssh.close_login(self._network, record.name)
         with machine.alone(self._network.node(record.name)):
             end(self._network, record)
         return True

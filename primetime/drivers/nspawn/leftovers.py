@@ -12,7 +12,7 @@ from pathlib import Path
 
 from primetime.core import file_lock
 from primetime.core.paths import RUN, STATE
-from primetime.drivers.nspawn import cgroup, firewalls, network, ssh, state
+from primetime.drivers.nspawn import cgroup, firewalls, network, state
 from primetime.drivers.nspawn.state import NETWORK_NAME, Network
 
 _ALIAS = re.compile(r"primetime ([a-z0-9-]+)")
@@ -87,8 +87,6 @@ def _processes(one: Network | None) -> Iterator[str]:
                 iter(re.findall(r"/primetime/([^/\n]+/[^/\n]+)", Path(f"/proc/{pid}/cgroup").read_text())), group
             )
             yield f"process {pid} ({command}) of {where} is running"
-    for pid in ssh.masters(one.run if one else RUN):
-        yield f"process {pid} (ssh) keeps a shared connection open"
 
 
 def _mounts(one: Network | None) -> Iterator[str]:

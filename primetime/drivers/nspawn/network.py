@@ -247,9 +247,6 @@ def changed_sysctls() -> dict[str, int]:
 def destroy(network: Network) -> None:
     """Remove a network with all of its nodes, even incomplete ones. After the last network, nothing remains."""
     with file_lock.locked(_GLOBAL_LOCK, f"{network.name}: removing its network", state.LOCK_TIMEOUT_S):
-        for path in network.run.glob("*"):
-            if path.is_socket():
-                ssh.close_master(network, path.name)
         cgroup.kill(network.cgroup())
         for link in Path("/sys/class/net").glob(f"[vt][bd]-{network.digest}-*"):
             commands.attempt("ip", "link", "delete", link.name)

@@ -7,21 +7,19 @@ import select
 import socket
 import time
 from collections.abc import Sequence
-from pathlib import Path
 
-from primetime.core import ssh_config
+from primetime.core import ssh_config, ssh_logins
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
 from primetime.core.parallel import in_parallel
 from primetime.core.waiting import pause, stretch, wait_for
-from primetime.drivers.nspawn import commands, machine
+from primetime.drivers.nspawn import machine
 from primetime.drivers.nspawn.state import Network, NodeRecord
 
 HOST_KEY = "etc/ssh/ssh_host_ed25519_key"
 FIRST_PROBE_S = 0.25  # a booting host drops packets, so several short probes find it sooner than a long one
 LONGEST_PROBE_S = 15.0  # sshd needs seconds to answer on a busy machine
 POLL_S = 0.05
-MASTER_EXIT_S = 2
 # No other machine can reach these hosts. The default also resists quantum computers, for 0.3 s of CPU per connection.
 KEY_EXCHANGE = "KexAlgorithms curve25519-sha256,ecdh-sha2-nistp256"
 
@@ -55,8 +53,7 @@ def write_config(network: Network) -> None:
 
 def write_files(network: Network, hosts: Sequence[ssh_config.Host]) -> None:
     """The same for the given hosts. Call under `network.changing`."""
-    shared = ("ControlMaster auto", f"ControlPath {network.run}/%h", "ControlPersist 60")
-    ssh_config.write_config(network.ssh_config, network.known_hosts, network.key, hosts, (*shared, KEY_EXCHANGE))
+    ssh_config.write_config(network.ssh_config, network.known_hosts, network.key, hosts, [KEY_EXCHANGE])
 
 
 def _host_key(network: Network, record: NodeRecord) -> str:
@@ -65,24 +62,9 @@ def _host_key(network: Network, record: NodeRecord) -> str:
     return ssh_config.host_key(found.read_text()) if found else ""
 
 
-def masters(under: Path) -> list[int]:
-    """Processes that keep shared SSH connections open, with a control socket at or below a path."""
-    found = []
-    for process in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            title = (process / "cmdline").read_text(errors="replace")
-            if title.startswith((f"ssh: {under}/", f"ssh: {under} ")) and title.rstrip("\0").endswith("[mux]"):
-                found.append(int(process.name))
-    return found
-
-
-def close_master(network: Network, address: str) -> None:
-    """Close the shared connection to a host, if there is one: it would hang when the host is killed."""
-    socket_path = network.run / address
-    if socket_path.exists():
-        commands.attempt("ssh", "-F", "none", "-S", socket_path, "-O", "exit", "any")
-        wait_for(lambda: not masters(socket_path), MASTER_EXIT_S, every_s=0.005)
-        socket_path.unlink(missing_ok=True)
+def close_login(network: Network, name: str) -> None:
+    """End this process's login to a host, if there is one: it would hang when the host is killed."""
+    ssh_logins.close(str(network.ssh_config), name)
 
 
 def wait(network: Network, records: Sequence[NodeRecord], timeout_s: float) -> None:

@@ -77,7 +77,7 @@ class SshNodeDriver(TopologyDriver):
 
     def ex_at_work(self) -> str | None:
         """The command that holds `ex_lock` now, or None."""
-        return lock.holder_on(self._lockable())
+        return next((each.lock_holder for each in self._lockable() if each.lock_holder), None)
 
     def _lockable(self) -> list[ReachedServer]:
         return [each for each in self._site.survey() if each.state not in (FOREIGN, UNREACHABLE)]

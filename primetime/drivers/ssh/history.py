@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import shlex
 import subprocess
-import tempfile
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 
-from primetime.core import history, ssh, urgency
+from primetime.core import history, parallel, ssh, urgency
 from primetime.core.errors import PrimetimeError
 from primetime.core.history import Entry
 from primetime.drivers.ssh.login import config_for
@@ -29,26 +29,20 @@ def append(site: Site, entries: Sequence[Entry], within_s: float) -> None:
     """Add entries on all claimed servers that answer in time. PrimetimeError if none does, and one may be claimed."""
     is_claimed = shlex.join(["grep", "-qsF", f'"topology": "{site.topology}"', f"{STATE}/claim"])
     script, deadline = f"{is_claimed} || exit {_NOT_CLAIMED}\n{_APPEND}", time.monotonic() + within_s
-    processes = []
-    try:
-        for server in site.servers:
-            config = config_for(site.topology, site.login, server)
-            if urgency.was_silent(config, server.name):
-                continue
-            with tempfile.TemporaryFile("w+") as lines:
-                lines.write(history.encode(entries))
-                lines.seek(0)
-                words = ssh.command(config, server.name, _in_sh(script))
-                processes.append(
-                    subprocess.Popen(words, stdin=lines, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-                )
-        while time.monotonic() < deadline and any(process.poll() is None for process in processes):
-            time.sleep(0.005)
-    finally:
-        for process in processes:
-            process.terminate()
-        codes = {process.wait() for process in processes}
-    if 0 not in codes and (codes != {_NOT_CLAIMED} or len(processes) < len(site.servers)):
+    configs = {server.name: config_for(site.topology, site.login, server) for server in site.servers}
+
+    def append_on(name: str) -> int | None:
+        if urgency.was_silent(configs[name], name):
+            return None
+        left_s = min(ssh.start_login(configs[name], name).began_s + within_s, deadline) - time.monotonic()
+        words, nothing = ssh.command(configs[name], name, _in_sh(script), within_s=left_s), subprocess.DEVNULL
+        lines, left_s = history.encode(entries).encode(), deadline - time.monotonic()
+        with suppress(subprocess.TimeoutExpired):
+            return subprocess.run(words, input=lines, stdout=nothing, stderr=nothing, timeout=left_s).returncode
+        return None
+
+    codes = set(parallel.in_parallel(append_on, configs, len(configs)))
+    if 0 not in codes and codes != {_NOT_CLAIMED}:
         raise PrimetimeError(f"no server of {site.topology} has answered")
 
 

@@ -10,20 +10,19 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from primetime.core import identity, ssh
+from primetime.core import host_knowledge, identity, ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.refusals import Locked
 from primetime.core.waiting import stretch
-from primetime.drivers.ssh.site import ReachedServer, in_parallel
+from primetime.drivers.ssh.site import LOCK, ReachedServer
 
-PATH = "/run/primetime-server.lock"
 HEARTBEAT_S = 10
 ABANDONED_S = 120  # without a heartbeat, for example from a laptop that has lost its network
 END_S = 30
 _LOCKED = "locked"
-_HOLD = f"""umask 077; exec 9<>{PATH}
-flock -w 2 9 || {{ cat {PATH}; exit; }}
-echo "$0" >{PATH}; echo {_LOCKED}
+_HOLD = f"""umask 077; exec 9<>{LOCK}
+flock -w 2 9 || {{ cat {LOCK}; exit; }}
+echo "$0" >{LOCK}; echo {_LOCKED}
 while read -rt {ABANDONED_S}; do :; done"""
 
 
@@ -45,13 +44,8 @@ def lock_servers(topology: str, servers: Sequence[ReachedServer], command: str) 
                         f"{command} has to wait: {answer} holds the lock of {topology}",
                         hint="run it again when that has ended",
                     )
+        host_knowledge.forget()  # the last holder may have changed the records
         yield
-
-
-def holder_on(servers: Sequence[ReachedServer]) -> str | None:
-    """The command that holds the lock on one of these servers, or None."""
-    ask = f"test ! -e {PATH} || flock -ns {PATH} true || cat {PATH}"
-    return next(filter(None, in_parallel(lambda each: each.run(ask).strip(), servers)), None)
 
 
 @contextmanager

@@ -3,27 +3,21 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import re
 import shlex
-import stat
 import subprocess
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
 from primetime.core import ssh, ssh_proxy
-from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.errors import UsageError
 from primetime.core.files import write_text
 from primetime.core.paths import home
 from primetime.core.waiting import stretch
 
 NO_LOGIN = "cannot be reached as root"  # the start of a server's problem; ssh's error follows
-MAX_FOLDER_BYTES = 70  # a socket's path has at most 104 bytes, and ssh appends 17 while it creates one
-_FIXED = (
-    *("StrictHostKeyChecking yes", "BatchMode yes", "LogLevel ERROR"),
-    *("ServerAliveCountMax 4", "ControlMaster auto", "ControlPersist 30"),
-)
+_FIXED = ("StrictHostKeyChecking yes", "BatchMode yes", "LogLevel ERROR", "ServerAliveCountMax 4")
 # Options of `ssh -G` that decide about a login. Others, such as RemoteCommand, are for the operator's own sessions.
 _FILES = ("identityfile", "certificatefile", "identityagent", "pkcs11provider", "securitykeyprovider")
 _OPTIONS = (
@@ -73,7 +67,6 @@ def config_for(topology: str, login: Login, server: Server) -> str:
     lines = [*lines, *_proxy(login, dict(options), target, folder), *_FIXED]
     lines += [f"ConnectTimeout {stretch(60):.0f}", f"ServerAliveInterval {stretch(15):.0f}"]
     digest = _digest(str(folder), *lines)
-    lines.append(f"ControlPath {quoted_path(str(_socket_folder(folder) / digest))}")
     ending = ssh.ROOT_ENDING if dict(options)["user"] == "root" else ssh.SUDO_ENDING
     return _written(folder / f"{server.name}-{digest}{ending}", [f"Host {server.name}", *lines])
 
@@ -115,18 +108,6 @@ def _jump_config(login: Login, folder: Path) -> str:
     )
     lines += [f"Include {_quoted(login.config) if login.config else '~/.ssh/config /etc/ssh/ssh_config'}"]
     return _written(folder / f"jump-config-{_digest(*lines)}", lines)
-
-
-def _socket_folder(folder: Path) -> Path:
-    """A private folder with a short path."""
-    if len(os.fsencode(folder)) <= MAX_FOLDER_BYTES:
-        return folder
-    short = Path(f"/tmp/primetime-ssh-{os.getuid()}")
-    short.mkdir(mode=0o700, exist_ok=True)
-    found = short.lstat()
-    if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid() or found.st_mode & 0o077:
-        raise PrimetimeError(f"{short} is not a private folder of this user", hint="remove it")
-    return short
 
 
 def _written(path: Path, lines: list[str]) -> str:

@@ -11,7 +11,7 @@ import shlex
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, dataclass, field, replace
 from functools import cache, partial
@@ -19,12 +19,13 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, TypeVar
 
-from primetime.core import deletion, ssh, urgency
+from primetime.core import deletion, host_knowledge, ssh, urgency
 from primetime.core.distributions import READ_RELEASE
 from primetime.core.errors import PrimetimeError
-from primetime.core.ssh_forward import reason
+from primetime.core.ssh_logins import reason
+from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import scale_by_load
-from primetime.drivers.ssh import on_server
+from primetime.drivers.ssh import on_server, state_files, surveys
 from primetime.drivers.ssh.login import NO_LOGIN, Login, Server, config_for
 from primetime.rolespec.built_in import BUILT_IN
 
@@ -32,10 +33,9 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 PYTHON = "python3 -IS -"
-AT_ONCE = 32
 CONNECT_S, SURVEY_S = 10, 30.0
 PROGRAM_S = 1800.0  # includes waiting for another apt
-RETRY_S = 30.0  # each attempt to reach a silent server takes the whole timeout
+LOCK, SECRETS_FOLDER = "/run/primetime-server.lock", f"{on_server.STATE}/secrets"
 SERVERS = "servers"  # the record of all claimed servers
 FREE, OURS, RELEASED, FOREIGN, UNREACHABLE = "free", "ours", "released", "foreign", "unreachable"
 DAMAGED = f"has a damaged file in {on_server.STATE}"
@@ -55,8 +55,10 @@ echo occupied $(ls -d {" ".join(deletion.OUR_FOLDERS)} 2>/dev/null; test -e {on_
 for name in claim records; do
     test ! -e {on_server.STATE}/$name || {{ printf '%s ' $name; cat {on_server.STATE}/$name; }} || exit
 done
+test ! -e {LOCK} || flock -ns {LOCK} true || echo "lock $(cat {LOCK})"
+set -- {SECRETS_FOLDER}/*
+test ! -e "$1" || grep -aHZ '' "$@" || test $? = 1
 """
-_unreachable: dict[str, tuple[float, str]] = {}  # ssh configuration → the time and the error of a timeout
 
 
 @dataclass(frozen=True)
@@ -76,6 +78,14 @@ class ReachedServer:
     release: str = ""  # of its distribution
     claimed_address: str = ""  # of the node in that claim, according to the server's own records
     addresses: Sequence[str] = ()  # of its interfaces
+    lock_holder: str = ""  # the command that holds the topology's lock there
+    secrets: Mapping[str, str] = field(
+        default_factory=dict, repr=False
+    )  # the files of SECRETS_FOLDER, if it keeps state
+
+    @property
+    def is_silent(self) -> bool:
+        return self.state == UNREACHABLE and ssh.is_no_answer(self.problem)
 
     @property
     def has_own_address(self) -> bool:
@@ -95,7 +105,11 @@ class ReachedServer:
 
     def call(self, program: ModuleType, function: str, **arguments: Any) -> Any:
         """Call a function of a module on the server. The modules of primetime that it imports are sent too."""
-        return json.loads(self.run(PYTHON, source_of_call(program, function, **arguments)).splitlines()[-1])
+        try:
+            return json.loads(self.run(PYTHON, source_of_call(program, function, **arguments)).splitlines()[-1])
+        finally:
+            if program in (on_server, state_files):  # they write the claim and the secrets
+                host_knowledge.forget()
 
     def release_roles(self, topology: str, purge: bool, dry: bool = False) -> on_server.Release:
         """Remove the roles from the server and restore it, or with `dry` only list what that would delete and keep."""
@@ -126,7 +140,7 @@ def _standalone_source(module: ModuleType) -> str:
 
 def in_parallel(work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """The results in the order of `items`. An error is raised when all work has ended."""
-    with ThreadPoolExecutor(AT_ONCE) as pool:
+    with ThreadPoolExecutor(surveys.AT_ONCE) as pool:
         futures = [pool.submit(work, item) for item in items]
     return [future.result() for future in futures]
 
@@ -138,13 +152,39 @@ class Site:
     topology: str
     login: Login
     servers: Sequence[Server]
+    groups: Mapping[str, Collection[str]] = field(default_factory=dict, compare=False)  # inventory groups by server
 
     def survey(self, servers: Iterable[Server] | None = None) -> list[ReachedServer]:
-        """The state of these servers, by default of the declared ones."""
-        configs = {each: config_for(self.topology, self.login, each) for each in servers or self.servers}
-        states = in_parallel(lambda server: self._survey(server, configs[server]), configs)
+        """The state of these servers, by default of the declared ones. A command asks each one once."""
+        asked = list(servers or self.servers)
+        states = self._survey_until(asked, [server.name for server in asked])
         is_cut_off = servers is None and all(each.state == UNREACHABLE for each in states)
         return self.survey() if is_cut_off and urgency.relax() else states
+
+    def survey_promptly(self) -> list[ReachedServer]:
+        """The same for reading records and secrets: without servers that are late, unless the command needs them."""
+        if (needs := host_knowledge.needs()) is None:
+            return self.survey()
+        needed = [server.name for server in self.in_groups(needs.groups)]
+        states = self._survey_until(self.servers, needed)
+        return states if any(each.state == OURS for each in states) else self.survey()
+
+    def in_groups(self, groups: Collection[str]) -> list[Server]:
+        return [server for server in self.servers if not set(groups).isdisjoint(self.groups.get(server.name, ()))]
+
+    def _survey_until(self, servers: Sequence[Server], needed: Collection[str]) -> list[ReachedServer]:
+        started = {}
+        for server in sorted(servers, key=lambda each: each.name not in needed):
+            config = config_for(self.topology, self.login, server)
+            started[server] = surveys.start(config, server.name, partial(self._survey, server, config))
+        surveys.wait_for(started.values(), needed)
+        states = (
+            ReachedServer(server, started[server].config, UNREACHABLE, f"{NO_LOGIN} (timed out)")
+            if started[server].is_late()
+            else started[server].state
+            for server in servers
+        )
+        return [state for state in states if state]
 
     def survey_all(self) -> list[ReachedServer]:
         """The declared servers, then those that were claimed under a name that is no longer declared."""
@@ -157,7 +197,7 @@ class Site:
 
     def read(self, name: str) -> str:
         """The newest text of a record; empty if there is none. PrimetimeError if no server answers."""
-        return newest(self._keepers()).get(name, (0, ""))[1]
+        return newest(self._keepers(self.survey_promptly())).get(name, (0, ""))[1]
 
     def write(self, name: str, text: str) -> None:
         """Store a record on all servers that answer. They also get other records that they have missed."""
@@ -165,7 +205,8 @@ class Site:
             self._write(name, text)
 
     def _write(self, name: str, text: str) -> None:
-        keepers = self._keepers()
+        host_knowledge.forget()  # all records are replaced, and some are written without the lock
+        keepers = self._keepers(self.survey())
         records = newest(keepers)
         serial, old = records.get(name, (0, None))
         if text != old:  # the time decides if the servers with the last change do not answer now
@@ -176,8 +217,7 @@ class Site:
         """Replace the list of claimed servers."""
         self.write(SERVERS, json.dumps([asdict(server) for server in sorted(servers, key=lambda each: each.name)]))
 
-    def _keepers(self) -> list[ReachedServer]:
-        found = self.survey()
+    def _keepers(self, found: Sequence[ReachedServer]) -> list[ReachedServer]:
         if keepers := [each for each in found if each.state == OURS]:
             return keepers
         raise PrimetimeError(
@@ -186,29 +226,11 @@ class Site:
         )
 
     def _survey(self, server: Server, config: str) -> ReachedServer:
-        def log_in() -> ReachedServer | None:
-            state = self._log_in(server, config)
-            return None if state.state == UNREACHABLE and ssh.is_no_answer(state.problem) else state
-
-        if not urgency.is_urgent():
-            return self._log_in(server, config)
-        silence = ReachedServer(server, config, UNREACHABLE, f"{NO_LOGIN} (timed out)")
-        return urgency.attempt(config, server.name, log_in, ssh.login_limit()) or silence
-
-    def _log_in(self, server: Server, config: str) -> ReachedServer:
-        at, error = _unreachable.get(config, (0.0, ""))
-        if not error or time.monotonic() - at > RETRY_S:
-            line, within_s = f"sh -c {shlex.quote(_SURVEY)}", scale_by_load(SURVEY_S)
-            within_s = ssh.login_limit() if urgency.is_urgent() else within_s
-            command = partial(ssh.command, config, server.name, line, round(scale_by_load(CONNECT_S)))
-            code, out, error = _attempt(command(), "", within_s)
-            if code and not ssh.is_no_answer(error):  # a shared connection hides the errors of its jump host
-                code, out, error = _attempt(command(options=["-oControlPath=none"]), "", within_s)
-            if not code:
-                return self._parse_answer(server, config, out)
-            if "timed out" in error and not urgency.is_urgent():
-                _unreachable[config] = (time.monotonic(), error)
-        return ReachedServer(server, config, UNREACHABLE, f"{NO_LOGIN} ({error})")
+        command = ssh.command(config, server.name, f"sh -c {shlex.quote(_SURVEY)}", round(scale_by_load(CONNECT_S)))
+        code, out, error = _attempt(dies_with_parent(command), "", scale_by_load(SURVEY_S))
+        if code:
+            return ReachedServer(server, config, UNREACHABLE, f"{NO_LOGIN} ({error})")
+        return self._parse_answer(server, config, out)
 
     def _parse_answer(self, server: Server, config: str, output: str) -> ReachedServer:
         lines = {key: value for key, _, value in (line.partition(" ") for line in output.splitlines())}
@@ -222,6 +244,7 @@ class Site:
             is_converged="converged" in lines,
             release=lines.get("release", ""),
             addresses=lines.get("addresses", "").split(),
+            lock_holder=lines.get("lock", ""),
         )
         try:
             claim, records = (json.loads(lines.get(name, "{}")) for name in ("claim", "records"))
@@ -235,7 +258,10 @@ class Site:
             address = next((each["address"] for each in listed if each["name"] == claim["node"]), "")
             return replace(found, state=FOREIGN, problem=problem, claim=claim, claimed_address=address)
         records = {name: tuple(entry) for name, entry in records.items()}
-        return replace(found, state=RELEASED if claim["is_released"] else OURS, records=records)
+        secrets = dict[str, str]()
+        for name, line in re.findall(rf"(?m)^{SECRETS_FOLDER}/(.+?)\0(.*\n)", output):
+            secrets[name] = secrets.get(name, "") + line
+        return replace(found, state=RELEASED if claim["is_released"] else OURS, records=records, secrets=secrets)
 
 
 def newest(found: Iterable[ReachedServer]) -> dict[str, tuple[int, str]]:
@@ -252,8 +278,11 @@ def share_records(found: Iterable[ReachedServer]) -> None:
 
 def _store(keepers: Iterable[ReachedServer], records: Mapping[str, tuple[int, str]]) -> None:
     content = f"{json.dumps(records)}\n"
-    behind = [each for each in keepers if each.records != records]
-    in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
+    if behind := [each for each in keepers if each.records != records]:
+        try:
+            in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
+        finally:
+            host_knowledge.forget()
 
 
 def recorded_servers(found: Iterable[ReachedServer]) -> list[Server]:
@@ -270,8 +299,7 @@ def _attempt(command: list[str], content: str, within_s: float) -> tuple[int, st
         )
     except subprocess.TimeoutExpired:
         return 1, "", f"timed out after {within_s:.0f} s"
-    refused = [line for line in done.stderr.splitlines() if "open failed" in line]  # by the jump host
-    return done.returncode, done.stdout, reason("\n".join(refused) or done.stderr) or f"exit code {done.returncode}"
+    return done.returncode, done.stdout, reason(done.stderr) or f"exit code {done.returncode}"
 
 
 def _replacing_records(size: int) -> str:

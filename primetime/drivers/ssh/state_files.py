@@ -1,4 +1,4 @@
-"""Runs on a server, as root: reads and replaces small files that only root may see.
+"""Runs on a server, as root: replaces small files that only root may see.
 
 Its text is sent over ssh, so it imports only the standard library of Python 3.10.
 """
@@ -7,11 +7,6 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-
-
-def read(folder: str) -> dict[str, str]:
-    """Name → text of each file in a folder, which may be missing."""
-    return {path.name: path.read_text() for path in Path(folder).glob("[!.]*")}
 
 
 def write(folder: str, files: dict[str, str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from primetime.core import host_knowledge
 from primetime.drivers.ssh import history
 from primetime.drivers.ssh.site import share_records
 from primetime.inventory import app_release
@@ -14,6 +15,7 @@ def share(topology: Topology) -> None:
     """Copy records, secrets, history and releases. Call it under the lock."""
     store = secrets.store(topology)
     assert isinstance(store, ServerStore)
+    host_knowledge.forget()  # some records are written without the lock
     servers = store.site.survey()
     share_records(servers)
     store.share()

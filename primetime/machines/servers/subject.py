@@ -103,7 +103,7 @@ def read(topology: Topology, node: NodeSpec, server: ReachedServer, peers: list[
 
 
 def _prohibited_port(subject: Subject) -> int:
-    """Try to forward to one port of a role, because each try is a new login. Returns 0 if that is allowed."""
+    """Try to forward to one port of a role. Returns 0 if that is allowed."""
     if subject.node.address not in subject.facts["addresses"]:
         return 0
     for endpoint in subject.endpoints:

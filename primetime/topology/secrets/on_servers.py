@@ -16,22 +16,21 @@ from pathlib import Path
 
 from cryptography.fernet import Fernet, InvalidToken, MultiFernet
 
+from primetime.core import host_knowledge
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import state_files
-from primetime.drivers.ssh.on_server import STATE
-from primetime.drivers.ssh.site import UNREACHABLE, ReachedServer, Site, in_parallel
+from primetime.drivers.ssh.site import SECRETS_FOLDER, UNREACHABLE, ReachedServer, Site, in_parallel
 from primetime.topology.secrets import keys
 from primetime.topology.secrets.store import Entry, Store, decrypt, encrypt
 from primetime.topology.secrets.value import Value
 
-FOLDER = f"{STATE}/secrets"
 KEY_FILE = "@key"  # no secret has such a name
 FRESH_S = 30.0  # a converge asks for secrets hundreds of times
 
 
 @dataclass(frozen=True)
 class _Copies:
-    """The files in FOLDER of each claimed server that answers."""
+    """The files in SECRETS_FOLDER of each claimed server that answers."""
 
     at_s: float
     files: list[tuple[ReachedServer, dict[str, str]]]
@@ -163,7 +162,7 @@ class ServerStore:
             elif KEY_FILE in files or not os.environ.get(keys.VARIABLE):  # a key from there stays with the team
                 wanted = {KEY_FILE: "".join(f"{key}\n" for key in ring), **wanted}
             if changed := {name: text for name, text in wanted.items() if files.get(name, "") != text}:
-                found.call(state_files, "write", folder=FOLDER, files=changed)
+                found.call(state_files, "write", folder=SECRETS_FOLDER, files=changed)
                 files.update(changed)
 
         in_parallel(push, self._copies().files)
@@ -172,13 +171,16 @@ class ServerStore:
         name = (self.local.file, repr(self.site))
         with _reading.setdefault(name, threading.Lock()):
             if is_fresh or name not in _read or time.monotonic() - _read[name].at_s > FRESH_S:
-                _read[name] = self._read_copies()
+                _read[name] = self._read_copies(is_fresh)
             return _read[name]
 
-    def _read_copies(self) -> _Copies:
-        found = self.site.survey()
-        keepers = [each for each in found if each.keeps_state]
-        files = in_parallel(lambda each: (each, dict(each.call(state_files, "read", folder=FOLDER))), keepers)
+    def _read_copies(self, is_fresh: bool) -> _Copies:
+        if is_fresh:
+            host_knowledge.forget()
+        found = self.site.survey() if is_fresh else self.site.survey_promptly()
+        if len(found) < len(self.site.servers) and not any(KEY_FILE in each.secrets for each in found):
+            found = found if os.environ.get(keys.VARIABLE) else self.site.survey()  # a late server may have the key
+        files = [(each, dict(each.secrets)) for each in found if each.keeps_state]
         return _Copies(time.monotonic(), files, [each for each in found if each.state == UNREACHABLE])
 
     def _local_keys(self) -> list[str]:
@@ -203,7 +205,7 @@ class ServerStore:
                 f"answers (it belongs on {', '.join(self.key_holders())})",
                 hint=f"copy {self.local.key.file} from a colleague, or set {keys.VARIABLE}",
             )
-        return decrypt(self._cipher(), name, entry, FOLDER)
+        return decrypt(self._cipher(), name, entry, SECRETS_FOLDER)
 
 
 def _cipher(ring: list[str]) -> MultiFernet:
@@ -211,7 +213,7 @@ def _cipher(ring: list[str]) -> MultiFernet:
         return MultiFernet([Fernet(key) for key in ring])
     except ValueError:  # the message may quote the key
         raise PrimetimeError(
-            f"a key of the secrets is not valid, in {keys.VARIABLE}, in its file or in {FOLDER}",
+            f"a key of the secrets is not valid, in {keys.VARIABLE}, in its file or in {SECRETS_FOLDER}",
             hint="restore the right one, which has 44 characters of base64",
         ) from None
 

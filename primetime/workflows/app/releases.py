@@ -68,7 +68,9 @@ def build(topology: Topology, reporter: Reporter, debian: str = "") -> releases.
     return releases.build(app.name, source, app.runtime, debian, workshop, reporter.progress, app.health)
 
 
-def command_in_release(topology: Topology, node: str | None, command: Sequence[str]) -> list[str]:
+def command_in_release(
+    topology: Topology, node: str | None, command: Sequence[str], options: Sequence[str] = ()
+) -> list[str]:
     """The ssh command that runs `command` in the active release, on `node` or the first host that answers."""
     inventory, recorded = live(topology), app_release.history(topology)
     if recorded.current is None:
@@ -81,4 +83,4 @@ def command_in_release(topology: Topology, node: str | None, command: Sequence[s
         raise UsageError(f"{node} does not run the app", hint=f"choose from {', '.join(host.node for host in every)}")
     current = recorded.build_for(recorded.current, process.debian)
     words = shlex.join([hosts.TOOL, process.name, "run", current.version, *command])
-    return ssh.plain_command(process.ssh_config, process.node, words)
+    return ssh.plain_command(process.ssh_config, process.node, words, options=options)

@@ -213,13 +213,16 @@ class _StatusConnection:
     SCRIPT = "while read -r _; do cat /run/primetime-shipper/status.json || echo {}; echo; done"
 
     def __init__(self, ssh_config: str, node: str) -> None:
-        self._command = ssh.command(ssh_config, node, self.SCRIPT, connect_s=round(stretch(2)))
+        self._config, self._node = ssh_config, node
+        ssh.start_login(ssh_config, node)
         self._process: subprocess.Popen[bytes] | None = None
 
     def invoke(self) -> None:
         if self._process is None:
             pipe, nothing = subprocess.PIPE, subprocess.DEVNULL
-            self._process = subprocess.Popen(self._command, stdin=pipe, stdout=pipe, stderr=nothing, bufsize=0)
+            left_s = ssh.start_login(self._config, self._node).began_s + stretch(1) - time.monotonic()
+            command = ssh.command(self._config, self._node, self.SCRIPT, round(stretch(2)), within_s=left_s)
+            self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=nothing, bufsize=0)
         assert self._process.stdin
         try:
             self._process.stdin.write(b"\n")

@@ -10,6 +10,7 @@ from libcloud.compute.base import Node
 from libcloud.compute.providers import get_driver
 
 import primetime.drivers  # noqa: F401  (registers the driver)
+from primetime.core.ssh import plain_command
 
 
 def driver_of(network: str) -> Any:
@@ -27,7 +28,7 @@ def create(driver: Any, *names: str, memory_mb: int = 256, image: str = "bookwor
 
 def ssh(node: Node, command: str, check: bool = True) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        ["ssh", "-F", node.extra["ssh_config"], node.name, command], capture_output=True, text=True, check=check
+        plain_command(node.extra["ssh_config"], node.name, command), capture_output=True, text=True, check=check
     )
 
 

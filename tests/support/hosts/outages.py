@@ -28,7 +28,6 @@ def taken_away(cli: Cli, names: Collection[str], how: str) -> Iterator[None]:
     driver = driver_of(cli)
     nodes = [node for node in driver.list_nodes() if node.name in names]
     assert len(nodes) == len(names)
-    cli.run("exec", "--node", ",".join(names), "--", "true")  # leaves shared connections, which hang with their hosts
     try:
         for node in nodes:
             if how == HANGING:

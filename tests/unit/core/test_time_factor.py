@@ -9,7 +9,7 @@ import pytest
 
 from primetime.core import ssh_proxy, waiting
 from primetime.core.files import write_text
-from primetime.core.ssh_forward import Forward
+from primetime.core.ssh_forward import forward
 from primetime.storage.counts.client import Login, connect
 from primetime.storage.hbase import rpc
 
@@ -26,7 +26,7 @@ def slow_machine(monkeypatch, tmp_path):
 def test_a_forwarded_port_waits_longer_for_its_login(load_per_core, seconds, monkeypatch):
     monkeypatch.setattr(os, "getloadavg", lambda: (load_per_core * os.cpu_count(), 0.0, 0.0))
     with pytest.raises(ConnectionError, match=f"ConnectTimeout={seconds} "):
-        Forward(os.devnull, "store-1", "127.0.0.1:1", ("127.0.0.1", 1))
+        forward(os.devnull, "store-1", "127.0.0.1:1", ("127.0.0.1", 1))
 
 
 def test_a_jump_host_gets_more_time(tmp_path):

@@ -7,10 +7,11 @@ import threading
 import pytest
 
 from primetime.cli import _parser, status
-from primetime.core import ssh, urgency
+from primetime.core import ssh, ssh_logins, urgency
 from primetime.core.console import Console
 from primetime.core.files import write_text
-from primetime.core.ssh_forward import Forward
+from primetime.core.ssh_forward import forward
+from primetime.drivers.ssh import site, surveys
 from primetime.drivers.ssh.login import Login, Server
 from primetime.drivers.ssh.site import UNREACHABLE, Site
 from primetime.inventory import availability, service_health, service_probe
@@ -25,22 +26,31 @@ def logins(tmp_path, monkeypatch):
     write_text(tmp_path / "ssh", f"#!/bin/sh\necho >>{tmp_path}/logins; exec sleep 600\n", mode=0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setattr(urgency, "LOGIN_S", 0.6)
-    return tmp_path / "logins"
+    monkeypatch.setattr(site, "config_for", lambda *_: "config")
+    monkeypatch.setattr(surveys, "_surveys", {})
+    monkeypatch.setattr(ssh_logins, "_logins", {})
+    yield tmp_path / "logins"
+    for login in ssh_logins._logins.values():
+        login.close(has_timed_out=True)
+
+
+def state_of_store():
+    return Site("show", Login(), ()).survey([Server("store-1", "127.0.0.1")])[0].state
 
 
 def survey():
-    assert Site("show", Login(), ())._survey(Server("store-1", "127.0.0.1"), "config").state == UNREACHABLE
+    assert state_of_store() == UNREACHABLE
 
 
-def forward():
+def forward_port():
     with pytest.raises(ConnectionError, match="timed out"):
-        Forward("config", "store-1", "socket", ("127.0.0.1", 9))
+        forward("config", "store-1", "socket", ("127.0.0.1", 9))
 
 
-@pytest.mark.parametrize("first", [survey, forward])
+@pytest.mark.parametrize("first", [survey, forward_port])
 def test_a_silent_host_gets_one_login(logins, first):
     with urgency.urgent():
-        for attempt in (first, survey, forward):
+        for attempt in (first, survey, forward_port):
             attempt()
         with pytest.raises(ssh.TimedOut):
             ssh.run("config", "store-1", "true")
@@ -58,7 +68,7 @@ def test_status_answers_before_a_late_login_ends_but_exits_by_it(logins, monkeyp
 
     def look(topology, _):
         if has_survey:
-            is_up = Site("show", Login(), ())._survey(Server("store-1", "127.0.0.1"), config).state != UNREACHABLE
+            is_up = state_of_store() != UNREACHABLE
         else:
             inventory = Inventory(topology, {"store-1": HostAccess("127.0.0.9", "", "", config)}, "", ())
             is_up = not availability.mark_silent_hosts(inventory, topology.in_group("hbase_master")).down

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 import redis
 
+from primetime.core import ssh
+from primetime.core.ssh_logins import SharedLogin
 from primetime.inventory import answering, availability, phones
 from primetime.inventory.hbase_client import gateway_of, hbase_of
 from primetime.inventory.model import MISSING, SILENT, STOPPED, HostAccess, HostsDown, Inventory
@@ -81,6 +83,7 @@ def test_a_slow_login_is_an_answer_on_a_slow_or_busy_machine(
 
     hosts = inventory("demo")
     monkeypatch.setattr(subprocess, "run", login)
+    monkeypatch.setattr(ssh, "log_in", lambda *_: SharedLogin(Path(), None, is_proxied=False))
     monkeypatch.setattr(os, "getloadavg", lambda: (load, 0.0, 0.0))
     monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
     hosts = replace(hosts, located={name: replace(at, ssh_config="config") for name, at in hosts.located.items()})

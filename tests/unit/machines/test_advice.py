@@ -11,7 +11,6 @@ import pytest
 from primetime.cli import _parser, _run
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.ssh import lock
 from primetime.drivers.ssh.login import NO_LOGIN, Server
 from primetime.drivers.ssh.site import FREE, OURS, SERVERS, UNREACHABLE, ReachedServer, Site
 from primetime.inventory.live import live
@@ -54,7 +53,6 @@ def servers(tmp_path, monkeypatch, capsys, no_local_hosts):
 
     monkeypatch.setattr(Site, "survey", survey)
     monkeypatch.setattr(Site, "record_servers", lambda _, servers: setattr(cluster, "claimed", list(servers)))
-    monkeypatch.setattr(lock, "holder_on", lambda _: None)
     monkeypatch.setattr("primetime.workflows.cluster.changing", changing)
     return cluster
 

@@ -49,7 +49,7 @@ class Templates:
 @pytest.mark.parametrize("name", ["nspawn", "processes", "ssh", "ec2"])
 def test_a_second_command_is_refused_until_the_first_has_ended(name, tmp_path, monkeypatch, no_local_hosts):
     def run_here(_, server, line):
-        return ["sh", "-c", line.replace(on_servers.PATH, str(tmp_path / server)).replace("-w 2", "-n")]
+        return ["sh", "-c", line.replace(on_servers.LOCK, str(tmp_path / server)).replace("-w 2", "-n")]
 
     states, aws = {}, SimpleNamespace(ec2=Templates())
     monkeypatch.setattr(ssh, "command", run_here)

@@ -18,9 +18,9 @@ class SlowSite:
     """Counts how many surveys ran at once. Each would take a session of every server's sshd."""
 
     def __init__(self):
-        self.running, self.most = [], 0
+        self.running, self.most, self.servers = [], 0, []
 
-    def survey(self):
+    def survey_promptly(self):
         self.running.append(None)
         time.sleep(0.2)
         self.most = max(self.most, len(self.running))
@@ -39,15 +39,15 @@ def test_checks_that_ask_at_once_share_one_session_of_each_server(tmp_path):
 def test_the_last_of_two_operators_wins_also_within_a_second_and_against_a_server_that_missed_it(tmp_path, monkeypatch):
     def call(found, _, function, folder, files=()):
         stored[found.server.name].update(files)
-        return stored[found.server.name]
+
+    def survey():
+        return [ReachedServer(Server(name, "", ""), "", states[name], secrets=stored[name]) for name in stored]
 
     def operator(name):
         return ServerStore(Store(tmp_path / name, Key(tmp_path / f"{name}.key")), site, stored.keys)
 
     stored, states = {"a": {}, "b": {}}, {"a": OURS, "b": OURS}
-    site = SimpleNamespace(
-        topology="t", survey=lambda: [ReachedServer(Server(n, "", ""), "", states[n]) for n in stored]
-    )
+    site = SimpleNamespace(topology="t", servers=stored, survey=survey, survey_promptly=survey)
     monkeypatch.setattr(ReachedServer, "call", call)
     assert operator("ben").get("password") is None
     operator("ann").set({"password": "first"})

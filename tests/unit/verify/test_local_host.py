@@ -15,7 +15,7 @@ NODE = SimpleNamespace(name="cache-1", address="10.40.0.4")
 
 
 def test_without_ssh_a_command_runs_on_this_machine() -> None:
-    assert ssh("cache-1", "/etc/config", "exec sh")[:3] == ["ssh", "-F", "/etc/config"]
+    assert ssh("cache-1", "/etc/config", "exec sh")[-3:] == ["cache-1", "--", "exec sh"]
     assert ssh("cache-1", "", "echo", "two words")[2] == "echo 'two words'"
     shell = Shell("cache-1", "")
     try:

@@ -1,0 +1,201 @@
+"""The ssh logins of this process: one for each host, which carries all its commands and forwarded ports.
+
+A login is an OpenSSH master with its socket in a private folder. Shells wait for the end of a pipe from this process,
+and then end the logins and delete the folder. So nothing outlives the process, even after `kill -9`, and the next
+command has to authenticate again.
+"""
+
+from __future__ import annotations
+
+import atexit
+import hashlib
+import math
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+
+from primetime.core.waiting import pause
+
+FOLDER_VARIABLE = "PRIMETIME_LOGINS"  # lends the logins to a child process, and gives ssh_jump.py its folder
+MAX_TEMP_BYTES = 40  # a socket's path has at most 104 bytes on macOS, and ssh appends 17 while it creates one
+POLL_S, END_S = 0.005, 2
+SSH_ERROR = 255
+TIMED_OUT = "the login timed out"
+
+# Both shells ignore SIGINT, because a command may need its connections to clean up after Ctrl-C.
+_HOLD_LOGIN = """trap '' INT; exec 3<&0 </dev/null
+(read -r _ <&3; kill 0) &
+"$@"; code=$?; kill $!; exit $code"""
+_HOLD_FOLDER = """trap '' INT; read -r _
+for socket in "$0"/jump-*; do test ! -S "$socket" || ssh -F none -S "$socket" -O exit jump; done
+rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"""
+_MASTER = ("-N", "-oControlMaster=yes", "-oControlPersist=no", "-oLogLevel=INFO")  # INFO tells why a port was refused
+# ssh's messages after those of a proxy command that has failed
+_AFTER_PROXY = ("kex_exchange_identification: Connection closed", "Connection closed by UNKNOWN", "stdio forwarding")
+
+
+def reason(errors: str) -> str:
+    """The line of ssh's error output that says why it ended; empty if there is none."""
+    lines = errors.strip().splitlines()
+    return ([line for line in lines if not line.startswith(_AFTER_PROXY)] or lines or [""])[-1]
+
+
+class SharedLogin:
+    """A login that is under way, open or over. Without a `process`, it belongs to the parent process."""
+
+    def __init__(self, socket: Path, process: subprocess.Popen[bytes] | None, is_proxied: bool) -> None:
+        self.socket, self._process, self._is_proxied = socket, process, is_proxied
+        self.began_s = time.monotonic()
+        self.answered_s = -math.inf  # when the host last answered a survey or a probe
+        self._has_timed_out, self._was_open = False, process is None
+
+    @property
+    def has_ended(self) -> bool:
+        if self._process and self._process.poll() is not None:
+            return True
+        return self._was_open and not self.socket.exists()
+
+    @property
+    def is_open(self) -> bool:
+        is_open = self.socket.exists() and not self.has_ended
+        if is_open:
+            self._was_open = True
+        return is_open
+
+    @property
+    def has_failed(self) -> bool:
+        return self._has_timed_out or (self._process is not None and self._process.poll() == SSH_ERROR)
+
+    def wait(self, until_s: float) -> bool:
+        """Wait until it is open or over. False if it is still under way at this monotonic time."""
+        while not (self.is_open or self.has_ended):
+            if time.monotonic() >= until_s:
+                return False
+            pause(POLL_S)
+        return True
+
+    def messages(self) -> str:
+        """ssh's error output so far."""
+        with suppress(OSError):
+            return self.socket.with_suffix(".log").read_text(errors="replace")
+        return ""
+
+    def problem(self) -> str:
+        """Why it is not open."""
+        if self._has_timed_out or not self.has_ended:
+            return TIMED_OUT
+        lines = self.messages().splitlines()
+        refusals = [line for line in lines if "open failed" in line]  # by the jump host, or later of ports
+        lines = [line for line in lines if line not in refusals] if self._was_open else refusals or lines
+        return reason("\n".join(lines)) or "the connection was closed"
+
+    def client(self, config: str) -> list[str]:
+        """The start of an ssh command that uses it. If sshd allows no further session, that logs in by itself."""
+        jump = ["env", f"{FOLDER_VARIABLE}={self.socket.parent}"] if self._is_proxied else []
+        return [*jump, "ssh", "-F", config, f"-oControlPath={self.socket}", "-oControlMaster=no"]
+
+    def close(self, *, has_timed_out: bool = False) -> None:
+        self._has_timed_out |= has_timed_out
+        if self._process and self._process.poll() is None:
+            with suppress(OSError):
+                os.killpg(self._process.pid, signal.SIGTERM)
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(END_S)
+
+
+class _Owner:
+    """The folder and the pipe of this process's logins."""
+
+    def __init__(self) -> None:
+        usual = tempfile.gettempdir()  # `-L` and ControlPath interpret some characters
+        is_usable = len(os.fsencode(usual)) <= MAX_TEMP_BYTES and re.fullmatch(r"[\w/.-]+", usual)
+        self.folder = Path(tempfile.mkdtemp(prefix="primetime-", dir=usual if is_usable else "/tmp"))
+        self._their_end, self._own_end = os.pipe()
+        self._cleaner = self.start_shell([_HOLD_FOLDER, str(self.folder)], Path(os.devnull))
+        atexit.register(self._close)
+
+    def start_shell(self, words: list[str], log: Path) -> subprocess.Popen[bytes]:
+        with log.open("wb") as errors:
+            return subprocess.Popen(
+                ["/bin/sh", "-c", *words],
+                stdin=self._their_end,
+                stdout=subprocess.DEVNULL,
+                stderr=errors,
+                env={FOLDER_VARIABLE: str(self.folder), **os.environ},
+                start_new_session=True,
+            )
+
+    def _close(self) -> None:
+        os.close(self._own_end)
+        with suppress(subprocess.TimeoutExpired):
+            self._cleaner.wait(END_S)
+
+
+_logins: dict[tuple[str, str, str], SharedLogin] = {}  # by ssh configuration, host, and its lines there
+_owner = cache(_Owner)
+_locks: dict[str, threading.RLock] = {}
+
+
+def start(config: str, node: str, connect_s: int) -> SharedLogin:
+    """The host's login, without waiting for it. A new one begins unless one is open or under way."""
+    key = _key(config, node)
+    with _lock():
+        if (login := _logins.get(key)) and not login.has_ended:
+            return login
+        if login:
+            login.close()
+        name, is_proxied = hashlib.sha256(repr(key).encode()).hexdigest()[:12], "ProxyCommand" in key[2]
+        if (lent := os.environ.get(FOLDER_VARIABLE)) and Path(lent, name).exists():
+            socket, process = Path(lent, name), None
+        else:
+            socket = folder() / name
+            socket.unlink(missing_ok=True)  # of an ssh that was killed
+            ssh = ["ssh", "-F", config, *_MASTER, f"-oControlPath={socket}", f"-oConnectTimeout={connect_s}", node]
+            process = _owner().start_shell([_HOLD_LOGIN, "sh", *ssh], socket.with_suffix(".log"))
+        _logins[key] = SharedLogin(socket, process, is_proxied)
+        return _logins[key]
+
+
+def find_open(config: str, node: str) -> SharedLogin | None:
+    login = _logins.get(_key(config, node))
+    return login if login and login.is_open else None
+
+
+def close(config: str, node: str) -> None:
+    """End the login to a host that stops, because commands on it would hang."""
+    for key, login in list(_logins.items()):
+        if key[:2] == (config, node):
+            login.close()
+
+
+def folder() -> Path:
+    """A folder for sockets that only this user can open. It is deleted when this process ends."""
+    with _lock():
+        if not _owner().folder.exists():  # temporary files of a program that runs for weeks get deleted
+            _owner.cache_clear()
+        return _owner().folder
+
+
+def lend() -> dict[str, str]:
+    """The variable with which a child process uses these logins. It must end before this process does."""
+    return {FOLDER_VARIABLE: str(folder())}
+
+
+def _key(config: str, node: str) -> tuple[str, str, str]:
+    """A host that was replaced has the same name, but other lines."""
+    with suppress(OSError):
+        if lines := re.search(rf"(?ms)^Host {re.escape(node)}\n(.*?)(^Host |\Z)", Path(config).read_text()):
+            return config, node, lines[1]
+    return config, node, ""
+
+
+def _lock() -> threading.RLock:
+    """Created at its first use, so after a converge has replaced threads by greenlets."""
+    return _locks.setdefault("logins", threading.RLock())

@@ -1,0 +1,28 @@
+"""The hosts that actions wait for. An action that is not listed waits for all, as each one with a guard must."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager, nullcontext
+
+from primetime.core import host_knowledge
+from primetime.core.host_knowledge import Needs
+
+_HBASE = ("hbase_thrift", "hbase_regionserver")
+_STORES = (*_HBASE, "redis", "redis_sentinel")
+_SPOOLS = ("collector", "shipper")
+_OF_WAREHOUSE = ("warehouse sql", "audience list", "audience show", "audience export", "show audience", "suggest")
+
+NEEDS = {
+    **dict.fromkeys(("ssh", "exec", "logs", "app logs", "open"), Needs()),  # their arguments name the hosts
+    **dict.fromkeys(("poll open", "poll close"), Needs(_STORES, optional=("collector",), has_state=True)),
+    **dict.fromkeys(("poll result", "ledger"), Needs((*_STORES, *_SPOOLS), has_state=True)),
+    **dict.fromkeys(("events", "ledger deadletters list", "ledger deadletters show"), Needs(_HBASE)),
+    **dict.fromkeys(_OF_WAREHOUSE, Needs(("warehouse",), has_state=True)),
+}
+# They break hosts or run other commands, so no answer holds.
+_ALWAYS_ASKING = ("demo", "stage", "drill", "rehearse", "validate", "test", "bench")
+
+
+def knowledge_for(action: str) -> AbstractContextManager[None]:
+    """The block in which the command of an action runs."""
+    return nullcontext() if action.split()[0] in _ALWAYS_ASKING else host_knowledge.of_command(NEEDS.get(action))

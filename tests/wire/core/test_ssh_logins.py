@@ -1,0 +1,121 @@
+"""The shared login of a host, with the real ssh client."""
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from primetime.core import ssh, ssh_logins, ssh_proxy
+from primetime.core.paths import child_environment
+from primetime.core.ssh_config import Host, host_key, write_config
+from primetime.core.ssh_forward import SocketForward, is_prohibited
+from tests.support.servers.ssh_servers import GATE, SshServers
+from tests.support.waiting import wait_for
+
+pytestmark = [pytest.mark.quick, pytest.mark.needs("ssh")]
+
+NODE = "store-1"
+PROGRAM = """
+import sys
+from primetime.core import ssh, ssh_forward
+ssh.run(sys.argv[1], "store-1", "true")
+for node in sys.argv[2:]:
+    ssh.start_login(sys.argv[1], node)
+try:
+    print(ssh_forward.SocketForward(sys.argv[1], "store-1", ("127.0.0.1", 1)).ensure(), flush=True)
+    sys.stdin.read()
+except KeyboardInterrupt:
+    ssh.run(sys.argv[1], "store-1", "true")
+"""
+
+
+@pytest.fixture
+def servers(tmp_path):
+    with closing(SshServers(tmp_path)) as made:
+        yield made
+
+
+def config_as_on_ec2(servers, **targets):
+    """One file for all hosts, which are behind the jump host. `targets` leads a name to another server."""
+    folder, hosts = servers.folder, []
+    for name in servers.names:
+        port = servers.port_of(targets.get(name, name))
+        proxy = ssh_proxy.through_jump_host(GATE, "127.0.0.1", port, folder, str(servers.config))
+        hosts.append(Host(name, "127.0.0.1", host_key((folder / "known_hosts").read_text()[2:]), proxy))
+    write_config(folder / "ec2", folder / "ec2_hosts", folder / "key", hosts)
+    return str(folder / "ec2")
+
+
+def start_program(*words, **variables):
+    pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    command = [sys.executable, "-c", PROGRAM, *words]
+    return subprocess.Popen(command, env=child_environment() | variables, text=True, start_new_session=True, **pipes)
+
+
+def greeting_at(forward):
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(forward.ensure()))
+        return connection.recv(4)
+
+
+def test_commands_ports_and_a_child_process_share_one_login_also_at_the_jump_host(servers):
+    config, servers.ports = config_as_on_ec2(servers), dict.fromkeys(range(1, 5), servers.port_of(GATE))
+    forwards = [SocketForward(config, NODE, ("127.0.0.1", port)) for port in servers.ports]
+    with ThreadPoolExecutor(16) as pool:
+        outputs = pool.map(lambda name: ssh.run(config, name, "true"), servers.names * 2)
+        assert (set(pool.map(greeting_at, forwards)), set(outputs)) == ({b"SSH-"}, {""})
+    with start_program(config, **ssh_logins.lend()) as child:
+        assert child.communicate()[1] == ""
+    ssh.run(config, NODE, "true")
+    assert servers.logins == dict.fromkeys((*servers.names, GATE), 1)
+
+
+@pytest.mark.parametrize("end", [None, signal.SIGINT, signal.SIGKILL])
+def test_nothing_outlives_a_process_so_a_revoked_key_is_refused_at_once(servers, end):
+    config, servers.frozen = config_as_on_ec2(servers), {"watch-1"}
+    with (
+        tempfile.TemporaryDirectory(dir="/tmp") as temporary,
+        start_program(config, "watch-1", TMPDIR=temporary, PRIMETIME_TIME_FACTOR="100") as process,
+    ):
+        path = Path(process.stdout.readline().strip())
+        assert path.is_socket() and path.is_relative_to(temporary) and path.parents[1].stat().st_mode & 0o077 == 0
+        wait_for(lambda: servers.held, "a login that is under way")
+        if end:
+            os.killpg(process.pid, end)
+            process.wait()
+        assert process.communicate()[1] == ""
+        assert servers.logins == {GATE: 1, NODE: 1}
+        wait_for(lambda: not any(Path(temporary).iterdir()), "the removal of the sockets")
+        assert not list(servers.folder.glob("jump-*"))
+        wait_for(lambda: not servers.is_connected(), "the end of all connections")
+    servers.is_key_revoked = True
+    result = ssh.Host(config, NODE).attempt("true")
+    assert result.returncode == 255 and "Permission denied" in ssh.failure(result)
+
+
+def test_a_login_that_has_ended_is_made_again(servers):
+    servers.ports = {1: servers.port_of(GATE)}
+    forward = SocketForward(str(servers.config), NODE, ("127.0.0.1", 1))
+    first = forward.ensure()
+    servers.disconnect()
+    wait_for(lambda: forward.ensure() != first, "a new login")
+    assert (greeting_at(forward), servers.logins) == (b"SSH-", {NODE: 2})
+
+
+def test_the_successor_of_a_host_does_not_get_its_login(servers):
+    ssh.run(config_as_on_ec2(servers), NODE, "true")
+    ssh.run(config_as_on_ec2(servers, **{NODE: "redis-1"}), NODE, "true")
+    assert servers.sessions == {NODE: 1, "redis-1": 1}
+
+
+def test_a_prohibited_port_differs_from_a_closed_one(servers):
+    servers.ports = {1: None}
+    assert [is_prohibited(str(servers.config), NODE, ("127.0.0.1", port)) for port in (1, 2)] == [True, False]
+    assert servers.logins == {NODE: 1}
