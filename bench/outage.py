@@ -2,6 +2,7 @@
 
 Both revisions ask the same hosts at the same time, since they mostly wait. Exits with 3 if a goal is missed.
 Hosts need root. As processes, the demo has no ssh, no monitoring and no `show ready`.
+With `--provider ssh`, each revision gets five servers behind a slow link, and they take turns.
 """
 
 from __future__ import annotations
@@ -9,23 +10,20 @@ from __future__ import annotations
 import argparse
 import os
 import signal
-import subprocess
 import sys
 import tempfile
-import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
-from typing import NamedTuple
 
 import yaml
 
+from bench import outage_servers
+from bench.outage_timing import Timing, suspended, time_command
 from bench.revisions import HOUR, Side, revision
 from primetime.core.console import table
-from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
-from primetime.drivers.nspawn import cgroup
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.inventory.providers import driver_for
 from primetime.machines.doctor import prerequisites
@@ -41,39 +39,6 @@ FAULTS = {
     "hbase-regionserver hangs": "votes stored: no",
     "store-1 hangs": "votes stored: no",
 }
-
-
-class Timing(NamedTuple):
-    seconds: float
-    has_ended: bool
-    output: str
-
-    def __str__(self) -> str:
-        return f"{self.seconds:.1f}" if self.has_ended else f"over {self.seconds:.0f}"
-
-
-def time_command(code: Path, file: Path, words: Sequence[str], limit_s: float) -> Timing:
-    environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
-    command = ["timeout", "-k5", str(limit_s), str(code / "bin/primetime"), *words, "-t", str(file)]
-    with tempfile.TemporaryFile("w+") as output:  # a shared ssh connection would keep a pipe open
-        began = time.monotonic()
-        run = subprocess.run(command, env=environment, cwd=code, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-        seconds = time.monotonic() - began
-        output.seek(0)
-        if run.returncode == UsageError.exit_code:  # a refusal would look like a quick answer
-            sys.exit(f"{code}: {output.read()}")
-        return Timing(min(seconds, limit_s), seconds < limit_s, output.read())
-
-
-@contextmanager
-def suspended(group: str) -> Iterator[None]:
-    try:
-        for pid in cgroup.processes(group):
-            cgroup.signal_member(pid, group, signal.SIGSTOP)
-        yield
-    finally:
-        for pid in cgroup.processes(group):
-            cgroup.signal_member(pid, group, signal.SIGCONT)
 
 
 @contextmanager
@@ -131,9 +96,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="bench outage", description=__doc__)
     parser.add_argument("revision", help="the revision to compare with")
     parser.add_argument("--limit", type=float, default=400, metavar="SECONDS", help="for each command (default: 400)")
-    parser.add_argument("--provider", choices=("nspawn", "processes"), default="nspawn", help="default: nspawn")
+    parser.add_argument("--provider", choices=("nspawn", "processes", "ssh"), default="nspawn", help="default: nspawn")
     options = parser.parse_args()
-    if has_hosts := options.provider == "nspawn":
+    if has_hosts := options.provider != "processes":
         prerequisites.require_root("bench outage")
     polls = {f"{side}{number}": ["a", "b"] for side in ("old", "new") for number in range(len(FAULTS))}
     polls["first"] = ["a", "b"]
@@ -141,6 +106,8 @@ def main() -> None:
         tempfile.TemporaryDirectory(prefix="primetime-bench-") as scratch,
         revision(options.revision, Path(scratch)) as old,
     ):
+        if options.provider == "ssh":
+            sys.exit(outage_servers.run(old, options.revision, Path(scratch), options.limit))
         settings = yaml.safe_load((old / "inventories/demo.yml").read_text())["settings"]  # it may not know today's
         side = Side("outage", REPO, Path(scratch), polls=polls, settings=settings, provider=options.provider)
         try:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import socket
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -28,13 +29,20 @@ class Link:
     """`received`: host → the bytes that it has sent to the operator."""
 
     def __init__(self, bits_per_s: float = float("inf"), round_trip_s: float = 0) -> None:
-        self._bits_per_s, self._round_trip_s = bits_per_s, round_trip_s
+        self._bits_per_s, self.round_trip_s = bits_per_s, round_trip_s
         self.up, self.down = Direction(), Direction()
         self.received = self.down.bytes
+        self.connections: list[asyncio.StreamWriter] = []  # one for each login since `disconnect`
+
+    def disconnect(self) -> None:
+        """End all logins, also those that an earlier revision keeps open between its commands."""
+        while self.connections:
+            with suppress(OSError):
+                self.connections.pop().get_extra_info("socket").shutdown(socket.SHUT_RDWR)
 
     @contextmanager
     def carrying(self, ssh_config: Path, servers: Mapping[str, tuple[str, int]]) -> Iterator[None]:
-        """Lead the logins to these hosts over the link. They share no connection, as on EC2."""
+        """Lead the logins to these hosts over the link."""
         original, lines = ssh_config.read_text(), []
         with asyncio.Runner() as runner:
             listeners = [
@@ -59,8 +67,9 @@ class Link:
     async def _relay(
         self, name: str, server: tuple[str, int], reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
+        self.connections.append(writer)
         with suppress(OSError, asyncio.CancelledError):
-            await asyncio.sleep(self._round_trip_s)  # TCP's handshake
+            await asyncio.sleep(self.round_trip_s)  # TCP's handshake
             from_host, to_host = await asyncio.open_connection(*server)
             await asyncio.gather(
                 self._copy(name, reader, to_host, self.up), self._copy(name, from_host, writer, self.down)
@@ -78,7 +87,7 @@ class Link:
                     direction.bytes[name] += len(chunk)
                     start = max(direction.busy_until, time.monotonic())
                     direction.busy_until = start + 8 * len(chunk) / self._bits_per_s
-                    await in_flight.put((direction.busy_until + self._round_trip_s / 2, chunk))
+                    await in_flight.put((direction.busy_until + self.round_trip_s / 2, chunk))
             await in_flight.put((0, b""))
 
         async def deliver() -> None:
