@@ -16,6 +16,7 @@ from primetime.core import host_knowledge, notices, ssh, urgency
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import stretch
 from primetime.inventory.model import SILENT, Inventory
+from primetime.inventory.servers_down import down_among, survey_named
 from primetime.topology import NodeSpec
 
 SHARED_S = 2.0  # a shared connection to a lost host hangs for 20 s, so a slow one is replaced by a new login
@@ -47,8 +48,6 @@ def _with_surveys(inventory: Inventory, names: frozenset[str]) -> Inventory:
     """A server may be unclaimed or another's, so it is surveyed before its first use."""
     if not names:
         return inventory
-    from primetime.inventory.servers_locator import down_among, survey_named  # imported late: it imports this module
-
     announce(down := down_among(inventory.topology, survey_named(inventory.topology, names)))
     return replace(inventory, down={**inventory.down, **down}, unsurveyed=inventory.unsurveyed - names)
 

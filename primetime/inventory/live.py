@@ -24,7 +24,7 @@ def live(topology: Topology, here: bool = False) -> Inventory:
 def _start_logins(inventory: Inventory) -> None:
     """Log in side by side to the hosts whose ports the command will use. Its clients would do so one by one."""
     needs = host_knowledge.needs()
-    for group in (*needs.groups, *needs.optional) if needs and not inventory.topology.servers else ():
+    for group in (*needs.groups, *needs.optional) if needs else ():
         for node in inventory.topology.in_group(group):
             if node.name not in inventory.down and inventory.located[node.name].is_forwarded:
                 ssh.start_login(inventory.located[node.name].ssh_config, node.name)

@@ -6,34 +6,12 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from primetime.core import host_knowledge
-from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.errors import UsageError
 from primetime.drivers.ssh import site
 from primetime.drivers.ssh.login import config_for
 from primetime.inventory.locator import Locator
-from primetime.inventory.model import SILENT, UNCLAIMED, HostAccess, HostsDown, Inventory, advice_for_down
-from primetime.topology import Topology
-
-
-def why_down(server: site.ReachedServer) -> str:
-    """The reason in `Inventory.down` for a server that cannot be used."""
-    if server.state != site.UNREACHABLE:
-        return UNCLAIMED
-    return SILENT if server.is_silent else server.problem
-
-
-def down_among(topology: Topology, surveys: Collection[site.ReachedServer]) -> dict[str, str]:
-    """The servers that cannot be used, with the reasons. NotAsDeclared if one belongs to others."""
-    for host in surveys:
-        if host.state == site.FOREIGN:
-            raise NotAsDeclared(f"{host.server} {host.problem}", hint=f"run {topology.command('doctor')}")
-    return {host.server.name: why_down(host) for host in surveys if host.state != site.OURS}
-
-
-def survey_named(topology: Topology, names: Collection[str]) -> list[site.ReachedServer]:
-    """The state of these declared servers. No other one is asked."""
-    assert topology.servers
-    named = [server for server in topology.servers.site.servers if server.name in names]
-    return topology.servers.site.survey(named) if named else []
+from primetime.inventory.model import HostAccess, HostsDown, Inventory, advice_for_down
+from primetime.inventory.servers_down import down_among, survey_named, why_down
 
 
 def _access_to(host: site.ReachedServer) -> HostAccess:
@@ -61,11 +39,12 @@ class ServersLocator(Locator):
         else:
             surveys = servers.survey_promptly()
         surveyed = {host.server.name: host for host in surveys}
-        assumed = {
-            server.name: site.ReachedServer(server, config_for(servers.topology, servers.login, server), site.OURS)
+        declared = {
+            server.name: surveyed.get(server.name)
+            or site.ReachedServer(server, config_for(servers.topology, servers.login, server), site.OURS)
             for server in servers.servers
         }
-        located = {name: _access_to(host) for name, host in (assumed | surveyed).items()}
+        located = {name: _access_to(host) for name, host in (declared | surveyed).items()}
         if len(down := down_among(topology, surveys)) == len(located):
             raise HostsDown(topology, down)
         controllers, unsurveyed = topology.servers.controllers, frozenset(located.keys() - surveyed.keys())

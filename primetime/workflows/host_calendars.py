@@ -13,7 +13,8 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.drivers.ssh.site import AT_ONCE, PYTHON, source_of_call
+from primetime.drivers.ssh.site import PYTHON, source_of_call
+from primetime.drivers.ssh.surveys import AT_ONCE
 from primetime.inventory.ec2.live import machines
 from primetime.inventory.ec2.resources import aws
 from primetime.inventory.locator import locator_of

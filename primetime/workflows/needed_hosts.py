@@ -11,13 +11,17 @@ _HBASE = ("hbase_thrift", "hbase_regionserver")
 _STORES = (*_HBASE, "redis", "redis_sentinel")
 _SPOOLS = ("collector", "shipper")
 _OF_WAREHOUSE = ("warehouse sql", "audience list", "audience show", "audience export", "show audience", "suggest")
+_OF_BOTH = ("warehouse status", "warehouse check", "warehouse export")
 
 NEEDS = {
     **dict.fromkeys(("ssh", "exec", "logs", "app logs", "open"), Needs()),  # their arguments name the hosts
     **dict.fromkeys(("poll open", "poll close"), Needs(_STORES, optional=("collector",), has_state=True)),
-    **dict.fromkeys(("poll result", "ledger"), Needs((*_STORES, *_SPOOLS), has_state=True)),
+    **dict.fromkeys(("poll result", "ledger", "ledger again"), Needs((*_STORES, *_SPOOLS), has_state=True)),
     **dict.fromkeys(("events", "ledger deadletters list", "ledger deadletters show"), Needs(_HBASE)),
     **dict.fromkeys(_OF_WAREHOUSE, Needs(("warehouse",), has_state=True)),
+    **dict.fromkeys(_OF_BOTH, Needs((*_HBASE, *_SPOOLS, "warehouse"), has_state=True)),
+    **dict.fromkeys(("app status", "app run"), Needs(("app",), has_state=True)),
+    "notify test": Needs(("monitoring",), has_state=True),
 }
 # They break hosts or run other commands, so no answer holds.
 _ALWAYS_ASKING = ("demo", "stage", "drill", "rehearse", "validate", "test", "bench")

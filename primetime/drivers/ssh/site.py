@@ -27,6 +27,7 @@ from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import on_server, state_files, surveys
 from primetime.drivers.ssh.login import NO_LOGIN, Login, Server, config_for
+from primetime.drivers.ssh.surveys import AT_ONCE
 from primetime.rolespec.built_in import BUILT_IN
 
 T = TypeVar("T")
@@ -140,7 +141,7 @@ def _standalone_source(module: ModuleType) -> str:
 
 def in_parallel(work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """The results in the order of `items`. An error is raised when all work has ended."""
-    with ThreadPoolExecutor(surveys.AT_ONCE) as pool:
+    with ThreadPoolExecutor(AT_ONCE) as pool:
         futures = [pool.submit(work, item) for item in items]
     return [future.result() for future in futures]
 

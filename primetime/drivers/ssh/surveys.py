@@ -8,13 +8,10 @@ import time
 from collections.abc import Callable, Collection
 from concurrent.futures import FIRST_COMPLETED, wait
 from functools import cache
-from typing import TYPE_CHECKING
+from typing import Any, Generic, Protocol, TypeVar
 
 from primetime.core import host_knowledge, ssh, ssh_logins, urgency
 from primetime.core.waiting import pause, scale_by_load
-
-if TYPE_CHECKING:
-    from primetime.drivers.ssh.site import ReachedServer
 
 AT_ONCE = 32
 GRACE_S = 0.5  # for a server that is only asked for its copy of the records, after the others have answered
@@ -22,19 +19,31 @@ RETRY_S = 30.0  # each attempt to reach a silent server takes the whole timeout
 _SLICE_S = 0.05
 
 
-class Survey:
+class _State(Protocol):
+    @property
+    def problem(self) -> str: ...
+    @property
+    def is_silent(self) -> bool: ...
+    @property
+    def keeps_state(self) -> bool: ...
+
+
+S = TypeVar("S", bound=_State)
+
+
+class Survey(Generic[S]):
     """A survey in the background. It has the usual time limits, also if an urgent command goes on without it."""
 
-    def __init__(self, config: str, name: str, ask: Callable[[], ReachedServer]) -> None:
+    def __init__(self, config: str, name: str, ask: Callable[[], S]) -> None:
         self.config, self.name = config, name
         self._asked_s, self._began_s, self._ended_s = time.monotonic(), math.inf, math.inf
         self.grace_ends_s = math.inf
-        self._state: ReachedServer | None = None
+        self._state: S | None = None
         self._login: ssh_logins.SharedLogin | None = None
         slots = _slots()
         self.has_answered = urgency.start_with_usual_limits(lambda: self._run(ask, slots))
 
-    def _run(self, ask: Callable[[], ReachedServer], slots: threading.Semaphore) -> bool:
+    def _run(self, ask: Callable[[], S], slots: threading.Semaphore) -> bool:
         with slots:
             self._began_s = time.monotonic()
             state = ask()
@@ -44,7 +53,7 @@ class Survey:
         return not state.is_silent
 
     @property
-    def state(self) -> ReachedServer | None:
+    def state(self) -> S | None:
         """None while it runs. Raises its error."""
         if not self.has_answered.done():
             return None
@@ -74,11 +83,11 @@ class Survey:
         )
 
 
-_surveys: dict[str, Survey] = {}  # by ssh configuration
+_surveys: dict[str, Survey[Any]] = {}  # by ssh configuration
 _starting: dict[str, threading.Lock] = {}
 
 
-def start(config: str, name: str, ask: Callable[[], ReachedServer]) -> Survey:
+def start(config: str, name: str, ask: Callable[[], S]) -> Survey[S]:
     """The server's survey. A new one begins unless the last one still holds."""
     with _starting.setdefault(config, threading.Lock()):
         if config not in _surveys or not _surveys[config].holds():
@@ -86,7 +95,7 @@ def start(config: str, name: str, ask: Callable[[], ReachedServer]) -> Survey:
         return _surveys[config]
 
 
-def wait_for(surveys: Collection[Survey], needed: Collection[str]) -> None:
+def wait_for(surveys: Collection[Survey[S]], needed: Collection[str]) -> None:
     """Wait for the needed servers. The others get GRACE_S from then, once half of all have sent their records."""
     while running := [each for each in surveys if not (each.is_late() or each.state)]:
         keepers = sum(each.state is not None and each.state.keeps_state for each in surveys)

@@ -11,7 +11,7 @@ from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh.site import FOREIGN, UNREACHABLE, ReachedServer, in_parallel
 from primetime.inventory.model import advice_for_down
-from primetime.inventory.servers_locator import why_down
+from primetime.inventory.servers_down import why_down
 from primetime.machines.doctor.checks import BROKEN, OK, WARNING, Finding
 from primetime.machines.servers import disks, effects, foreign, new_server_keys
 from primetime.machines.servers import subject as subjects

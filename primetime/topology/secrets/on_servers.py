@@ -36,6 +36,11 @@ class _Copies:
     files: list[tuple[ReachedServer, dict[str, str]]]
     silent: list[ReachedServer]
 
+    @classmethod
+    def on(cls, servers: list[ReachedServer]) -> _Copies:
+        files = [(each, dict(each.secrets)) for each in servers if each.keeps_state]
+        return cls(time.monotonic(), files, [each for each in servers if each.state == UNREACHABLE])
+
     @property
     def keys(self) -> list[str]:
         """The cluster's keys, the current one first. There are two after an interrupted change of the key."""
@@ -178,10 +183,11 @@ class ServerStore:
         if is_fresh:
             host_knowledge.forget()
         found = self.site.survey() if is_fresh else self.site.survey_promptly()
-        if len(found) < len(self.site.servers) and not any(KEY_FILE in each.secrets for each in found):
-            found = found if os.environ.get(keys.VARIABLE) else self.site.survey()  # a late server may have the key
-        files = [(each, dict(each.secrets)) for each in found if each.keeps_state]
-        return _Copies(time.monotonic(), files, [each for each in found if each.state == UNREACHABLE])
+        copies = _Copies.on(found)
+        ring = [*copies.keys, *self._local_keys()]
+        if len(found) < len(self.site.servers) and not all(_opens(ring, entry) for _, entry in copies.entries):
+            return _Copies.on(self.site.survey())  # a late server may have the key
+        return copies
 
     def _local_keys(self) -> list[str]:
         with suppress(PrimetimeError):

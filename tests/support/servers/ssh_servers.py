@@ -1,7 +1,8 @@
 """Claimed servers on loopback, for the real ssh client. They count logins and sessions, and need no privileges.
 
 They speak ssh by paramiko, check the client's key, and forward only to `ports` and to each other. The survey, the lock,
-records, secrets and history really run, in a folder of each server. `true` and `exit` run too, and all else fails.
+records, secrets and history really run, in a folder of each server. `true` and `exit` run too, the
+probes of `status` and `plan` get fixed answers, and all else fails.
 """
 
 from __future__ import annotations
@@ -10,10 +11,12 @@ import base64
 import gzip
 import io
 import json
+import os
 import re
 import select
 import socket
 import subprocess
+import time
 from collections import Counter
 from contextlib import suppress
 from pathlib import Path
@@ -23,12 +26,15 @@ import paramiko
 import yaml
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
+from primetime.core import ssh
 from primetime.core.files import write_text
 from primetime.core.ssh_config import key_pair
 from primetime.drivers.ssh import on_server, site
+from tests.support.hosts.server_facts import SUITABLE
 
 NAME, PREFIX, GATE = "test-logins", "127.93.0", "gate"
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
+ROLES = {"store": STORE, "redis": ["redis"], "watch": ["monitoring"], "collector": ["collector", "shipper"]}
 _SURVEY = "--print-architecture 2>/dev/null"
 _HARMLESS = (_SURVEY, f"9<>{site.LOCK}", "cat >records.", f"{on_server.STATE}/history")
 
@@ -44,7 +50,7 @@ def in_background(work, *arguments):
 class SshServers:
     """`frozen` servers accept connections, as their kernel would, and say nothing. `hanging` ones hang in sessions."""
 
-    def __init__(self, folder: Path, collectors: int = 2, **login: str) -> None:
+    def __init__(self, folder: Path, collectors: int = 2, roles: dict = ROLES, **login: str) -> None:
         self.folder, self.file, self.config = folder, folder / "servers.yml", folder / "ssh_config"
         self.logins, self.surveys, self.sessions = Counter(), Counter(), Counter()
         self.frozen, self.hanging, self.ports, self.is_key_revoked = set(), set(), {}, False
@@ -53,8 +59,7 @@ class SshServers:
         self.key = paramiko.Ed25519Key.from_private_key(io.StringIO(private))
         write_text(folder / "key", private, mode=0o600)
         write_text(folder / "known_hosts", f"* {public}")
-        roles = {"store": STORE, "redis": ["redis"], "watch": ["monitoring"], "collector": ["collector", "shipper"]}
-        self.names = ["store-1", "redis-1", "watch-1", *(f"collector-{n + 1}" for n in range(collectors))]
+        self.names = [f"{group}-{n + 1}" for group in roles for n in range(collectors if group == "collector" else 1)]
         self.addresses = {name: f"{PREFIX}.{10 + number}" for number, name in enumerate(self.names)}
         self.listeners = {name: socket.create_server(("127.0.0.1", 0)) for name in (*self.names, GATE)}
         lines = [f"Host {name} {self.addresses.get(name, '')}\n Port {self.port_of(name)}\n" for name in self.listeners]
@@ -68,7 +73,7 @@ class SshServers:
             self.store(name, "claim", claim)
         declared = {"name": NAME, "provider": "ssh", "network": f"{PREFIX}.0/24", "controllers": ["127.0.0.1/32"]}
         declared |= {"ssh": {"config": str(self.config), **login}, "shows": ["quiz"], "polls": {"q1": ["a", "b"]}}
-        self.file.write_text(yaml.safe_dump({**declared, "groups": groups}))
+        self.file.write_text(yaml.safe_dump({**declared, "partial": True, "groups": groups}))
         for name in self.listeners:
             in_background(self._accept, name)
 
@@ -153,16 +158,29 @@ class _Login(paramiko.ServerInterface):
             in_background(self._run, channel, line)
         return True
 
+    def _fixed_answer(self, program):
+        if b"dumps(look(" in program:
+            return {"answers": {}, "states": {}, "sockets": ""}
+        if b"dumps(gather(" in program:
+            now = dict.fromkeys(("began_s", "ended_s"), time.time())
+            return (
+                SUITABLE | now | {"addresses": [self._servers.addresses[self._name]], "listeners": [], "packages": []}
+            )
+        return None
+
     def _run(self, channel, line):
         state, folder, content = str(on_server.STATE), str(self._servers.folder / self._name), b""
         if site.PYTHON in line:
             content = channel.makefile("rb").read().replace(state.encode(), folder.encode())
         is_harmless = any(sign in line for sign in _HARMLESS) or f'"folder": "{folder}/secrets"'.encode() in content
-        if not (is_harmless or re.search(r"(^|022; )(sh -ec )?(true|exit \d+)'?$", line)):
+        if answer := self._fixed_answer(content):
+            line, content = f"echo {ssh._MARKER}; cat", json.dumps(answer).encode()
+        elif not (is_harmless or re.search(r"(^|022; )(sh -ec )?(true|exit \d+)'?$", line)):
             line = "echo this server runs no such command >&2; exit 1"
         line = line.replace(state, folder).replace(site.LOCK, f"{folder}/lock").replace("/etc/primetime", folder)
         pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
-        with subprocess.Popen(["sh", "-c", line], bufsize=0, **pipes) as process:
+        environment = os.environ | {"SSH_CONNECTION": f"127.0.0.1 50000 {self._servers.addresses[self._name]} 22"}
+        with subprocess.Popen(["sh", "-c", line], env=environment, bufsize=0, **pipes) as process:
             in_background(_feed, channel, content, process.stdin)
             for output in io.BufferedReader(process.stdout):
                 channel.sendall(output.replace(folder.encode(), state.encode()))

@@ -16,7 +16,7 @@ def test_each_answer_is_read_with_the_name_of_its_request(
     for name, text in answers.items():
         (tmp_path / name).write_text(f"{text}\n")
 
-    def locally(config: str, node: str, command: str, connect_s: int) -> list[str]:
+    def locally(config: str, node: str, command: str, **_: float) -> list[str]:
         return ["sh", "-c", command.replace("/run/primetime-adopt", str(tmp_path))]
 
     monkeypatch.setattr(ssh, "command", locally)
