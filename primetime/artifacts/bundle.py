@@ -101,11 +101,12 @@ _AWS = (
 )
 _AGENT = ("agents/metrics_server.py", "agents/signals.py")
 _COMPILED = ("core/loops.c", "core/batch.c", "core/votes.c")
+_POLLS = ("core/poll_spec.py", "core/vote_outcomes.py")
 COLLECTOR = Bundle("collector", None, _COMPILED)
 SHIPPER = Bundle(
     "shipper",
     _LOCKS / "shipper.lock",
-    (*_COMMON, *_AWS, *_AGENT, "agents/shipper", "storage", "core/loops.py", *_COMPILED, "core/poll_spec.py"),
+    (*_COMMON, *_AWS, *_AGENT, "agents/shipper", "storage", "core/loops.py", *_COMPILED, *_POLLS),
     precompiled=True,
 )
 STREAMING_SHIPPER = replace(SHIPPER, also=(_LOCKS / "guard.lock",))  # with the dependencies of the AWS client

@@ -66,6 +66,8 @@ def _print_overview(console: Console, has_table: bool, overview: Overview) -> No
     topology, (firing, unknown) = overview.inventory.topology, overview.alerts
     for name, (state, detail) in overview.votes.items():
         console.print_wrapped(f"votes {name}: {state} ({detail})", COLOURS.get(state, "yellow"))
+    for poll in vote_flow.open_polls(overview.nodes):
+        console.print_wrapped(poll.describe(vote_flow.WINDOW_S), "yellow" if poll.problem() else "")
     for severity, name, nodes, says in firing:
         where = f" on {', '.join(nodes)}" if nodes else ""
         console.print_wrapped(f"{severity} {name}{where}: {says}", "red" if severity == "page" else "yellow")

@@ -102,7 +102,8 @@ def _monitoring_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
     if "monitoring" in node.groups:
         found |= {
             "scrapes": prometheus_targets.jobs(inventory, inventory.fixed),
-            "probes": prometheus_targets.probes(inventory, address, inventory.fixed),
+            "probes": prometheus_targets.probes(inventory, address, inventory.fixed)
+            + prometheus_targets.public_probes(inventory.topology, node.name),
             "discovery": discovery.service_discovery(inventory, address),
         }
         found |= {"showtimes": showtimes(inventory.topology)}

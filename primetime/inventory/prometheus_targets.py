@@ -5,19 +5,24 @@ https://prometheus.io/docs/prometheus/latest/configuration/configuration/#file_s
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
+from primetime.inventory import phones
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.endpoints import Endpoint
+from primetime.rolespec.incidents import PUBLIC
 from primetime.rolespec.settings import value
 
 if TYPE_CHECKING:
     from primetime.inventory.model import Inventory
-    from primetime.topology import NodeSpec
+    from primetime.topology import NodeSpec, Topology
 
 # an endpoint's protocol → the prober's module for it; for others `tcp`, which only connects
 PROBED = {"http": "http", "redis": "redis", "tls": "tls"}
+# Such a name is left over from the manual, and leads to no host of the team (RFC 2606).
+_PLACEHOLDER = re.compile(r"(.+\.)?example\.(com|net|org)")
 
 
 def jobs(inventory: Inventory, nodes: Sequence[NodeSpec] | None = None) -> list[dict[str, Any]]:
@@ -55,6 +60,22 @@ def probes(inventory: Inventory, source: str, nodes: Sequence[NodeSpec] | None =
         _target(inventory, node, endpoint, probe_labels(group, endpoint))
         for node, group, endpoint in reachable_endpoints(inventory, source, nodes)
         if not endpoint.scrape
+    ]
+
+
+def public_probes(topology: Topology, node: str) -> list[dict[str, Any]]:
+    """One entry for each public name of a load balancer outside the cluster's hosts. `node` is the monitoring host."""
+    has_collectors = topology.scaling_collectors or topology.in_group("collector")
+    if not has_collectors or value("monitoring_ready", "direct", topology.settings):
+        return []
+    scheme = "https" if phones.has_https(topology) else "http"
+    at_aws = [(name, "") for name in phones.host_names(topology) if topology.scaling_collectors]
+    places = [(name, f":{port}") for name, port in phones.public_addresses(topology)] or at_aws
+    labels = {"group": PUBLIC, "endpoint": scheme, "__param_module": "live", "node": node}
+    return [
+        {"targets": [f"{scheme}://{name}{port}/live"], "labels": labels}
+        for name, port in places
+        if not _PLACEHOLDER.fullmatch(name)
     ]
 
 

@@ -16,8 +16,10 @@ from primetime.inventory.model import Inventory
 from primetime.rehearsal.probe import RESPONSE_TIMEOUT_S, UNDECLARED, Entrance
 from primetime.topology import series
 
+# Collectors keep an invalid batch that begins like this out of the counters for alerts (intake.lua).
+CHECK = '[{"id":"01ARZ3NDEKTSV4RRFFQ69G5FAV","pos_ms":0'
 # A collector refuses this event only after it has accepted the show's name, so nothing is stored.
-_INVALID_EVENT = b'[{"id":"01ARZ3NDEKTSV4RRFFQ69G5FAV","pos_ms":0,"show":"%b","pos_ms":0}]'
+_INVALID_EVENT = CHECK.encode() + b',"show":"%b","pos_ms":0}]'
 _NAME_WAS_ACCEPTED = ("has id, show or pos_ms twice", "has another show than its token")
 
 

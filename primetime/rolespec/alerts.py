@@ -28,6 +28,10 @@ RUNBOOKS = "{{ $externalURL }}/user/runbooks.html"  # roles/monitoring/runbook_p
 
 # Follows a selection of collectors. Only members with a guard have this metric.
 UNLESS_UNBALANCED = " unless on (node) time() - primetime_balancer_healthy_timestamp_seconds > 300"
+# The used share of each spool's room for sealed segments. A collector of version 0.8.0 reports only its whole size.
+SPOOL_SHARE = "({0}sealed_bytes / ({0}budget_bytes - {0}bytes + {0}sealed_bytes) or {0}bytes / {0}budget_bytes)".format(
+    "primetime_collector_spool_"
+)
 
 
 @dataclass(frozen=True)
@@ -106,7 +110,7 @@ def rules(alerts: Iterable[Alert]) -> str:
             "for": _duration(alert.lasts_s),
             "labels": _labels(alert),
             "annotations": {
-                "says": alert.says,
+                "says": _message(alert),
                 "runbook": alert.runbook,
                 "runbook_url": f"{RUNBOOKS}#{alert.name}",
                 "start_with": SELECT,
@@ -126,6 +130,11 @@ def _labels(alert: Alert) -> dict[str, str]:
 
 def _filled_in(alert: Alert) -> str:
     return Template(alert.expression).substitute(threshold=f"{alert.threshold:g}", window=_duration(alert.window_s))
+
+
+def _message(alert: Alert) -> str:
+    """Fill in the placeholders of `incidents.query`. In a template, `$window` would be a variable."""
+    return alert.says.replace("<threshold>", f"{alert.threshold:g}").replace("<window>", _duration(alert.window_s))
 
 
 def _duration(seconds: float) -> str:

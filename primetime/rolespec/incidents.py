@@ -8,6 +8,7 @@ in maintenance, would mute the consequences of the next failure.
 from __future__ import annotations
 
 import json
+from string import Template
 
 from primetime.rolespec.settings import settings_classes
 
@@ -19,6 +20,8 @@ HAS_BEGUN = "primetime_show_begins_timestamp_seconds <= time()"
 ON_AIR = f"(primetime_show_lead_timestamp_seconds <= time() or {HAS_BEGUN})"
 MEMBER = ".+-i-[0-9a-f]{8,}"  # a member of a scaling group on EC2 is named after its instance
 STORE = "hbase_.*|hdfs_.*|zookeeper.*"
+PUBLIC = "phones-address"  # the label `group` of the probes of public addresses; no role can have this name
+THIS_SHOW = "show='<show>'"  # in a template's PromQL, it selects the show of the alert
 _OPTIONAL = "<groups that no vote needs>"  # they depend on the project, so `name_optional_groups` fills them in
 
 _OPTIONAL_HOST = (
@@ -36,8 +39,14 @@ def name_optional_groups(template: str) -> str:
 
 
 def query(expression: str) -> str:
-    """A template's call of PromQL."""
-    return f"query {json.dumps(expression)}"
+    """A template's call of PromQL. It may have the placeholders of the alert's expression, and THIS_SHOW."""
+    text = json.dumps(Template(expression).safe_substitute(threshold="<threshold>", window="<window>"))
+    return f'query (reReplaceAll "<show>" $labels.show {text})' if THIS_SHOW in text else f"query {text}"
+
+
+def shows_on_air(own: str, shared: str) -> str:
+    """PromQL for each show on air that `own` finds, or for all of them if `shared` finds anything."""
+    return f"group by (show) (({ON_AIR} and on (show) ({own})) or ({ON_AIR} and on () ({shared})))"
 
 
 def newest_failure(groups: str, *alerts: str) -> str:

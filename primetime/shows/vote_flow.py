@@ -10,8 +10,11 @@ from typing import NamedTuple
 
 from primetime.core import metrics_text
 from primetime.core.plurals import plural
+from primetime.core.vote_outcomes import FAULTS, REASONS
 from primetime.inventory.service_health import Health, Page
 from primetime.rolespec.settings import settings_classes
+from primetime.shows import poll_gains
+from primetime.shows.poll_gains import PollGain
 
 YES, IDLE, LATE, PARTLY, NO, UNKNOWN = "yes", "idle", "late", "partly", "no", "unknown"
 WINDOW_S = 1.5  # between two readings of a collector's counters
@@ -19,8 +22,8 @@ LATE_S = 10.0
 MAX_NAMED = 3
 
 BEFORE, AFTER = (Page("collector", "metrics", "/metrics", delay_s) for delay_s in (0, WINDOW_S))
-SHIPPER = Page("shipper", "metrics", "/metrics")
-PAGES = (BEFORE, AFTER, SHIPPER)
+SHIPPER, SHIPPER_AFTER = (Page("shipper", "metrics", "/metrics", delay_s) for delay_s in (0, WINDOW_S))
+PAGES = (BEFORE, AFTER, SHIPPER, SHIPPER_AFTER)
 # The groups that each sink needs. Writes go on without HBase's master.
 _NEEDED = {
     "hbase": ("zookeeper", "hdfs_journalnode", "hdfs_namenode", "hdfs_datanode", "hbase_regionserver", "hbase_thrift"),
@@ -43,7 +46,20 @@ def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
     for name, sink in (("stored", "hbase"), ("counted", "redis")):
         if "shipper" in declared and _NEEDED[sink][-1] in declared:
             steps[name] = _judge_sink(nodes, sink)
+    polls = open_polls(nodes)
+    for name, reasons in (("accepted", REASONS.keys() - FAULTS.keys()), ("counted", FAULTS.keys())):
+        failing = [f"{poll.name}: {REASONS[problem]}" for poll in polls if (problem := poll.problem(reasons))]
+        if failing and name in steps:
+            state, detail = steps[name]
+            if state in (YES, IDLE):
+                state = PARTLY if any(poll.gain for poll in polls) else NO
+            steps[name] = Step(state, f"{_join_reasons(failing)}; {detail}")
     return steps
+
+
+def open_polls(nodes: Sequence[Health]) -> list[PollGain]:
+    pairs = ((BEFORE, AFTER), (SHIPPER, SHIPPER_AFTER))
+    return poll_gains.read([(_samples(node, first), _samples(node, last)) for node in nodes for first, last in pairs])
 
 
 def _judge_intake(nodes: Sequence[Health]) -> Step:

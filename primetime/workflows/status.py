@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from primetime.core import urgency
@@ -24,6 +24,7 @@ from primetime.workflows.hosts_behind import with_hosts_behind
 # name in --json → (inventory group, endpoint name)
 ENDPOINTS = {"collector": ("collector", "http"), "thrift": ("hbase_thrift", "thrift"), "redis": ("redis", "redis")}
 AT_ONCE = 64  # logins; a large show has 42 collectors
+_DESPITE_ALERT = {vote_flow.IDLE: vote_flow.NO, vote_flow.YES: vote_flow.PARTLY}
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,7 @@ class Overview:
     def to_json(self) -> dict[str, Any]:
         return {
             "votes": {name: step._asdict() for name, step in self.votes.items()},
+            "open_polls": [asdict(poll) for poll in vote_flow.open_polls(self.nodes)],
             "alerts": {"firing": [alert._asdict() for alert in self.alerts.firing], "unknown": self.alerts.unknown},
             "services": {health.node.name: str(health) for health in self.nodes},
         }
@@ -71,8 +73,8 @@ def read_overview(inventory: Inventory) -> Overview:
     votes, alerts = vote_flow.judge(nodes, declared), firing_alerts.read(nodes)
     for name, step in votes.items():  # an alert has looked for longer
         for alert in alerts.firing:
-            if step.state == vote_flow.IDLE and alert.name == f"VotesNot{name.title()}":
-                votes[name] = vote_flow.Step(vote_flow.NO, f"{alert.name} is firing; {step.detail}")
+            if step.state in _DESPITE_ALERT and alert.name == f"VotesNot{name.title()}":
+                votes[name] = vote_flow.Step(_DESPITE_ALERT[step.state], f"{alert.name} is firing; {step.detail}")
     return Overview(inventory, nodes, votes, alerts)
 
 

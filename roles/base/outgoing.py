@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from primetime.inventory import phones
 from primetime.inventory.firewall import ANY
+from primetime.rolespec.incidents import PUBLIC
 from primetime.rolespec.settings import from_data, value
 from primetime.topology import app_entrance, load
 from primetime.topology.app import App
@@ -34,6 +35,7 @@ def declared_urls(
     yield value("base", "proxy", data)  # on every host, since an app or a team's role may use it too
     if "monitoring" in groups:
         yield from _receivers(from_data(Monitoring, data), secret)
+        yield from (probe["targets"][0] for probe in data.get("probes", ()) if probe["labels"].get("group") == PUBLIC)
     if "monitoring_ready" in groups:
         topology = load(data.get("topology"))
         yield from (f"tcp://{name}:{port}" for name, port in phones.public_addresses(topology))

@@ -1,7 +1,7 @@
 """Alerts for collectors that do not accept events, or cannot pass them on."""
 
 from primetime.rolespec import incidents
-from primetime.rolespec.alerts import UNLESS_UNBALANCED, Alert
+from primetime.rolespec.alerts import SPOOL_SHARE, UNLESS_UNBALANCED, Alert
 from roles.collector.vote_alerts import FAILURE, REQUESTS_REFUSED, VOTES_NOT_ACCEPTED
 
 # reports that it is ready, and answers probes from another host
@@ -59,7 +59,7 @@ ALERTS = (
     ),
     Alert(
         name="SpoolFilling",
-        expression="primetime_collector_spool_bytes / primetime_collector_spool_budget_bytes > $threshold",
+        expression=f"{SPOOL_SHARE} > $threshold",
         threshold=0.5,
         reason="the rest holds one evening's bursts (13 million events); at 100 %, phones get 503",
         lasts_s=30,

@@ -6,6 +6,7 @@ from primetime.core import http_client
 from primetime.core.event import ULID
 from primetime.core.waiting import scale_by_load, wait_for
 from primetime.inventory import phones
+from primetime.rehearsal.show_names import CHECK
 from primetime.topology import load, series
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
@@ -57,11 +58,11 @@ def test_is_ready_for_https_traffic(node: LiveNode) -> None:
 
 
 def test_rejects_an_invalid_batch_with_the_reason(node: LiveNode) -> None:
-    assert _request(node, "POST", "/events", "[{}]") == (400, "event 0 has no id (byte 2 of the body)\n")
+    assert _request(node, "POST", "/events", CHECK + "}]") == (400, "event 0 has no show (byte 46 of the body)\n")
 
 
 def test_accepts_declared_shows_only(node: LiveNode) -> None:
-    event = '[{"id":"01ARZ3NDEKTSV4RRFFQ69G5FAV","pos_ms":0,"show":"%s"}]'
+    event = CHECK + ',"show":"%s"}]'
     status, text = _request(node, "POST", "/events", event % "not-declared")
     assert (status, text.split(" (")[0]) == (400, "event 0 has a show that is not declared")
     topology = load(node.data["topology"])

@@ -6,6 +6,7 @@ from primetime.rolespec.alerts import Alert
 # Prometheus scrapes a member of a scaling group as soon as it runs, but it answers only after it has converged.
 # If it never does, its launch hook terminates it after half an hour.
 _MEMBER = f'node=~"{incidents.MEMBER}"'
+_IS_PUBLIC = f'eq $labels.group "{incidents.PUBLIC}"'
 _FRESH = "count_over_time(up[$window])"  # with a full disk, Prometheus stores nothing but still evaluates its rules
 
 
@@ -55,7 +56,7 @@ ALERTS = (
     ),
     Alert(
         name="CertificateExpiring",
-        expression="(probe_ssl_earliest_cert_expiry - time()) / 86400 < $threshold",
+        expression=f"(probe_ssl_earliest_cert_expiry{{group!='{incidents.PUBLIC}'}} - time()) / 86400 < $threshold",
         threshold=21,
         reason="days: a converge renews self-signed certificates after 30 days; others can take two weeks to issue one",
         lasts_s=60,
@@ -79,14 +80,16 @@ ALERTS = (
     ),
     Alert(
         name="EndpointSilent",
-        expression=_silent("probe_success"),
+        # A project's copy of prober.yml may lack the module for public addresses.
+        expression=_silent("probe_success") + f" or up{{group='{incidents.PUBLIC}'}} == 0",
         threshold=1,
         reason="other hosts or phones need this endpoint",
         lasts_s=60,
         severity="page",
-        says="{{ $labels.group }} on {{ $labels.node }} does not answer at {{ $labels.instance }}.",
+        says="{{ if " + _IS_PUBLIC + " }}{{ $labels.node }} reaches no collector"
+        "{{ else }}{{ $labels.group }} on {{ $labels.node }} does not answer{{ end }} at {{ $labels.instance }}.",
         incident=incidents.HOST,
-        ticket_if=incidents.IS_OPTIONAL_SERVICE,
+        ticket_if=f"or ({_IS_PUBLIC}) ({incidents.IS_OPTIONAL_SERVICE})",  # on air, VotesNotAccepted pages
     ),
     Alert(
         name="ShowKeptTooLong",

@@ -120,7 +120,8 @@ class MonitoringReady(RoleSettings):
 
     before_s: int = 3600  # how long before a show's start it runs; it looks at the calendar every five minutes
     trial: bool = True  # whether it sends a trial alert, which rings pagers
-    direct: bool = False  # bypass collector_public_port, if the monitoring host cannot reach the public address
+    # bypass collector_public_port, and do not probe the public address, if the monitoring host cannot reach it
+    direct: bool = False
 
 
 @dataclass(frozen=True)

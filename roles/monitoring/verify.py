@@ -14,6 +14,7 @@ from primetime.core.paths import REPO
 from primetime.core.waiting import scale_by_load, wait_while
 from primetime.rolespec import alerts
 from primetime.rolespec.endpoints import Endpoint
+from primetime.rolespec.incidents import PUBLIC
 from primetime.topology import load
 from primetime.topology.schedule import broadcasts
 from primetime.verify import LiveNode, server_owner
@@ -89,7 +90,7 @@ def test_scrapes_every_reachable_target(node: LiveNode, network: Any) -> None:
 
 
 def _listens(network: Any, hosts: dict[str, Any], labels: dict[str, str]) -> bool:
-    if labels["node"] not in network.listening:  # unreachable
+    if labels["node"] not in network.listening or labels.get("group") == PUBLIC:  # unreachable, or no host
         return False
     port = int(labels["instance"].rpartition(":")[2])
     loopback = labels["instance"].startswith("127.")
@@ -98,7 +99,7 @@ def _listens(network: Any, hosts: dict[str, Any], labels: dict[str, str]) -> boo
 
 def test_probes_every_endpoint_open_to_it(node: LiveNode) -> None:
     members = [job for job in node.data["discovery"]["now"] if "group" in job["labels"]]
-    wanted = _targets(node.data["probes"]) | _targets(members)
+    wanted = _targets([job for job in (*node.data["probes"], *members) if job["labels"]["group"] != PUBLIC])
 
     def list_unprobed() -> list[str]:
         probed = {each["metric"]["instance"] for each in _query(node, "query", query="probe_success")["result"]}

@@ -1,8 +1,18 @@
 """The pages for accepted votes that are not stored in HBase, or not counted in Redis."""
 
+from primetime.core.vote_outcomes import FAULTS
 from primetime.rolespec import incidents
 from primetime.rolespec.alerts import Alert
-from roles.collector.vote_alerts import OPEN_POLLS, VOTES_FLOW
+from roles.collector.vote_alerts import (
+    MIN_COUNTED,
+    POLL,
+    POLLS,
+    THIS_SHOW,
+    accepted_votes,
+    failing_polls,
+    main_reason,
+    show_and_polls,
+)
 from roles.redis.alerts import GAPS
 
 # Below the minute of TargetDown, so that the first message of an incident already says that votes suffer.
@@ -40,7 +50,19 @@ _UNSHIPPED = (
 )
 # An older gap is about another show, and has its ticket.
 _NEW_GAPS = f"{GAPS} > min_over_time({GAPS}[5m]) or {GAPS} > 0 and on () {incidents.firing('VotesNotCounted')}"
-_EMPTY_POLL = f"{OPEN_POLLS} == 0 and on () ({VOTES_FLOW})"  # with refusals, VotesNotAccepted pages
+_FAULTY_VOTES = accepted_votes(*FAULTS)
+# A stream shows the call to vote up to half a minute late.
+_FAULTY_POLL = f"({failing_polls(_FAULTY_VOTES, MIN_COUNTED)} and on (show, poll) {POLL} offset 30s)"
+# Without Redis, the votes are NaN. A poll is then known to be empty only if no event has come since its opening.
+_NO_EVENT = (
+    f"{POLLS} != {POLLS} unless on (show, poll)"
+    f" ({POLL} offset 2m unless on (show) {incidents.firing('VotesNotCounted')})"
+    " unless on () increase(primetime_collector_events_total[2m]) > 0"
+)
+_EMPTY_POLL = (
+    f"(({POLLS} == 0 or {_NO_EVENT}) and on (show, poll) {POLL} offset $window and on (show) {incidents.HAS_BEGUN}"
+    " unless on (show) last_over_time(ALERTS{alertname='VotesNotAccepted'}[15s]))"  # that page has the reason
+)
 
 VOTES_NOT_STORED = Alert(
     name="VotesNotStored",
@@ -62,26 +84,25 @@ VOTES_NOT_STORED = Alert(
 )
 VOTES_NOT_COUNTED = Alert(
     name="VotesNotCounted",
-    expression=f"count({_stall_expression('VotesNotCounted', 'redis')} or {_NEW_GAPS} or {_EMPTY_POLL})"
-    f" and on () {incidents.ON_AIR}",
+    expression=incidents.shows_on_air(
+        f"{_FAULTY_POLL} or {_EMPTY_POLL}", f"{_stall_expression('VotesNotCounted', 'redis')} or {_NEW_GAPS}"
+    ),
     threshold=STALLED_S,
     reason=_STALLED_REASON,
     lasts_s=5,
     severity="page",
     says="Votes are not counted: "
     + incidents.first_sentence(
+        main_reason(f"{_FAULTY_VOTES} and on (show, poll) {_FAULTY_POLL} and on (show) {THIS_SHOW}", FAULTS),
         (f"{GAPS} > 0", "Redis on {{ .Labels.node }} has missed events"),
         (_REDIS_FAILURE, _SILENT),
         ("redis_memory_used_bytes / redis_memory_max_bytes > 0.98", "Redis on {{ .Labels.node }} is full"),
         ("redis_aof_last_write_status == 0", "Redis on {{ .Labels.node }} cannot write to its disk"),
         _waiting("redis", "Redis"),
-        (
-            f"primetime_collector_open_poll_votes == 0 and on (show) {incidents.ON_AIR}",
-            "events arrive on {{ .Labels.node }}, but the open poll {{ .Labels.poll }} has no valid vote",
-        ),
+        (f"{_EMPTY_POLL} and on (show) {THIS_SHOW}", "the open poll has no valid vote"),
         otherwise="they wait in the spools",
     )
-    + ".",
+    + show_and_polls(f"{_FAULTY_POLL} or {_EMPTY_POLL}", POLLS),
     window_s=45,
     incident=incidents.caused_by("VotesNotCounted", _REDIS_FAILURE),
 )

@@ -111,7 +111,7 @@ def leave_an_event(cli: Cli) -> None:
 
 def fill_the_spool(cli: Cli) -> None:
     stop_shipping(cli)
-    spool.post(cli, 20_000, bytes_each=2_400)
+    spool.post(cli, 23_000, bytes_each=2_400)
 
 
 def take_a_segment_away(cli: Cli) -> None:

@@ -16,6 +16,7 @@ PREFIX = "primetime_shipper_"
 
 Labels = Mapping[str, str]
 
+_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 _SINK = {
     "lag_seconds": ("lag_seconds", "Age of the oldest event that the sink has yet to take; 0 when there is none."),
     "lag_bytes": ("lag_bytes", "Bytes in the spool that the sink has yet to take."),
@@ -68,6 +69,13 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
         ("report_timestamp_seconds", "gauge", "When all this was true.", status["at_ms"] / 1000),
     ):
         yield from _family(name, kind, help_text, [({}, value)])
+    votes = [
+        ({"show": poll["show"], "poll": poll["poll"], "outcome": outcome, "lane": lane}, count)
+        for lane, report in status["lanes"].items()
+        for poll in report.get("polls", ())
+        for outcome, count in poll["votes"].items()
+    ]
+    yield from _family("votes_total", "counter", "Accepted votes of each open poll, by their outcome.", votes)
     yield from _client_lines(status["lanes"])
 
 
@@ -107,5 +115,5 @@ def _family(name: str, kind: str, help_text: str, samples: Sequence[tuple[Labels
 
 
 def _sample(name: str, labels: Labels, value: float) -> str:
-    label_text = ",".join(f'{label}="{text}"' for label, text in labels.items())
+    label_text = ",".join(f'{label}="{text.translate(_ESCAPES)}"' for label, text in labels.items())
     return f"{PREFIX}{name}{{{label_text}}} {value}" if label_text else f"{PREFIX}{name} {value}"

@@ -6,13 +6,16 @@ the script does nothing, and the sink continues from the stored position.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any, NamedTuple
 
 import redis
 
 from primetime.agents.shipper.client_reports import ClientReports
+from primetime.agents.shipper.poll_votes import PollVotes
 from primetime.agents.shipper.poll_windows import PollWindows
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.sink import Assignment, SinkSettings
@@ -25,7 +28,7 @@ from primetime.storage.counts.client import (
     script,
     through_sentinels,
 )
-from primetime.storage.counts.encoding import encode
+from primetime.storage.counts.encoding import Outcomes, encode
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, Move
 
@@ -62,7 +65,13 @@ def make(assignment: Assignment, settings: Settings) -> RedisSink:
     )
 
 
-class RedisSink(PositionedSink[bytes]):
+class Batch(NamedTuple):
+    argument: bytes  # of apply.lua
+    outcomes: Outcomes
+    received_ms: int
+
+
+class RedisSink(PositionedSink[Batch]):
     """Counts the sources that `owns` accepts.
 
     Out-of-memory errors (`noeviction`) are retryable: this sink waits for free memory while the HBase sink continues.
@@ -89,24 +98,34 @@ class RedisSink(PositionedSink[bytes]):
         self._keep_s = int(RETENTION_S + grace_s)  # an event may be counted up to `grace_s` late
         self._apply = script(client)
         self._polls = PollWindows(client, spool.directory)
+        self._votes = PollVotes()
         self.clients = ClientReports()  # here, so that the metrics continue while HBase is down
 
     def step(self) -> int:
         if self._polls.refresh():
             windows = self._polls.windows.values()
             self.borders_ms = sorted(ms for window in windows for ms in (window.opened_ms, window.closed_ms))
+            self._votes.follow(self._polls.windows, time.time_ns() // 1_000_000)
             self.discard_batches()
         return super().step() or (self.step() if self._polls.is_outdated else 0)
+
+    def report(self) -> dict[str, Any]:
+        return super().report() | self._votes.status(time.time_ns() // 1_000_000)
 
     def position(self, source: str) -> str:
         return str(self._client.get(f"position:{source}") or "")
 
-    def prepare_batch(self, source: str, move: Move) -> bytes:
-        return encode(move, source, self._keep_s, self._polls.windows, self._polls.version, self._max_ids)
+    def prepare_batch(self, source: str, move: Move) -> Batch:
+        outcomes = Outcomes()
+        argument = encode(move, source, self._keep_s, self._polls.windows, self._polls.version, self._max_ids, outcomes)
+        return Batch(argument, outcomes, move.received_ms)
 
-    def apply(self, source: str, batch: bytes) -> AppliedBatch | str | None:
-        code, position, *counts = self._apply(keys=[f"position:{source}"], args=[batch])
+    def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
+        code, position, *counts = self._apply(keys=[f"position:{source}"], args=[batch.argument])
         self._polls.is_outdated |= code == POLLS_CHANGED
         if code in (FENCED, POLLS_CHANGED):
             return None
-        return AppliedBatch(*counts) if code else str(position)
+        if not code:
+            return str(position)
+        self._votes.add(batch.outcomes, batch.received_ms)
+        return AppliedBatch(*counts)

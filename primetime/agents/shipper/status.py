@@ -16,7 +16,7 @@ from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.record import LINE_MAX, Header, ends, head
 
 _SUMS = ("batches", "events", "dead_letters", "resent", "retries")
-_OF_LANES = (*_SUMS, "clients", "skipped_reports")
+_OF_LANES = (*_SUMS, "clients", "skipped_reports", "polls")
 _SEARCH_BYTES = 1024 * 1024  # how far to search for a record header
 _HEADER_MARKERS = (b"\nP1 ", b"\nP2 ")
 

@@ -85,6 +85,7 @@ BOX_BUILDER = {
 }
 TEST_ALL = {
     **TEST_RELEASE,
+    "prometheus-blackbox-exporter": "prometheus-blackbox-exporter",
     **BOX_BUILDER,
     "pipx": "pipx",
     "clang": "clang",

@@ -14,8 +14,9 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.quantities import age
-from primetime.rolespec.alerts import UNLESS_UNBALANCED
+from primetime.rolespec.alerts import SPOOL_SHARE, UNLESS_UNBALANCED
 from primetime.rolespec.dependencies import label
+from primetime.rolespec.incidents import MEMBER, PUBLIC
 from primetime.shows.ready.declared import Occasion
 from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Warned, listed
 from primetime.shows.report.prometheus import Prometheus
@@ -27,7 +28,7 @@ MB = 2**20
 WAREHOUSE_PATH = "/var/lib/primetime-warehouse"
 STORE_RESERVE = 256 * MB  # two blocks: HDFS begins no file without room for a whole one
 # Members of scaling groups are silent while they start. The check of capacity counts them.
-_FIXED = '{node!~".+-i-[0-9a-f]{8,}"}'
+_FIXED = f'{{node!~"{MEMBER}",group!="{PUBLIC}"}}'
 _READY = 'primetime_collector_ready == 1 unless on (node) probe_success{group="collector"} == 0' + UNLESS_UNBALANCED
 
 Sample = tuple[dict[str, str], float]
@@ -121,13 +122,14 @@ class Gauges:
         declared = self.occasion.declared
         used = self._by_node("collector", "primetime_collector_spool_bytes")
         budgets = self._by_node("collector", "primetime_collector_spool_budget_bytes")
+        shares = self._by_node("collector", SPOOL_SHARE)
         sharing = max(len(used), self.occasion.collectors if declared.scaling else 0)
         needed = self.occasion.updates * FIGURES["spool_bytes"].value / sharing
         disks = self._samples("node_filesystem_avail_bytes")
         free, problems = {}, []
-        for node in sorted(used.keys() & budgets.keys()):
+        for node in sorted(used.keys() & budgets.keys() & shares.keys()):
             free[node] = max(0, min(budgets[node] - used[node], _free_at(disks, node, declared.spool_path)))
-            if (share := used[node] / budgets[node]) > declared.thresholds["SpoolFilling"]:
+            if (share := shares[node]) > declared.thresholds["SpoolFilling"]:
                 problems.append(f"the spool of {node} is {share:.0%} full")
             elif free[node] <= needed:
                 problems.append(f"the spool of {node} has {_room(free[node], needed)}")

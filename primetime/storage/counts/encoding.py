@@ -11,6 +11,7 @@ from typing import Any
 
 import orjson
 
+from primetime.core import vote_outcomes
 from primetime.core.event import BUCKET_BITS, unverified
 from primetime.core.loops import Texts, buckets
 from primetime.core.poll_spec import place_of
@@ -36,6 +37,7 @@ UNVERIFIED = "/unverified"  # suffix of the show's name in the keys of votes wit
 _BUCKETS = [str(number) for number in range(1 << BUCKET_BITS)]  # Lua would format each number with printf
 
 Ballot = tuple[int, str, str]  # pos_ms, id, choice: the highest ballot of a user and place wins
+Outcomes = Counter[tuple[str, str, str]]  # (show, poll or "", label of vote_outcomes.py) → votes
 
 
 class Polls(dict[tuple[str, str, int], dict[str, str]]):
@@ -43,6 +45,20 @@ class Polls(dict[tuple[str, str, int], dict[str, str]]):
 
     def __init__(self, windows: Windows, received_ms: int) -> None:
         self.windows, self._received_ms = windows, received_ms
+        self.faults = Outcomes()
+
+    def add_malformed(self, show: str, type_: str | None, poll: object) -> None:
+        """Note an event that is no usable vote. One of another type must name a poll that was opened."""
+        key = show, str(poll) if type(poll) in (str, int) else ""
+        if type_ == "vote" or key in self.windows:
+            self.faults[*key, "malformed"] += 1
+
+    def outcomes(self) -> Outcomes:
+        """The faulty and the usable votes. A viewer's votes for one place are one."""
+        outcomes = self.faults.copy()
+        for (show, poll, _), votes in self.items():
+            outcomes[show, poll, vote_outcomes.COUNTED] += len(votes)
+        return outcomes
 
     def valid_choices(self, show: str, poll: str) -> frozenset[str] | None:
         """The choices that count at this time. None means any: the poll was neither opened nor closed."""
@@ -59,17 +75,18 @@ def encode(
     windows: Windows | None = None,
     polls_version: str | None = None,
     max_ids: int = 0,
+    outcomes: Outcomes | None = None,
 ) -> bytes:
     """Return the argument of apply.lua.
 
     Event identities are retained for `keep_s`, under the quarter of an hour in which they were received. Deduplication
     also checks both adjacent quarters, because the clocks and backlogs of collectors differ. No poll may
     open or close within the move. With `polls_version`, Redis refuses votes if its records of polls have changed.
-    With `max_ids`, a quarter keeps only about so many identities.
+    With `max_ids`, a quarter keeps only about so many identities. The move's votes are added to `outcomes`.
     """
     quarters = [str(quarter) for quarter in (move.quarter, move.quarter - 1, move.quarter + 1)]
     batch = {
-        **_counts(move, windows or {}),
+        **_counts(move, windows or {}, outcomes),
         "quarters": quarters,
         "keep_s": str(keep_s),
         "from": move.start,
@@ -117,7 +134,7 @@ class _Fields(dict[tuple[str, int, Any], int]):
         return number
 
 
-def _counts(move: Move, windows: Windows) -> dict[str, Any]:
+def _counts(move: Move, windows: Windows, outcomes: Outcomes | None) -> dict[str, Any]:
     """Return identities by bucket, counts by show, second and type, and votes by poll.
 
     `groups` is a flat list of (bucket, member count) pairs. `field_of` gives each member's index into `fields`,
@@ -128,6 +145,10 @@ def _counts(move: Move, windows: Windows) -> dict[str, Any]:
     other_hashes, other_numbers = _digest_events(move.unverified, fields, unverified_polls)
     sizes, members, field_of = buckets(hashes + unverified(other_hashes), numbers + other_numbers)
     counts = Counter(field_of)
+    if outcomes is not None:
+        outcomes.update(polls.outcomes())
+        for (show, poll, _), count in unverified_polls.outcomes().items():
+            outcomes[show, poll, vote_outcomes.UNVERIFIED] += count
     return {
         "groups": list(chain.from_iterable(compress(zip(_BUCKETS, sizes, strict=True), sizes))),
         "members": _as_strings(members),
@@ -164,6 +185,8 @@ def _digest_events(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[
                 numbers.append(fields[selected["show"], selected["pos_ms"] // 1000, type_])
                 if type_ == "vote" and (vote := vote_of(selected, event)):
                     _add_vote(polls, selected["show"], *vote, stated_place(selected))
+                elif (named := poll_and_choice(selected, event))[1] is not None or type_ == "vote":
+                    polls.add_malformed(selected["show"], type_, named[0])
     return Texts(valid).digests(), numbers
 
 
@@ -172,22 +195,30 @@ def _add_votes(polls: Polls, events: list[CountFields], lines: list[bytes]) -> N
     show = poll = ""  # of the previous vote; no show has an empty name
     votes: dict[str, str] = {}
     valid: frozenset[str] | None = None
-    places = 1
+    places, has_polls = 1, bool(polls.windows)
     for event, line in zip(events, lines, strict=True):
         if event.type != "vote" or type(data := event.data) is not Data or not (user := event.user):
+            if has_polls and (
+                event.type == "vote" or (type(event.data) is Data and event.data.poll and event.data.choice)
+            ):
+                polls.add_malformed(event.show, event.type, getattr(event.data, "poll", None))
             continue
         if type(choice := data.choice) is not str or type(name := data.poll) is not str:
             if not isinstance(selected := select(line), Rejected) and (vote := vote_of(selected, line)):
                 _add_vote(polls, event.show, *vote, data.place)
+            else:
+                polls.add_malformed(event.show, event.type, data.poll)
             continue
         if name != poll or event.show != show:
             show, poll = event.show, name
             votes, valid = polls.setdefault((show, poll, 1), {}), polls.valid_choices(show, poll)
             places = places_in(polls.windows, show, poll)
         if valid is not None and choice not in valid:
+            polls.faults[show, poll, "choice"] += 1
             continue
         if places > 1:
             if not (place := place_of(data.place, places)):
+                polls.faults[show, poll, "place"] += 1
                 continue
             votes = polls.setdefault((show, poll, place), {})
         if user in votes:
@@ -213,8 +244,10 @@ def places_in(windows: Windows, show: str, poll: str) -> int:
 def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot, stated: object) -> None:
     """Add a vote for its `stated` place. Only the highest ballot in a batch can win, so the others are dropped."""
     if (valid := polls.valid_choices(show, poll)) is not None and ballot[2] not in valid:
+        polls.faults[show, poll, "choice"] += 1
         return
     if not (place := place_of(stated, places_in(polls.windows, show, poll))):
+        polls.faults[show, poll, "place"] += 1
         return
     votes = polls.setdefault((show, poll, place), {})
     if user in votes:

@@ -3,6 +3,8 @@
 -- memory a few times a second (tell). exposition.lua serves them. The shared memory survives a reload and the death of
 -- a worker, but not a restart.
 
+local outcomes = require "collector.outcomes"
+
 local shared = ngx.shared.counters
 local floor = math.floor
 
@@ -72,6 +74,7 @@ function M.tell()
     add("written", written)
     add("by_seconds", by_seconds)
     add("by_events", by_events)
+    outcomes.tell()
 end
 
 -- The flush timer has ended, so from now on each request is flushed immediately.
@@ -87,8 +90,7 @@ end
 
 -- Counts a batch that gets a 400 with this message. It is flushed with the response.
 function M.invalid(sentence)
-    local is_show, is_token = sentence:find("is not declared", 1, true), sentence:find("than its token", 1, true)
-    up(invalid, is_show and "show" or is_token and "token" or "format")
+    up(invalid, outcomes.reason_of(sentence))
 end
 
 -- Counts a response on one of the routes.

@@ -7,7 +7,9 @@ local answer = require "collector.answer"
 local clock = require "collector.clock"
 local config = require "collector.config"
 local counters = require "collector.counters"
+local outcomes = require "collector.outcomes"
 local polls = require "collector.polls"
+local shows = require "collector.shows"
 
 local C = ffi.C
 
@@ -51,17 +53,47 @@ end
 
 local function invalid_requests(lines)
     family(lines, "invalid_requests_total", "counter", "Batches that got a 400, by what was wrong.")
-    for _, reason in ipairs { "show", "token", "format" } do
+    for _, reason in ipairs(outcomes.INVALID) do
         sample(lines, ('invalid_requests_total{reason="%s"}'):format(reason), get("invalid " .. reason))
     end
 end
 
-local function open_polls(lines)
-    for number, poll in ipairs(polls.open()) do
-        if number == 1 then family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.") end
-        local label = ngx.unescape_uri(poll.name):gsub('[\\"]', "\\%0"):gsub("\n", "\\n")
-        sample(lines, ('open_poll_votes{show="%s",poll="%s"}'):format(poll.show, label), poll.votes)
+local function poll_labels(poll)
+    local name = ngx.unescape_uri(poll.name):gsub('[\\"]', "\\%0"):gsub("\n", "\\n")
+    return ('show="%s",poll="%s"'):format(poll.show, name)
+end
+
+local function open_polls(lines, open)
+    if #open == 0 then return end
+    family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.")
+    for _, poll in ipairs(open) do sample(lines, ("open_poll_votes{%s}"):format(poll_labels(poll)), poll.votes) end
+    family(lines, "refused_votes_total", "counter", "Batches with a vote for an open poll that got a 400.")
+    for _, poll in ipairs(open) do
+        for _, reason in ipairs(outcomes.INVALID) do
+            local name = ('refused_votes_total{%s,reason="%s"}'):format(poll_labels(poll), reason)
+            sample(lines, name, get(outcomes.votes_key(poll, reason)))
+        end
     end
+end
+
+-- A calendar may have hundreds of shows, so only those in use have zeros for their refusals.
+local function declared_shows(lines, open)
+    local in_use, refusals = {}, {}
+    for _, poll in ipairs(open) do in_use[shows.declared(poll.show) or ""] = true end
+    family(lines, "show_events_total", "counter", "Accepted events of each declared show, without unverified ones.")
+    for _, show in ipairs(config.shows) do
+        local events = get(outcomes.events_key(show))
+        sample(lines, ('show_events_total{show="%s"}'):format(show), events)
+        for _, reason in ipairs(outcomes.REASONS) do
+            local count = get(outcomes.refusals_key(show, reason))
+            if count + events > 0 or in_use[show] then
+                sample(refusals, ('show_refusals_total{show="%s",reason="%s"}'):format(show, reason), count)
+            end
+        end
+    end
+    if #refusals == 0 then return end
+    family(lines, "show_refusals_total", "counter", "Requests of a declared show that were refused or unverified.")
+    lines[#lines + 1] = table.concat(refusals, "\n")
 end
 
 local function histogram(lines, name, help, key, bounds, sum)
@@ -91,6 +123,8 @@ local function spool(lines)
     local looked_ms, oldest_ms = get("spool looked_ms"), get("spool oldest_ms")
     if looked_ms == 0 then return end
     one(lines, "spool_bytes", "gauge", "What the spool takes, reserved space included.", get("spool bytes"))
+    local sealed = shared:get("spool sealed_bytes")
+    if sealed then one(lines, "spool_sealed_bytes", "gauge", "The same without open and prepared segments.", sealed) end
     one(lines, "spool_segments", "gauge", "Segments that have not been shipped and removed.", get("spool segments"))
     one(lines, "spool_oldest_seconds", "gauge", "Age of the oldest event in them; 0 when there is none.",
         oldest_ms > 0 and math.max(0, clock.wall_ms() - oldest_ms) / 1000 or 0)
@@ -136,7 +170,9 @@ function M.get()
     one(lines, "start_time_seconds", "gauge", "When it started, and counters were 0.", get("start"))
     requests(lines)
     invalid_requests(lines)
-    open_polls(lines)
+    local open = polls.open()
+    open_polls(lines, open)
+    declared_shows(lines, open)
     writing(lines)
     spool(lines)
     connections(lines)

@@ -8,12 +8,16 @@ local cors = require "collector.cors"
 local counters = require "collector.counters"
 local encoding = require "collector.encoding"
 local groups = require "collector.group"
+local outcomes = require "collector.outcomes"
 local reading = require "collector.reading"
 local report = require "collector.report"
 local scanner = require "collector.scanner"
 local token = require "collector.config".tokens ~= "off" and require "collector.token"
 
 local ARRAY = 0x5B
+-- The invalid batches of `verify` and `show ready` begin like this (primetime/rehearsal/show_names.py).
+local CHECK = '[{"id":"01ARZ3NDEKTSV4RRFFQ69G5FAV","pos_ms":0'
+local PROBE_END = '"show":"_probe","pos_ms":0}]'
 
 local M = {}
 
@@ -46,39 +50,58 @@ local function verdict(count, unverified, reason)
 end
 
 -- Like accept(), for a valid batch. `add` is a function of group.lua, and `source` its first argument.
-local function admit(add, source, count, strays, claim, reason)
+-- The batch is counted for `show`, which is that of its last event, or false for a probe.
+local function admit(add, source, count, strays, claim, reason, show)
     if strays then
         token.stray()
     elseif claim then
         local fine, status, sentence = token.spend(claim, count)
-        if not fine then return nil, status, sentence end
+        if not fine then
+            outcomes.refused(show, "limited")
+            return nil, status, sentence
+        end
     end
-    if not (token and token.marks) then return enqueue(add, source, count) end
-    local unverified = not claim or strays
+    local marks = token and token.marks
+    local unverified = marks and (not claim or strays)
     local group, status, sentence = enqueue(add, source, count, unverified)
     if not group then return nil, status, sentence end
-    return group, 204, unverified and verdict(count, unverified, reason) or "all"
+    if unverified then
+        outcomes.refused(show, reason or "stray")
+        return group, 204, verdict(count, unverified, reason)
+    end
+    if show then outcomes.accepted(show, count) end
+    return group, 204, marks and "all"
 end
 
 -- Adds the batch to a group. Returns the group, 204 and the header Primetime-Verified, if there is one; or nil, an HTTP
--- status and an error message. `claim` is what the request's token allows, and `reason` says why there is no claim.
+-- status, an error message, and whether the batch is one of primetime's own checks. `claim` is what the request's token
+-- allows, and `reason` says why there is no claim.
 function M.accept(body, claim, reason)
     local count, problem = scanner.scan(body, claim)
     if not count and report.is_meant(body) then return accept_report(body, claim) end
-    if not count then return nil, 400, problem end
-    return admit(groups.add, body, count, scanner.strays, claim, reason)
+    if not count then
+        local is_check = body:sub(1, #CHECK) == CHECK
+        if not is_check then outcomes.invalid(body, claim, problem) end
+        return nil, 400, problem, is_check
+    end
+    local show = body:sub(-#PROBE_END) ~= PROBE_END and scanner.last_show()
+    return admit(groups.add, body, count, scanner.strays, claim, reason, show)
 end
 
 local function refuse(status, sentence)
     if status == 503 and committer.is_draining() then return ngx.exec("@draining") end
     if status == 503 then return answer.unavailable(sentence) end
     if status == 400 then counters.invalid(sentence) end
+    if status == 401 then outcomes.unauthorized(sentence) end
     return answer.text(status, sentence)
 end
 
 -- Takes the results of accept(): waits for the group and responds, or sends the error. Counts under `route`.
-function M.answer(route, group, status, text)
-    if not group then
+function M.answer(route, group, status, text, is_check)
+    if is_check then
+        route = "other"
+        answer.text(status, text)
+    elseif not group then
         refuse(status, text)
     elseif groups.wait(group) then
         if text then ngx.header["Primetime-Verified"] = text end
@@ -111,7 +134,7 @@ local function read()
     ngx.req.read_body()
     reading.finish(place)
     local count, bytes = batch.scan_request(claim)
-    if count then return admit(groups.add_lines, bytes, count, false, claim, why) end
+    if count then return admit(groups.add_lines, bytes, count, false, claim, why, scanner.last_show()) end
     local body = ngx.req.get_body_data()
     if body and body:byte(1) ~= ARRAY then
         local status, problem

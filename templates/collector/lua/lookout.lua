@@ -17,9 +17,11 @@ local function look(premature)
     if premature or looking then return end
     looking = true
     local bytes, segments, oldest_ms, reads_reports = disk.look("survey", "look", config.spool)
+    local sealed_bytes = disk.look("survey", "sealed_usage", config.spool)
     looking = false
     if not bytes then return end
     shared:set("spool bytes", bytes)
+    shared:set("spool sealed_bytes", sealed_bytes)
     shared:set("spool segments", segments)
     shared:set("spool oldest_ms", oldest_ms)
     shared:set("spool reads_reports", reads_reports)

@@ -25,6 +25,17 @@ function M.usage(spool)
     return usage(spool, names)
 end
 
+-- Returns the disk usage without the open and the prepared segments, which take their whole size even while empty.
+function M.sealed_usage(spool)
+    local names, problem = posix.names(spool)
+    if not names then return nil, problem end
+    local sealed = {}
+    for _, name in ipairs(names) do
+        if not (name:find("%.open$") or name:find("%.next$")) then sealed[#sealed + 1] = name end
+    end
+    return usage(spool, sealed)
+end
+
 -- Returns the disk usage, the number of segments, the receive time of the oldest event (epoch milliseconds, or 0), and
 -- whether the shipper reads client reports. Reads only the first line of each source's segments, up to the first
 -- segment that has a record.

@@ -328,6 +328,19 @@ CASES: dict[str, tuple[Case, ...]] = {
     "EndpointSilent": (
         Case("it answers", {PROBED: "1x20"}, "3m"),
         Case(
+            "there is no way to the public address",
+            {live_show.ADDRESS: "0x20"},
+            "3m",
+            {
+                "job": "probe",
+                "node": "watch-1",
+                "group": "phones-address",
+                "instance": "watch-1:1",
+                "severity": "ticket",
+            },
+            "watch-1 reaches no collector at watch-1:1.",
+        ),
+        Case(
             "nobody answers",
             {PROBED: "1x4 0x20"},
             "3m",
@@ -693,6 +706,19 @@ CASES: dict[str, tuple[Case, ...]] = {
         ),
     ),
     "SpoolFilling": (
+        *(
+            Case(
+                f"256 of 500 MiB are reserved, and {sealed} are sealed",
+                {
+                    f"primetime_collector_spool_{name}{SPOOL}": f"{size}x30"
+                    for name, size in (("sealed_bytes", sealed), ("bytes", 256 + sealed), ("budget_bytes", 500))
+                },
+                "2m",
+                {"job": "collector", "node": "collector-1"},
+                says,
+            )
+            for sealed, says in ((1, ""), (183, "The spool of collector-1 is 75% full. A full one accepts nothing."))
+        ),
         Case(
             "a burst passes",
             {

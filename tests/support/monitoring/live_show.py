@@ -31,6 +31,14 @@ def requests(code: int) -> str:
     return collector("requests_total", route="events", code=code)
 
 
+def votes(outcome: str) -> str:
+    return f'primetime_shipper_votes_total{{node="collector-1",show="quiz",poll="final",outcome="{outcome}"}}'
+
+
+def refused_votes(reason: str) -> str:
+    return collector("refused_votes_total", show="quiz", poll="final", reason=reason)
+
+
 def stalled(sink: str, at_s: int = FAULT_S) -> dict[str, str]:
     waiting = dict.fromkeys((shipper("lag_seconds", sink), collector("spool_oldest_seconds")), changes(0, "5+5", at_s))
     return waiting | {shipper("batches_total", sink): changes("0+5", at_s, at_s)}
@@ -48,15 +56,26 @@ STORE = [up(job, "store-1") for job in ("base_exporter", "hbase_regionserver", "
 WAREHOUSE = [up("base_exporter", "sql-1"), up("warehouse_exporter", "sql-1"), probe("warehouse", "sql-1")]
 COLLECTOR = [up("collector", "collector-2"), up("shipper", "collector-2"), probe("collector", "collector-2")]
 READY = [collector("ready"), collector("ready", "collector-2")]
+EVENTS, ADDRESS = collector("show_events_total", show="quiz"), probe("phones-address", "watch-1")
 HEALTHY = {  # with one vote a second
     **dict.fromkeys((*STORE, *WAREHOUSE, *COLLECTOR, *READY, NEEDED, up("monitoring", "watch-1")), ONE),
     **dict.fromkeys((probe("collector", "collector-1"), probe("warehouse", "sql-1", "up")), ONE),
-    **dict.fromkeys((collector("events_total"), requests(204), POLL), RISES),
+    **dict.fromkeys((collector("events_total"), requests(204), POLL, EVENTS, votes("counted")), RISES),
+    collector("unverified_events_total"): ZERO,
     **dict.fromkeys((START, shipper("lag_seconds", "hbase"), shipper("lag_seconds", "redis")), ZERO),
 }
-NO_VOTES = dict.fromkeys((collector("events_total"), requests(204)), ENDS)
+NO_GAIN = dict.fromkeys((POLL, votes("counted")), ENDS)
+NO_VOTES = NO_GAIN | dict.fromkeys((collector("events_total"), requests(204), EVENTS), ENDS)
+EMPTY_POLL = dict.fromkeys((POLL, votes("counted")), changes("_", 0))
+BREAK = NO_VOTES | dict.fromkeys((POLL, votes("counted")), "5x24 stale")
+EARLIER_VERSION = dict.fromkeys((EVENTS, votes("counted")), "_")
 WRONG_SHOW = NO_VOTES | dict.fromkeys((requests(400), collector("invalid_requests_total", reason="show")), BEGINS)
 INVALID = dict.fromkeys((requests(400), collector("invalid_requests_total", reason="format")), BEGINS)
+INVALID_VOTES = INVALID | {refused_votes("format"): BEGINS}
+WRONG_KEY = NO_GAIN | dict.fromkeys(
+    (collector("unverified_events_total"), collector("tokens_total", result="wrong")), BEGINS
+)
+EXPIRED = collector("show_refusals_total", show="quiz", reason="ended")
 OFF_AIR = {START: f"86400x{STEPS}"}
 DEAD_REGIONSERVER = 'server_num_dead_region_servers{node="master-1"}'
 
@@ -70,9 +89,10 @@ class Scenario:
     says: dict[str, str] = field(default_factory=dict)
 
 
-def outcome(verb: str, series: dict[str, str], reason: str, incident: str = "") -> Scenario:
+def outcome(verb: str, series: dict[str, str], reason: str, incident: str = "", poll: str = "final") -> Scenario:
     name = f"VotesNot{verb.title()}"
-    return Scenario(series, (incident or name,), {name: f"Votes are not {verb}: {reason}."})
+    where = "" if verb == "stored" else f" (show quiz, poll {poll})" if poll else " (show quiz)"
+    return Scenario(series, (incident or name,), {name: f"Votes are not {verb}: {reason}{where}."})
 
 
 _HOST_LOST = silent(*STORE) | stalled("hbase") | {DEAD_REGIONSERVER: changes(0, 1, FAULT_S + 5)}
@@ -90,31 +110,35 @@ SCENARIOS = {
     "a wrong show name in the lead time": Scenario(
         WRONG_SHOW | OFF_AIR | {START.replace("begins", "lead"): ZERO}, ("VotesNotAccepted",)
     ),
-    "a wrong token key": outcome(
-        "accepted",
-        dict.fromkeys((collector("unverified_events_total"), collector("tokens_total", result="wrong")), BEGINS),
-        "the token is signed with an unknown key, most often on collector-1",
-    ),
+    **{
+        claim: outcome(
+            "accepted", WRONG_KEY | more, "the token is signed with an unknown key, most often on collector-1"
+        )
+        for claim, more in (
+            ("a wrong token key", {EVENTS: ENDS, EXPIRED.replace("ended", "wrong"): BEGINS}),
+            ("a wrong token key at collectors of 0.8.0", EARLIER_VERSION),
+        )
+    },
     "a stranger's invalid requests": Scenario({requests(400): FLOOD, requests(401): FLOOD}),
     "a stranger's unverified votes": Scenario(
         {collector("unverified_events_total"): "0+50000x150", collector("events_total"): "0+50005x150"}
     ),
     "votes are refused, but the app's other events are valid": outcome(
-        "accepted", INVALID | {POLL: ENDS}, "the events are invalid (400), most often on collector-1"
+        "accepted", INVALID_VOTES | NO_GAIN, "the events are invalid (400), most often on collector-1"
     ),
-    "votes are refused from the opening of their poll": Scenario(
-        INVALID | {POLL: changes("_", 0)}, ("VotesNotAccepted",)
-    ),
+    "votes are refused from the opening of their poll": Scenario(INVALID_VOTES | EMPTY_POLL, ("VotesNotAccepted",)),
     "a stranger's invalid requests while Redis stalls": Scenario(
-        INVALID | {POLL: ENDS} | stalled("redis"), ("VotesNotCounted",)
+        INVALID_VOTES | NO_GAIN | stalled("redis"), ("VotesNotCounted",)
     ),
     "most requests fail": outcome(
         "accepted",
         {requests(503): FLOOD},
         "the spool is full or slow, or the collector is draining (503), most often on collector-1",
     ),
-    "the company's balancer is down": outcome("accepted", NO_VOTES, "no valid event reaches any collector"),
-    "nobody votes between polls": Scenario(NO_VOTES | {POLL: "5x24 stale"}),
+    "the company's balancer is down": outcome(
+        "accepted", BREAK | silent(ADDRESS), "watch-1 reaches no collector at watch-1:1", poll=""
+    ),
+    "nobody votes between polls": Scenario(BREAK),
     "the cluster's balancer is down": outcome(
         "accepted", NO_VOTES | silent(probe("balancer", "front-1")), "the balancer on front-1 is down", "front-1"
     ),
@@ -156,7 +180,9 @@ SCENARIOS = {
     ),
     "Redis lacks counts of an earlier show": Scenario({'redis_keys_count{key="gap:*",node="redis-1"}': ONE}),
     "the app names another poll": outcome(
-        "counted", {POLL: changes("_", 0)}, "events arrive on collector-1, but the open poll final has no valid vote"
+        "counted",
+        EMPTY_POLL | {votes("poll"): BEGINS},
+        "the votes name a poll that was not opened, most often on collector-1",
     ),
     "the warehouse is dead": Scenario(silent(*WAREHOUSE) | stalled("warehouse")),
     "the log store has stopped": Scenario(silent(probe("logs_store", "watch-1"))),
@@ -176,4 +202,39 @@ SCENARIOS = {
             "Its disk may be full."
         },
     ),
+}
+IN_THE_GATE = frozenset(SCENARIOS)
+SCENARIOS |= {
+    "verify at collectors of 0.8.0": Scenario(
+        NO_VOTES
+        | EARLIER_VERSION
+        | {collector(name, f"c-{n}"): ZERO for n in range(8) for name in ("events_total", "unverified_events_total")}
+        | {requests(400): changes(0, 45)}
+    ),
+    "a stranger's votes beside a shipper of 0.8.0": Scenario(INVALID_VOTES | {votes("counted"): "_"}),
+    "a stranger's votes while viewers only change theirs": Scenario({POLL: ENDS, votes("choice"): FLOOD}),
+    "a stranger's requests beside a poll that has died down": Scenario(INVALID | NO_GAIN),
+    "a few tokens have expired in a break": Scenario(BREAK | {EXPIRED: BEGINS, requests(401): BEGINS}),
+    "all tokens of a show without polls have expired, beside a healthy show": outcome(
+        "accepted",
+        BREAK | {EXPIRED: FLOOD, collector("events_total"): RISES, START.replace("quiz", "news"): ZERO},
+        "the token has expired, most often on collector-1",
+        poll="",
+    ),
+    "all tokens of a series have expired": Scenario(
+        BREAK | {EXPIRED: FLOOD, START: "_", START.replace("quiz", "quiz-20261121"): ZERO}, ("VotesNotAccepted",)
+    ),
+    "only a tester's vote has the right choice": outcome(
+        "counted",
+        {POLL: ONE, votes("counted"): ONE, votes("choice"): changes(0, "2+2")},
+        "the choice is not one of the poll's, most often on collector-1",
+    ),
+    "the company's balancer is down between shows": Scenario(silent(ADDRESS) | OFF_AIR),
+    "monitoring never had a way to the public address": Scenario({ADDRESS: ZERO}),
+    "the voting has died down": Scenario(NO_VOTES),
+    "the voting has died down without Redis": Scenario(NO_VOTES | {POLL: "NaN " * STEPS}),
+    "an open poll gets no event without Redis": Scenario(
+        NO_VOTES | {POLL: "_x40 " + "NaN " * STEPS}, ("VotesNotCounted",)
+    ),
+    "an open poll gets no event": outcome("counted", NO_VOTES | EMPTY_POLL, "the open poll has no valid vote"),
 }

@@ -3,13 +3,15 @@
 import re
 
 import pytest
+import yaml
 
 from primetime.core.paths import REPO
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.inventory.prometheus_targets import PROBED, checks, jobs, probes
+from primetime.inventory.prometheus_targets import PROBED, checks, jobs, probes, public_probes
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import parse
+from roles.base.outgoing import declared_urls
 
 WATCH = "groups:\n  watch: {roles: [monitoring], count: 1, memory_mb: 256}\n"
 
@@ -148,3 +150,25 @@ def test_every_host_has_an_agent_if_there_is_a_receiver_that_only_they_can_reach
 def test_no_host_has_an_agent_without_a_receiver() -> None:
     topology = parse(NAGIOS.replace("WATCHERS", "monitoring, nagios"), "t.yml")
     assert [node.name for node in topology.nodes if "collectd_agent" in node.groups] == []
+
+
+NAMED = {"collector_names": ["vote.show.test", "*.show.test", "vote.example.org"], "collector_certificate": "given"}
+
+
+@pytest.mark.parametrize(
+    ("name", "settings", "urls"),
+    [
+        ("demo", {}, []),
+        ("demo", NAMED, []),
+        ("demo", NAMED | {"collector_public_port": 4443}, ["https://vote.show.test:4443/live"]),
+        ("production", {}, []),
+        ("production", NAMED, ["https://vote.show.test/live"]),
+        ("production", NAMED | {"monitoring_ready_direct": True}, []),
+    ],
+)
+def test_the_names_of_a_balancer_outside_the_hosts_are_probed_through_the_firewall(name, settings, urls):
+    data = yaml.safe_load((REPO / "inventories" / f"{name}.yml").read_text())
+    data["settings"] = data.get("settings", {}) | settings
+    found = public_probes(parse(yaml.safe_dump(data), "t.yml"), "watch-1")
+    assert [each["targets"][0] for each in found] == urls
+    assert list(filter(None, declared_urls(["monitoring"], {"probes": found}, None, {}))) == urls

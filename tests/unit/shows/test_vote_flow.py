@@ -88,3 +88,18 @@ def test_pages_come_first_and_each_alert_once():
 
 def test_a_prometheus_without_a_heartbeat_does_not_mean_no_alerts():
     assert read_alerts() == ([], "watch-1: Prometheus has no fresh samples")
+
+
+@pytest.mark.parametrize(
+    ("totals", "faulty", "state"),
+    [((1, 1), (1560, 1566), "no"), ((1, 1), (1566, 1566), "no"), ((1, 2), (0, 9), "partly"), ((1, 9), (90, 91), "yes")],
+)
+def test_votes_are_not_counted_if_most_of_a_poll_are_faulty(totals, faulty, state):
+    poll = 'show="quiz",poll="final"'
+    total = f"primetime_collector_open_poll_votes{{{poll}}} "
+    votes = (
+        f'primetime_shipper_lag_seconds{{sink="redis"}} 0\nprimetime_shipper_votes_total{{{poll},outcome="choice"}} '
+    )
+    pages = dict(zip(vote_flow.PAGES, [f"{total}{n}" for n in totals] + [f"{votes}{n}" for n in faulty], strict=True))
+    step = judge(collector_1={"pages": pages}, collector_2={"pages": pages})["counted"]
+    assert (step.state, "poll final of quiz: the choice" in step.detail) == (state, state != "yes")

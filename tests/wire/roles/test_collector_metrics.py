@@ -10,9 +10,12 @@ from dataclasses import replace
 
 from primetime.agents.shipper.poll_publisher import ANSWERS_FILE, answer_line
 from primetime.core.poll_spec import PollSpec
+from primetime.core.viewer_tokens import sign_token
+from primetime.rehearsal.show_names import CHECK
 from primetime.storage.polls.records import Mark, Poll
+from primetime.storage.tables import probe
 from primetime.verify.prometheus_text import read
-from tests.support.servers.collector_server import TIMEOUT_S, Server, collector, compact, event
+from tests.support.servers.collector_server import TIMEOUT_S, Server, collector, compact, event, new_id
 from tests.support.shipping import Writer
 from tests.support.shipping import event as shipped
 from tests.support.waiting import wait_for
@@ -215,3 +218,31 @@ def test_invalid_requests_are_counted_by_reason_and_open_polls_have_their_votes(
         label = r"Größe \"a\\b\" 5%41+\n" + "\u2028"
         found = wait_until_told(server, expected | {f'open_poll_votes{{show="quiz",poll="{label}"}}': 5})
         assert sum(name.startswith("open_poll_votes") for name in found) == 1
+
+
+def test_refusals_are_counted_for_declared_shows_and_open_polls_without_the_own_checks() -> None:
+    def send(events, signed_for="news", key=b"first"):
+        token = sign_token(key, signed_for.encode(), b"*", int(time.time()) + 600).decode()
+        return server.request("POST", f"/events?t={token}", events if type(events) is bytes else compact(events)).status
+
+    def vote(show, poll="Größe", **more):
+        return [event(show=show, type="vote", data={"poll": poll, "choice": "a"}, **more)]
+
+    mark = Mark(at_ms=1, spec=PollSpec({"a": ""}))
+    with collector(tokens="required") as server:
+        (server.spool / ANSWERS_FILE).write_text(answer_line(Poll("news", "Größe", mark.spec, mark), {"a": 0}, 1, 9))
+        wait_for(lambda: server.get("/polls/news/Gr%C3%B6%C3%9Fe").status == 200, "the poll is open")
+        assert send(f"{CHECK}}}]".encode()) == send([event(show="news", pos_ms=-1)]) == 400
+        assert send(vote("news", pos_ms=-1)) == send(vote("nwes"), "nwes") == send(vote("odd", "odd"), "odd") == 400
+        assert send(vote("news"), key=b"other") == send(vote("odd"), "odd", b"other") == 401
+        assert send(vote("news")) == send(vote("news") * 2) == send(b"[%b]" % probe.event(new_id())) == 204
+        found = wait_until_told(server, {requests("events", 400): 4, requests("other", 400): 1, "events_total": 4})
+        assert {name: value for name, value in found.items() if "show=" in name and value} == {
+            'show_events_total{show="news"}': 3,
+            'show_refusals_total{show="news",reason="format"}': 2,
+            'show_refusals_total{show="news",reason="wrong"}': 1,
+            'refused_votes_total{show="news",poll="Größe",reason="format"}': 1,
+            'refused_votes_total{show="news",poll="Größe",reason="show"}': 1,
+        }
+        wait_for(lambda: read_samples(server).get("spool_bytes", 0) >= 2 << 20, "two segments are reserved")
+        assert read_samples(server)["spool_sealed_bytes"] < 100_000
