@@ -224,9 +224,11 @@ def send(inventory: Inventory, plan: Plan) -> tuple[Burst, float, float]:
 def _command(code: Path, *words: str) -> Run:
     """Run `primetime poll WORDS` of a revision."""
     command = [sys.executable, "-m", "primetime", "poll", *words, "--json"]
-    environment = child_environment() | {"PYTHONPATH": str(code), "PYTHONSAFEPATH": "1"}
+    environment, folder = (
+        (child_environment(), None) if code == REPO else (os.environ | {"PYTHONPATH": str(code)}, code)
+    )
     with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, text=True
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, cwd=folder, text=True
     ) as process:
         assert process.stdout and process.stderr
         progress = {line.strip(): time.monotonic() for line in process.stderr}
