@@ -1,0 +1,193 @@
+"""Counts the logins and surveys of commands, and checks for which servers they wait."""
+
+import io
+import shlex
+from contextlib import ExitStack, closing
+
+import pytest
+
+from primetime import cli
+from primetime.core import connections, host_knowledge, urgency
+from primetime.core.console import Console
+from primetime.drivers.ssh import surveys
+from primetime.machines.providers import provider_for
+from primetime.topology import load
+from primetime.topology.secrets import topology as secrets
+from primetime.workflows.commands import POLICIES
+from primetime.workflows.needed_hosts import NEEDS
+from primetime.workflows.policy import Effect, Lock, OnAir
+from roles.hbase.settings import HbaseThrift
+from tests.support.actions import ACTIONS, words_of
+from tests.support.hbase.gateway import GatewayServer
+from tests.support.servers.ssh_servers import GATE, ROLES, STORE, SshServers
+
+pytestmark = [pytest.mark.quick, pytest.mark.needs("ssh")]
+
+LINES = {
+    "ssh": "ssh redis-1 -- true",
+    "logs": "logs --node redis-1",
+    "events": "events quiz",
+    "open": "open prometheus --node collector-1",
+    "show report": "show report quiz",
+    "archive": "archive quiz --to shows",
+    "ledger deadletters show": "ledger deadletters show 1",
+    "maintain without a host": "maintain",
+    "warehouse sql": "warehouse sql 'select 1'",
+    "show audience": "show audience quiz",
+    "show delete": "show delete pilot --yes",
+    "warehouse check": "warehouse check quiz",
+    "warehouse export": "warehouse export quiz --to files",
+    "audience show": "audience show fans",
+    "audience export": "audience export fans",
+    "suggest": "suggest u-17",
+}
+WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
+    *("init", "check", "completion", "signal", "export", "demo", "validate", "test", "bench", "spool", "scale", "roll"),
+    *("up --prepare", "show capacity", "show calendar", "show freeze", "certificate trust"),
+)
+WITH_MORE = (  # they need an app, files or running services, or send requests beside ssh
+    *("app", "certificate", "restore", "backup list", "backup check", "backup key", "audience friends", "ledger again"),
+    *("ledger reconcile", "stage", "drill", "rehearse", "show ready"),
+)
+WITH_PYINFRA = ("converge", "verify")
+COUNTED = [action for action in POLICIES if not action.startswith((*WITHOUT_SERVERS, *WITH_MORE, *WITH_PYINFRA))]
+SURVEYS_WITH_WRITES = {"up": 4, "maintain": 6}
+TWO_SERVERS = {"redis": [*STORE, "redis", "monitoring", "warehouse"], "collector": ROLES["collector"]}
+
+
+@pytest.fixture
+def start(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(b"a" * 40)))
+    monkeypatch.setattr(urgency, "LOGIN_S", 60)
+    monkeypatch.setattr(surveys, "_surveys", {})
+    monkeypatch.setattr(connections, "_routes", {})
+    monkeypatch.setattr(host_knowledge, "VALID_S", 3600)  # the counts must not depend on this machine's speed
+    monkeypatch.setattr("primetime.core.confirmation._ask", None)  # a command leaves its console there
+    with ExitStack() as stack:
+
+        def start_servers(**options):
+            servers, gateway = stack.enter_context(closing(SshServers(tmp_path, **options))), GatewayServer()
+            gateway.start()
+            secrets.store(load(str(servers.file))).local.set({"redis_controller": "a", "warehouse_controller": "b"})
+            servers.ports = {HbaseThrift.port: gateway.port, gateway.regionserver.port: gateway.regionserver.port}
+            return servers
+
+        yield start_servers
+
+
+def run(servers, line):
+    """The exit code of a command line, after which the history was written."""
+    words, console, at_end = shlex.split(line), Console(), []
+    place = words.index("--") if "--" in words else len(words)
+    code = cli._run([*words[:place], "-t", str(servers.file), *words[place:]], console, at_end)
+    for step in at_end:
+        step(code, console)
+    return code
+
+
+def line_of(action):
+    line = LINES.get(action) or (shlex.join(words_of(action)) if action in ACTIONS else action)
+    return line.replace("cache-2", "collector-1").replace("cache", "redis")
+
+
+@pytest.mark.parametrize("action", COUNTED)
+def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_write(start, monkeypatch, action):
+    """Most of them end with an error, because HBase is the only service."""
+    monkeypatch.setattr("primetime.core.waiting.deadline", lambda _: 0)  # no service will become healthy
+    servers = start(collectors=1, roles=TWO_SERVERS)
+    run(servers, line_of(action))
+    expected = SURVEYS_WITH_WRITES.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
+    assert (set(servers.logins.values()), max(servers.surveys.values())) == ({1}, expected)
+
+
+@pytest.mark.parametrize(("action", "expected"), [("converge", 5), ("verify", 2)])
+def test_the_process_of_pyinfra_uses_the_login_of_its_command(start, action, expected):
+    servers = start(roles={"box": ["base"]})
+    run(servers, action)
+    assert (servers.logins, servers.surveys) == ({"box-1": 1}, {"box-1": expected})
+
+
+@pytest.mark.parametrize(("action", "sessions"), [("status", 2), ("plan", 3), ("poll close", 2)])
+def test_42_collectors_get_one_login_and_a_few_ssh_commands_each(start, monkeypatch, action, sessions):
+    monkeypatch.setattr(surveys, "GRACE_S", 60)
+    servers = start(collectors=42)
+    run(servers, line_of(action))
+    assert servers.logins == servers.surveys == dict.fromkeys(servers.names, 1)
+    assert max(servers.sessions.values()) == sessions
+
+
+@pytest.mark.parametrize(
+    ("line", "host", "code"), [("ssh redis-1 -- exit 7", "redis-1", 7), ("events quiz", "store-1", 0)]
+)
+def test_a_command_for_one_host_logs_in_only_there_and_at_the_jump_host(start, line, host, code):
+    servers = start(collectors=42, jump=GATE)
+    assert (run(servers, line), servers.logins) == (code, {GATE: 1, host: 1})
+
+
+@pytest.mark.parametrize(("action", "code"), [("poll open", 0), ("poll close", 0), ("poll result", 3), ("exec", 0)])
+def test_a_command_ends_before_the_survey_of_a_server_that_it_does_not_need(start, monkeypatch, capsys, action, code):
+    monkeypatch.setattr("primetime.drivers.ssh.site.CONNECT_S", 60)
+    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 0.1)
+    monkeypatch.setattr(surveys, "GRACE_S", 0)
+    servers = start(collectors=1)
+    servers.frozen = {"watch-1"}
+    assert run(servers, line_of(action)) == code
+    assert "watch-1" not in capsys.readouterr().err
+    assert "watch-1" in [each.name for each in surveys._surveys.values() if not each.state]
+
+
+@pytest.mark.parametrize("how", ["frozen", "hanging"])
+def test_status_ends_before_the_survey_of_a_hung_server(start, monkeypatch, capsys, how):
+    def is_late(survey, usual=surveys.Survey.is_late):
+        if survey.name == "collector-1":
+            urgency.note_silence(survey.config, survey.name, survey.has_answered)
+        return usual(survey)
+
+    monkeypatch.setattr(surveys.Survey, "is_late", is_late)
+    monkeypatch.setattr(urgency, "LATE_LOGIN_S", 0)
+    servers = start(collectors=1, roles=TWO_SERVERS)
+    setattr(servers, how, {"collector-1"})
+    assert run(servers, "status") == 3 and "collector-1 does not answer" in capsys.readouterr().err
+    assert [each.name for each in surveys._surveys.values() if not each.state] == ["collector-1"]
+
+
+@pytest.mark.parametrize("action", ["ssh", "exec", "logs", "events"])
+def test_nothing_runs_on_the_server_of_another_topology(start, action):
+    servers = start(collectors=1, roles=TWO_SERVERS)
+    servers.store("redis-1", "claim", {"format": 1, "topology": "other", "node": "redis-1", "is_released": False})
+    assert run(servers, line_of(action)) and servers.sessions["redis-1"] == servers.surveys["redis-1"] == 1
+
+
+def test_records_are_read_anew_under_the_lock_and_for_a_write(start):
+    servers = start(collectors=1, roles=TWO_SERVERS)
+    site = (topology := load(str(servers.file))).servers.site
+    with host_knowledge.of_command():
+        assert site.read("guard") == ""
+        servers.store("collector-1", "records", {"guard": [1, "of a colleague"]})
+        with provider_for(topology).lock("converge"):
+            assert site.read("guard") == "of a colleague" and "converge" in site.survey()[0].lock_holder
+            servers.store("collector-1", "records", {"places": [1, "written without the lock"]})
+            site.write("guard", "ours")
+            assert (site.read("guard"), site.read("places")) == ("ours", "written without the lock")
+
+
+def test_the_newest_record_and_secret_count_although_their_server_is_not_needed(start, monkeypatch, tmp_path):
+    monkeypatch.setattr(surveys, "GRACE_S", 60)
+    servers = start(collectors=1)
+    secrets.store(topology := load(str(servers.file))).set({"redis_controller": "newest"})
+    for name in set(servers.names) - {"watch-1"}:
+        (servers.folder / name / "secrets/redis_controller").unlink()
+    servers.store("watch-1", "records", {"guard": [2, "newest"]})
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "colleague"))
+    secrets.store(topology).file.unlink(missing_ok=True)
+    monkeypatch.setattr("primetime.topology.secrets.on_servers._read", {})
+    with host_knowledge.of_command(NEEDS["poll open"]):
+        assert topology.servers.site.read("guard") == secrets.value(topology, "redis_controller").text == "newest"
+
+
+def test_each_action_with_a_guard_waits_for_all_servers():
+    for policy in (POLICIES[action] for action in NEEDS):
+        assert (policy.lock, policy.on_air) == (Lock.NONE, OnAir.ALLOWED) and policy.effect is not Effect.DESTROYS
+        assert not (policy.deletes_data or policy.applies_checkout)
