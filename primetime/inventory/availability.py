@@ -76,7 +76,7 @@ def _answers(config: str, node: str) -> bool:
     if host_knowledge.is_valid(login.answered_s):
         return True
     shared, within_s = ssh.plain_command(config, node, "true", connect_s), ssh.login_limit(LOGIN_S)
-    probes = [(shared, within_s)]
+    probes: list[tuple[list[str], float]] = [(shared, within_s)]
     if not host_knowledge.is_valid(login.began_s) and login.began_s < began_s:  # it may be lost, unlike its host
         probes = [(shared, stretch(SHARED_S)), (ssh.new_login_command(config, node, "true", connect_s), within_s)]
     for words, limit_s in probes:
