@@ -23,6 +23,7 @@ from primetime.topology import Cloud, Topology, cloud_of, load
 from primetime.topology.abilities import Ability
 from primetime.topology.app import App
 from primetime.topology.flows import Flow
+from primetime.topology.membership import Membership
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 
@@ -103,8 +104,13 @@ def settings(cls: type[S]) -> S:
 
 
 def peers(group: str) -> list[Peer]:
-    """The hosts of a group (`zookeeper`, `hdfs_namenode`), sorted by name."""
+    """The hosts of a group (`zookeeper`, `hdfs_namenode`), in an order that moving groups in the file leaves alone."""
     return [Peer(**peer) for peer in _data("cluster").get(group, [])]
+
+
+def membership() -> Membership:
+    """The store's members in this converge, for built-in roles."""
+    return Membership(**_data("primetime_members"))
 
 
 def asked(peer: Peer, command: str) -> str | None:

@@ -11,7 +11,7 @@ from typing import Any
 from primetime import artifacts
 from primetime.core.errors import UsageError, joined
 from primetime.core.project_file import default_topology
-from primetime.inventory import guard_record, plain_pyinfra, prometheus_targets, revocations
+from primetime.inventory import guard_record, member_record, plain_pyinfra, prometheus_targets, revocations
 from primetime.inventory.ec2 import discovery
 from primetime.inventory.firewall import into
 from primetime.inventory.host_releases import observed
@@ -22,7 +22,7 @@ from primetime.inventory.show_schedule import showtimes
 from primetime.rolespec import heap, project_variables
 from primetime.rolespec.group_data import group_data, own_names
 from primetime.rolespec.settings import problems
-from primetime.topology import NodeSpec, Topology, app, load, series
+from primetime.topology import NodeSpec, Topology, app, load, membership, series
 from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 
@@ -54,6 +54,7 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "memory_mb": node.memory_mb,
         "heap_mb": heap_mb(node),
         "cluster": inventory.cluster,
+        "primetime_members": asdict(inventory.membership),
         "network": inventory.network,
         "ssh_config": where.ssh_config,
         "operators": inventory.operator_keys.admitted,
@@ -131,7 +132,10 @@ def _plain_groups(name: str) -> dict[str, Sequence[Any]]:
         hint = "run git pull, or remove that key from operators"
         revocations.require_none_listed(topology, revocations.with_hosts_keys(topology, record, inventory.logins), hint)
     plain_pyinfra.limit_by_groups(inventory.topology)
-    groups = groups_of(observed(inventory))
+    step, *_ = steps = membership.route(member_record.present(inventory), inventory.fixed)
+    if membership.is_staged(steps):
+        raise UsageError(f"plain pyinfra cannot take this step: {step}", hint=f"run {topology.command('converge')}")
+    groups = groups_of(member_record.at_step(observed(inventory), step))
     return {**groups, "all": [(node, plain_pyinfra.with_proxy(node, data)) for node, data in groups["all"]]}
 
 

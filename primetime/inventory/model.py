@@ -21,6 +21,7 @@ from primetime.rolespec.group_data import overrides
 from primetime.rolespec.settings import from_data, settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
 from primetime.topology.abilities import Ability
+from primetime.topology.membership import Membership
 from primetime.topology.processes import ROLES as PROCESS_ROLES
 
 FORWARD = "PRIMETIME_FORWARD"  # 1: forward all connections through ssh, also to hosts in a reachable network
@@ -122,6 +123,7 @@ class Inventory:
     members: frozenset[str] = frozenset()  # the nodes in scaling groups
     down: Mapping[str, str] = field(default_factory=dict)  # host → STOPPED, MISSING or SILENT
     unsurveyed: frozenset[str] = frozenset()  # servers that the command has not waited for; a probe surveys them
+    membership: Membership = field(default_factory=Membership)  # empty until `member_record` adds it
 
     def __post_init__(self) -> None:
         """Tell this process's clients how each host is reached."""
@@ -137,8 +139,8 @@ class Inventory:
         scaling = [group for each in self.coming for group in each.groups]
         return {
             group: [
-                {"name": node.name, "address": self.located[node.name].address}
-                for node in self.topology.in_group(group)
+                {"name": name, "address": self.located[name].address}
+                for name in self.membership.oldest_first(group, self.topology.in_group(group))
             ]
             for group in dict.fromkeys([*self.topology.all_groups(), *scaling])
         }

@@ -12,7 +12,7 @@ from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.job_calls import once_on_controller
 from primetime.core.waiting import stretch
-from primetime.inventory import passwords
+from primetime.inventory import member_record, passwords
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.rolespec.settings import value
 from primetime.storage.counts.client import Login, connect, through_sentinels
@@ -30,7 +30,7 @@ def client_of(inventory: Inventory, timeout_s: float | None = None) -> redis.Red
         return None
     login = _login(inventory)
     sentinels = inventory.topology.in_group("redis_sentinel")
-    needed = sentinels or inventory.topology.in_group("redis")[:1]  # without Sentinels, only the first host counts
+    needed = sentinels or [counting_host(inventory)]
     if len(down := inventory.down_among(needed)) == len(needed):
         return _failing(HostsDown(inventory.topology, down))
     if sentinels:
@@ -39,12 +39,25 @@ def client_of(inventory: Inventory, timeout_s: float | None = None) -> redis.Red
             login, inventory.running_endpoints("redis_sentinel", "sentinel"), election_s=election_s
         )
     else:
-        host, port = inventory.endpoint("redis", "redis")
+        [(host, port)] = inventory.endpoints_on(needed, "redis", "redis")
         client = connect(login, host=host, port=port)
     if timeout_s is not None:
         timeout_s = stretch(timeout_s)
         client.connection_pool.connection_kwargs.update(socket_timeout=timeout_s, socket_connect_timeout=timeout_s)
     return client
+
+
+def counting_host(inventory: Inventory) -> NodeSpec:
+    """Without Sentinels, only the oldest host of Redis counts."""
+    nodes = inventory.topology.in_group("redis")
+    return nodes[_find_oldest(inventory) if len(nodes) > 1 else 0]
+
+
+@once_on_controller
+def _find_oldest(inventory: Inventory) -> int:
+    nodes = inventory.topology.in_group("redis")
+    oldest = member_record.with_order(inventory).membership.oldest_first("redis", nodes)[0]
+    return [node.name for node in nodes].index(oldest)
 
 
 def client_on(inventory: Inventory, node: NodeSpec) -> redis.Redis:

@@ -25,7 +25,7 @@ RESERVED = frozenset(
     {"ssh_config", "ssh_hostname", "ssh_key", "ssh_known_hosts_file", "ssh_proxy_command", "ssh_user"}
     | {"ssh_strict_host_key_checking", "accepted_shows", "flows_in", "flows_out", "revoked_keys", "shared_key"}
     | {"is_guest", "is_hardened", "is_member", "is_network_shared", "is_on_ec2", "is_vagrant_vm"}
-    | {"host_zones", "topology", "topology_name", OWN_DATA}
+    | {"host_zones", "topology", "topology_name", "primetime_members", OWN_DATA}
 )
 _READ = re.compile(r"""data(?:(?:\.get\(|\[|,)\s*["']|\.)(\w+)""")
 

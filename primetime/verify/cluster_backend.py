@@ -18,7 +18,7 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.project_file import default_topology
 from primetime.core.waiting import scale_by_load
-from primetime.inventory import maintenance
+from primetime.inventory import maintenance, member_record
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -44,7 +44,7 @@ class Cluster:
     @cached_property
     def _inventory(self) -> Inventory:
         assert self.topology
-        return live(self.topology)
+        return member_record.with_order(live(self.topology))
 
     @cached_property
     def _in_maintenance(self) -> frozenset[str]:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from unittest import SkipTest
 
 from primetime.core.paths import REPO
-from primetime.inventory import maintenance
+from primetime.inventory import maintenance, member_record
 from primetime.inventory.host_releases import observed
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
@@ -48,7 +48,7 @@ def run_checks(
     `here` is the node on which this process runs: no other host is contacted. A project's checks may change a host, so
     they run last, when `before_pytest` has returned.
     """
-    inventory = observed(inventory, names)
+    inventory = member_record.with_order(observed(inventory, names))
     away = frozenset(() if here else maintenance.windows(inventory.topology))
     nodes = [live_node(inventory, spec, away) for spec in inventory.topology.nodes if here in ("", spec.name)]
     modules = collect.modules(group for node in nodes for group in node.groups)

@@ -74,7 +74,7 @@ def find_outvoted() -> list[str]:
         if len(with_edits) > len(peers) // 2:
             return []
         return with_edits or [peer.name for peer in peers if peer.name != host.name]
-    return others if len(others) <= len(peers) // 2 else []
+    return others if len(others) < len(peers) / 2 else []
 
 
 def has_edits(address: str, settings: HdfsJournalnode) -> bool:

@@ -41,7 +41,8 @@ def zookeeper() -> None:
         serves=f"zookeeper:{{}}:{settings.client_port}",
     )
     java.install(daemon)
-    members = list(enumerate(this_host.peers("zookeeper"), 1))
+    ids = this_host.membership().ids
+    members = [(ids.get(peer.name, place), peer) for place, peer in enumerate(this_host.peers("zookeeper"), 1)]
     number = files.put(
         name="Write its number in the ensemble",
         src=StringIO("".join(f"{number}\n" for number, member in members if member.name == this_host.name())),

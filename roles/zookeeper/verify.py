@@ -44,7 +44,7 @@ def test_refuses_commands_outside_the_allowlist(host: Host, node: LiveNode) -> N
 def test_the_ensemble_includes_every_host_of_the_group(host: Host, node: LiveNode) -> None:
     config = host.file("/etc/primetime/zookeeper/zoo.cfg").content_string
     members = [line.split("=")[1].split(":")[0] for line in config.splitlines() if line.startswith("server.")]
-    assert members == [peer.name for peer in node.peers("zookeeper")]
+    assert sorted(members) == sorted(peer.name for peer in node.peers("zookeeper"))
 
 
 def test_heap_has_the_declared_size(host: Host, node: LiveNode) -> None:

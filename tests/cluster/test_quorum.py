@@ -1,4 +1,4 @@
-"""Three ZooKeeper hosts: `verify` recognises the leader, whichever host it is."""
+"""Three ZooKeeper hosts: `verify` recognises the leader, whichever host it is. At last they become one."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from primetime.converge.removal.members import TOOL
 from roles.zookeeper.settings import Zookeeper
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
@@ -73,3 +74,23 @@ def test_verify_reports_a_group_without_a_leader_once(quorum: Cli) -> None:
     wait_for(lambda: len(leaders(quorum)) == 1, "a leader again")
     promises = [broken["promise"] for broken in done["failed"] + done["following"]]
     assert sum("exactly one listener" in promise for promise in promises) == 1
+
+
+def test_a_member_is_deleted_and_the_ensemble_then_shrinks_to_its_successor(quorum: Cli) -> None:
+    def zkcli(node: str, command: str) -> str:
+        server = f"{node}:{Zookeeper.client_port}"
+        return quorum.ssh(node, f"{TOOL} zookeeper org.apache.zookeeper.ZooKeeperMain -server {server} {command}")
+
+    zkcli("quorum-3", "create /mark from-the-start")
+    successor = "groups:\n  new: {roles: [zookeeper], count: 1, memory_mb: 384}\n"
+    text = TOPOLOGY.replace("count: 3", "count: 2").replace("groups:\n", successor)
+    quorum.topology.write_text(text)
+    assert "only 1 of its 3 hosts" in quorum.run("down", "--node", "quorum-2,quorum-3", check=False).stderr
+    for command in (("down", "--node", "quorum-3"), ("up",), ("converge",)):
+        quorum.run(*command)
+    quorum.topology.write_text(text.replace("quorum: {roles: [zookeeper]", "quorum: {roles: [base]"))
+    assert "step 2 of 2: zookeeper leaves quorum-2" in quorum.run("plan").stdout
+    quorum.run("converge")
+    assert "from-the-start" in zkcli("new-1", "get /mark")
+    assert quorum.ssh("new-1", "cat /var/lib/zookeeper/myid") == "4\n"
+    assert quorum.json("converge")["changes"] == quorum.json("verify")["failed"] == []

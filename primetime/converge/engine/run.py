@@ -8,6 +8,7 @@ import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
@@ -76,6 +77,7 @@ def converge(
 
     `purge` deletes the data of removed roles. A change that cannot be applied raises NotAsDeclared; a dry run that is
     not `listed` reports it among the changes.
+    If the store's members change in several steps, deploy.py runs once for each.
     Without `use_cache`, nothing that this or an earlier converge has read from a host is reused.
     `output` gets the lines that roles print or log; by default `progress` does.
     With `confine_errors`, a dry run goes on after an error in a project's code, and reports it in `role_errors`.
@@ -127,7 +129,7 @@ def converge(
         raise NotAsDeclared(refusal(refused))
     changes = [(host, operation) for host, operation in result["changes"]]
     changes += [(host, f"Base | {reason}") for host, reason in refused]
-    return ConvergeReport(
+    report = ConvergeReport(
         changed=len(changes),
         operations=result["operations"] + len(refused),
         changes=tuple(changes),
@@ -140,6 +142,21 @@ def converge(
         failures=tuple(Failure(**failure) for failure in result["failures"]),
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
         plan=tuple(Planned(**planned) for planned in result["plan"]),
+    )
+    if not result["later_steps"] or report.failures:
+        return report
+    later = "; then ".join(result["later_steps"])
+    if dry:
+        notices.send(f"warning: the dry run shows only the first step; then {later}")
+        return report
+    if plan:
+        raise NotAsDeclared(f"the plan is applied, but a step remains: {later}", hint="save and apply another plan")
+    rest = converge(declared, limit=limit, purge=purge, progress=progress, use_cache=use_cache, output=output)
+    return replace(
+        rest,
+        changed=report.changed + rest.changed,
+        operations=report.operations + rest.operations,
+        changes=report.changes + rest.changes,
     )
 
 

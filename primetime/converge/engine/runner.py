@@ -39,6 +39,7 @@ from primetime.converge.dry_run.plan import changes, performed_changes, planned_
 from primetime.converge.dry_run.prediction import Prediction, operation_name  # noqa: E402
 from primetime.converge.engine import scheduler  # noqa: E402
 from primetime.converge.engine.connect import connect  # noqa: E402
+from primetime.converge.engine.member_step import MemberStep  # noqa: E402
 from primetime.converge.engine.messages import Messages  # noqa: E402
 from primetime.converge.engine.progress import ProgressTracker  # noqa: E402
 from primetime.converge.engine.report import BEGINS, refusal  # noqa: E402
@@ -58,6 +59,7 @@ from primetime.core import host_knowledge, program  # noqa: E402
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError  # noqa: E402
 from primetime.core.paths import REPO  # noqa: E402
 from primetime.core.plurals import plural  # noqa: E402
+from primetime.inventory import member_record  # noqa: E402
 from primetime.inventory.host_data import check_host_data, groups_of  # noqa: E402
 from primetime.inventory.host_releases import observed  # noqa: E402
 from primetime.inventory.live import live  # noqa: E402
@@ -83,12 +85,14 @@ def main() -> None:
             limit = arguments.limit.split(",") if arguments.limit else []
             inventory.topology.require_nodes(limit)
             inventory = observed(inventory, limit)
+            step = None if arguments.here else MemberStep(inventory, limit)
+            inventory = step.inventory if step else member_record.on_instance(inventory)
             state = _state(inventory, limit, arguments.here, use_cache=not arguments.no_cache)
             state.confines_errors = arguments.confine_errors
             stack.callback(disconnect_all, state)
             if loading.has_deploys(state):
                 stack.enter_context(messages.showing_log(lambda: state.is_plain))
-            messages.send(_converge(state, inventory, arguments, messages))
+            messages.send(_converge(state, inventory, step, arguments, messages))
     except (PrimetimeError, PyinfraError, CliError, UnexpectedExternalError) as error:
         cause = error.exception if isinstance(error, UnexpectedExternalError) else error
         if isinstance(cause, PrimetimeError):
@@ -163,6 +167,7 @@ def _data_of(group: str) -> dict[str, Any]:
 def _converge(
     state: ProjectState,
     inventory: Inventory,
+    step: MemberStep | None,
     arguments: argparse.Namespace,
     messages: Messages,
 ) -> dict[str, Any]:
@@ -172,6 +177,8 @@ def _converge(
     state.set_stage(StateStage.Connect)
     down = connect(state, inventory)
     tracker.note_unreachable(state, "connect")
+    if step and not dry:
+        step.require_hosts(sorted({*down, *(str(host.name) for host in state.failed_hosts)}))
     state.set_stage(StateStage.Prepare)
     messages.send({"progress": f"reading the state of {plural(len(state.active_hosts), 'host')}"})
     prefetcher = Prefetcher(inventory.topology.name, state.active_hosts)
@@ -196,10 +203,14 @@ def _converge(
     if not dry and state.active_hosts:
         messages.send(BEGINS)
         arguments.wait_for_parent()
+        if step:
+            step.begin(lambda text: messages.send({"progress": text}))
     is_due = not dry and (wanted or state.project_order)
     undone = _execute(state, predictions, removals, tracker, dependants) if is_due else []
     failures = [*tracker.failures, *undone, *([] if dry else removals.record_end())]
     failures += [{"host": name, "operation": "connect", "said": f"it {why}"} for name, why in down.items()]
+    if step and not (dry or failures):
+        step.end()
     changed = wanted if dry else performed_changes(state)
     changed = [*(change for change in installed if change not in changed), *changed]
     return {
@@ -210,6 +221,7 @@ def _converge(
         "role_errors": state.role_errors,
         "warnings": [*state.warnings, *masked_secrets.list_warnings()],
         "plan": plan,
+        "later_steps": step.remaining if step else [],
         "failures": failures,
         "down": list(down),
         "refused": removals.refused,

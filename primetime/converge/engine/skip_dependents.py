@@ -14,6 +14,7 @@ from typing import Any
 
 from pyinfra.api.host import Host
 from pyinfra.api.state import BaseStateCallback, State
+from pyinfra.connectors.util import CommandOutput
 from pyinfra.context import ctx_host
 
 from primetime.converge.dry_run.prediction import conditions_of
@@ -103,7 +104,8 @@ class Dependants(BaseStateCallback):
         for host in sorted(state.active_hosts - {failed}, key=lambda host: str(host.name)):
             ours = [name for name in state.ops[host] if name in operations and _is_pending(state, host, name)]
             for op_hash in ours:
-                del state.ops[host][op_hash]
+                # A later operation may ask whether this one has changed something.
+                state.ops[host].pop(op_hash).operation_meta.set_complete(False, [], CommandOutput([]))
             hosts += [host] if ours else []
         return hosts
 

@@ -12,6 +12,7 @@ from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes, value
 from primetime.topology import NodeSpec, Topology
+from primetime.topology.membership import GROUPS, NAMENODE
 
 SSH_PORT = "22"
 REBUILDABLE_ROLES = ("redis", "logs_store")  # roles whose data is never the only copy
@@ -29,7 +30,8 @@ def refusals(
         if (record := records.get(node.name)) is None:
             continue
         for group in removed_roles(node, record):
-            if reason := _refusal(topology, node, group, records):
+            hands_over = node.name in inventory.membership.leaving(group) and inventory.membership.staying(group)
+            if not hands_over and (reason := _refusal(topology, node, group, records)):
                 yield HostRefusal(node.name, f"{label(group)} cannot be removed, because {reason}")
         port = str(value("base", "ssh_port", inventory.settings(node)))
         if port != SSH_PORT and (used := ask(node.name, "echo ${SSH_CONNECTION##* }").strip()) not in ("", port):
@@ -80,6 +82,13 @@ def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[st
             f"it may have the last copy of blocks: declare it again and run {remove}, which copies them; then change "
             "the roles, and run up and converge"
         )
+    if group == NAMENODE and len(staying) == 1:
+        return (
+            "only one of two NameNodes can move, and two cannot become one: declare it again, or declare two NameNodes "
+            "and three hdfs/journalnode"
+        )
+    if group in GROUPS and staying:
+        return "no step of this converge passes its data on: declare it again, and converge first"
     if role(group) == "hdfs":
         return "the stored events depend on it: declare it again; to move the store, restore a backup in a new cluster"
     if staying and settings_classes()[group].quorum:

@@ -9,7 +9,7 @@ from enum import IntEnum
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from primetime.converge.removal import drains, ownership, refusals, replaced, store_ports
+from primetime.converge.removal import drains, members, ownership, refusals, replaced, store_ports
 from primetime.converge.removal.declared import OWN_PREFIXES, Declarations
 from primetime.converge.removal.deletion_command import DeletionCommand
 from primetime.converge.removal.record import UNITS, Record, Resources, is_within
@@ -120,6 +120,8 @@ def host_change(
     for group in () if purge else gone:
         plan.note_filled_folders(group, kept)
     steps = [*_drains(inventory, node, before), *backup_steps(declared, ask), *removals]
+    for group in filter(inventory.membership.staying, gone):
+        steps.append(Step(Phase.TIDY, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
     if not all(map(is_built_in, gone)):
         steps.append(
             Step(Phase.REMOVE, "Put back the replaced files", replaced.restore_commands(plan.needed.paths, ask))

@@ -19,6 +19,7 @@ from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, aws, f
 from primetime.machines.ec2 import (
     architectures,
     base_images,
+    moving_members,
     outdated_nodes,
     parking,
     schedule_step,
@@ -34,6 +35,7 @@ from primetime.machines.ec2.resources import company_tags, dns_record
 from primetime.machines.ec2.resources.desired_state import desired_resources, digest
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_schedule import TOLERANCE
+from primetime.topology.membership import Membership
 
 if TYPE_CHECKING:
     from primetime.machines.ec2.preflight.refusals import Preflight
@@ -55,6 +57,7 @@ class PlanWithCost:
     )  # group → the image that new machines start from: baked, or the base image
     dns_conflict: NotAsDeclared | None = None  # why the declared record cannot be kept
     topology: str = ""  # as given with -t
+    members: Membership = field(default_factory=Membership)  # of the store, as recorded
 
     def text_lines(self, steps: Sequence[str] | None = None, foreseen: Preflight | None = None) -> list[str]:
         """Steps in order, problems, and the cost. `steps`: their detailed text from `plan_text`."""
@@ -104,7 +107,8 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
     baked = base_images.baked(found, begun)
     is_stack = stacks.is_stack(found)
     declared = desired_resources(topology, now, baked, begun, existing_zones(found), is_stack)
-    declared = list(size_steps.under_freeze(declared, found))
+    members = moving_members.present(services, topology, found)
+    declared = list(size_steps.under_freeze(moving_members.with_open_ports(declared, topology, members), found))
     if is_stack:
         declared, found = stacks.align(topology, declared, found)
     declared, found, unread = inspect(services, topology, declared, found)
@@ -130,7 +134,7 @@ def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | Non
         made, conflict = replace(made, conflicts=(*made.conflicts, str(error))), error
     made = outdated_nodes.add_replacements(made, topology, found)
     costs = estimate(topology, found, now)
-    return PlanWithCost(made, found, costs, orphans, begun, {**begun, **baked}, conflict, topology.given)
+    return PlanWithCost(made, found, costs, orphans, begun, {**begun, **baked}, conflict, topology.given, members)
 
 
 def plan_parking(services: Aws, topology: Topology) -> PlanWithCost:

@@ -44,6 +44,7 @@ from primetime.machines.ec2 import (
 )
 from primetime.machines.ec2.losses import find_losses
 from primetime.machines.ec2.preflight import before_show, company_account, launch_proof, refusals
+from primetime.machines.maintenance import leaving_members
 from primetime.machines.plan_warnings import plan_warnings
 from primetime.machines.provider import (
     Created,
@@ -102,6 +103,9 @@ class Ec2Provider(Provider):
         needs = crowds.of_shows(topology, key)
         unreservable = list(refusals.reservation_warnings(services, topology))
         lacking, packed = config_bundle.warnings(topology), config_bundle.unusual_files(topology)
+        moves = leaving_members.plan_lines(
+            topology, planned.members, [name for kind, name in planned.found if kind == "node"]
+        )
         lines = [
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
@@ -114,7 +118,8 @@ class Ec2Provider(Provider):
             *(() if is_parked else size_status.surplus_lines(topology, planned)),
             *parking.plan_lines(services, topology, planned.found),
             *(f"warning: {text}" for text in warnings),
-            *planned.text_lines(explained, preflight),
+            *(line for line in planned.text_lines(explained, preflight) if line != "no changes" or not moves),
+            *moves,
             *(f"refused: {text}" for text in obstacles),
         ]
         if stacks.is_stack(planned.found) and not planned.clear:

@@ -12,15 +12,16 @@ from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
 from primetime.inventory.protection import confirm_risk
-from primetime.machines.ec2 import emptying, golden_images, orphaned_spools, user_data
+from primetime.machines.ec2 import emptying, golden_images, moving_members, orphaned_spools, user_data
 from primetime.machines.ec2.resources import dns_record
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.ec2.resources.resize import await_health
-from primetime.machines.maintenance import datanodes, decommission, handover
+from primetime.machines.maintenance import datanodes, decommission, handover, leaving_members
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
+from primetime.topology.membership import GROUPS
 
 DRAINED_S, POLL_S = 900.0, 2.0
 _OF_NODE: tuple[Kind, ...] = ("node", "disk")
@@ -75,8 +76,11 @@ def remove(
     for group in (thing for thing in leaving.values() if thing.kind == "group"):
         emptying.require_possible(group.extra, topology.region)
     nodes = [_node_spec(services, topology, existing, name) for name in sorted(_list_nodes(leaving))]
+    members = moving_members.present(services, topology, existing)
+    nodes = [leaving_members.with_recorded_members(members, node) for node in nodes]
+    leaving_members.require_spare(topology, members, _list_nodes(leaving), _list_nodes(existing))
     for node in nodes:
-        _require_spare(topology, node, purge)
+        _require_spare(topology, node, purge, is_recorded=bool(members.hosts))
         if "collector" in node.groups and not _runs(existing, node.name):
             problem = f"{node.name} does not run, so its spool would be deleted without a drain"
             confirm_risk(topology, problem, "declare it again, and start it with up", yes=True)
@@ -84,10 +88,14 @@ def remove(
         _node_spec(services, topology, existing, name) for name in sorted(_list_nodes(existing) - _list_nodes(leaving))
     ]
     running = [node for node in (*others, *nodes) if node not in topology.nodes and _runs(existing, node.name)]
+    serving = leaving_members.as_serving(
+        replace(topology, nodes=(*topology.nodes, *nodes)), members, _list_nodes(leaving)
+    )
+    staying = replace(topology, nodes=tuple(node for node in serving.nodes if node.name not in _list_nodes(leaving)))
     state = "the removal is not finished: declared collectors are unchanged, but undeclared ones may refuse votes"
     with emptying.stating_on_failure(lambda: state):
         for node in nodes:
-            _remove_node(services, topology, running, node, existing, progress)
+            _remove_node(services, staying, running, node, existing, progress)
             running = [other for other in running if other != node]
         _remove_groups(services, topology.name, existing, leaving, progress)
 
@@ -127,13 +135,16 @@ def _node_spec(services: Aws, topology: Topology, found: Mapping[Key, ExistingRe
     return NodeSpec(name, tuple(dict.fromkeys((*groups, *siblings))), 0)
 
 
-def _require_spare(topology: Topology, node: NodeSpec, purge: bool) -> None:
+def _require_spare(topology: Topology, node: NodeSpec, purge: bool, is_recorded: bool = False) -> None:
+    """If the store's membership `is_recorded`, `leaving_members` decides about its members."""
     for group in node.groups:
         cls, staying = settings_classes().get(group), len(topology.in_group(group))
-        if cls and not cls.data_dirs:
+        if (cls and not cls.data_dirs) or (group in GROUPS and staying and is_recorded):
             continue
         has_copy = staying > 0
         hint = "declare it again; such a host can be replaced, but not removed"
+        if group in GROUPS and staying:
+            hint = f"declare it again, and let {topology.command('converge')} record the members first"
         if cls and cls.quorum and staying:
             raise UsageError(f"{node.name} is part of the quorum of {label(group)}", hint=hint)
         if role(group) == "hdfs" and not (group == "hdfs_datanode" and has_copy):
@@ -152,7 +163,7 @@ def _remove_node(
     progress: Progress,
 ) -> None:
     """`running`: the undeclared nodes that still serve."""
-    store = [each for each in running if any(role(group) in ("hdfs", "hbase") for group in each.groups)]
+    store = [each for each in running if any(role(group) in decommission.STORE for group in each.groups)]
     serving, state = replace(topology, nodes=(*topology.nodes, *store)), f"{node.name} was not removed"
     if any(topology.in_group(group) for group in node.groups if group != "base"):  # others must take over
         if node in store:
@@ -163,6 +174,7 @@ def _remove_node(
             datanodes.require_lists(inventory, node)
         elif "hdfs_datanode" in node.groups:
             datanodes.require_unneeded(inventory, node)
+        leaving_members.hand_over(inventory, node, [each.name for each in running], progress)
         if node in store:
             handover.hand_over(inventory, node)
     with_node = replace(serving, nodes=tuple(dict.fromkeys((*serving.nodes, node))))

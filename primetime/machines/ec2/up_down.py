@@ -18,6 +18,7 @@ from primetime.machines.ec2 import (
     generators,
     golden_images,
     lock,
+    moving_members,
     new_zookeepers,
     orphaned_spools,
     outdated_nodes,
@@ -98,13 +99,15 @@ def up(
         first_change.announce(topology.name)
         if saved:
             note_unfinished(topology, kept)
-        if unconverged := new_zookeepers.keep_from_voting(services, topology, planned.found):
+        empty = new_zookeepers.keep_from_voting(services, topology, planned.found)
+        if unconverged := moving_members.list_waiting(topology, planned.members) or empty:
             on_unconverged(unconverged)
             wait = False
         builder = Builder(services, topology, planned.found, progress)
         builder.keeps_members = keeps_members
         try:
             builder.take_all(planned.plan.steps)
+            moving_members.record_first(services, topology, planned.found)
             break
         except Unanswered as error:
             if attempt == _MAX_PASSES - 1 or isinstance(error, CertificateRefused):

@@ -10,12 +10,14 @@ from primetime.converge.removal import record, refusals
 from primetime.converge.removal.record import SPOOL_ROLES, Record
 from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.inventory import member_record
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.providers import driver_for
+from primetime.machines.maintenance import leaving_members
 from primetime.rolespec.dependencies import has_no_service, label, role
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import Topology, advice
+from primetime.topology import Topology, advice, membership
 
 AT_ONCE = 16
 
@@ -51,7 +53,11 @@ def role_changes(topology: Topology, states: Mapping[str, str]) -> RoleChanges:
         return inventory.host(name).run(command)
 
     not_read = [node.name for node in nodes if node.name not in records]
-    return RoleChanges(steps, list(map(str, refusals.refusals(inventory, records, ask))), not_read)
+    present = member_record.present(inventory)
+    route = membership.route(present, topology.nodes)
+    steps += leaving_members.plan_lines(topology, present, states)
+    refused = refusals.refusals(member_record.at_step(inventory, route[0]), records, ask)
+    return RoleChanges(steps, list(map(str, refused)), not_read)
 
 
 def read_records(topology: Topology, names: Collection[str]) -> dict[str, Record]:

@@ -16,7 +16,7 @@ from primetime.core.parallel import in_parallel
 from primetime.core.progress import Progress
 from primetime.drivers.base import MachineDriver, MakesMany, Prepares, Resizes
 from primetime.drivers.vagrant import containers
-from primetime.inventory import cluster_record, host_differences
+from primetime.inventory import cluster_record, host_differences, member_record
 from primetime.inventory.host_data import heap_mb
 from primetime.inventory.local_locator import record_addresses
 from primetime.inventory.providers import driver_for
@@ -24,6 +24,7 @@ from primetime.machines.local import expiry
 from primetime.rolespec import local_packages
 from primetime.rolespec.settings import local_host_packages
 from primetime.topology import NodeSpec, Topology, advice
+from primetime.topology.membership import Membership
 from primetime.topology.secrets import topology as secrets
 
 REPLACING = "replacing"  # the record with the host whose replacement has not ended
@@ -124,6 +125,8 @@ def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool
     extra = list_undeclared(topology, exists)
     nodes = driver.list_nodes()
     record_addresses(topology, {node.name: str(node.extra["address"]) for node in nodes})
+    if not exists:  # spares the first converge a survey
+        member_record.write(topology, Membership([node.name for node in topology.nodes]))
     if wait:
         driver.ex_wait_for_ssh([node for node in nodes if node.name not in extra])
     if extra:

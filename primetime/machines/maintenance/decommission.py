@@ -10,15 +10,17 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
+from primetime.inventory import member_record
 from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import changes, hosts
-from primetime.machines.maintenance import datanodes, handover, health, silences, snapshots
+from primetime.machines.maintenance import datanodes, handover, health, leaving_members, silences, snapshots
 from primetime.machines.maintenance.drain import drain
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice
+from primetime.topology.membership import GROUPS
 
 HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
 STOPPED_S = 900.0
@@ -54,7 +56,11 @@ def _require_removable(declared: Topology, existing: Topology, names: Sequence[s
     _require_spare(declared, [node for node in existing.nodes if node.name in names])
     existing = _with_recorded_roles(existing, names)
     _require_copies(existing, [node for node in existing.nodes if node.name in names], purge)
-    return existing
+    if not any(node.name in names for group in GROUPS for node in existing.in_group(group)):
+        return existing
+    present = member_record.present(live(existing))
+    leaving_members.require_spare(declared, present, names, hosts.existing_states(declared))
+    return leaving_members.as_serving(existing, present, names)
 
 
 def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
@@ -99,6 +105,7 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     if "hdfs_datanode" in node.groups:
         datanodes.require_lists(inventory, node)
     progress(f"{node.name}: moving its services to other hosts")
+    leaving_members.hand_over(inventory, node, leaving, progress)
     handover.hand_over(inventory, node)
     retire(inventory, node, progress)
     inventory.host(node.name).run("systemctl stop 'primetime-*.service'", STOPPED_S)
@@ -176,7 +183,7 @@ def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:
         left = len([node for node in there if node not in leaving])
         if not cls.services or cls.watches == "base" or group == "base" or not there:
             continue
-        if cls.quorum and (cls.data_dirs or left < len(there)):
+        if cls.quorum and group not in GROUPS and (cls.data_dirs or left < len(there)):
             raise UsageError(f"{label(group)} needs a majority of its hosts: a host can be replaced, but not removed")
         if left < min(cls.min_hosts, len(there)):
             problem = f"{label(group)} would have {plural(left, 'host')} left, but needs {cls.min_hosts}"
@@ -195,6 +202,7 @@ def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool
                 raise UsageError(f"{node.name} has the last copy of stored events", hint="keep it in the topology")
             if not (has_copy or purge):
                 raise UsageError(f"{node.name} has the last copy of the data of {label(group)}", hint=hint)
-        left = records[node.name].left if node.name in records else {}
+        removed = records[node.name].left if node.name in records else {}
+        left = [group for group in removed if not (group in GROUPS and topology.in_group(group))]
         if not purge and (groups := [label(group) for group in left if refusals.holds_only_copy(group)]):
             raise UsageError(f"{node.name} still has the data of the removed role {groups[0]}", hint=hint)

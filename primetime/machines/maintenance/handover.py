@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 
-from primetime.converge.removal import record
+from primetime.converge.removal import members, record
 from primetime.converge.removal.drains import REGION_MOVER
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
@@ -18,7 +18,7 @@ from primetime.machines.maintenance import health, saved_files
 from primetime.topology import NodeSpec
 from primetime.topology.secrets import topology as secrets
 
-TOOL = "/opt/primetime/bin/java-tool"
+TOOL = members.TOOL
 HA = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin"
 BEFORE = "/var/lib/primetime-before.tar"  # the host's files from before the roll
 MOVED = "/var/lib/hbase/moved-regions"

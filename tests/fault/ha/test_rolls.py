@@ -73,24 +73,6 @@ def test_a_converge_restarts_all_datanodes_without_leaving_a_block_with_one_copy
     assert ha.demo.json("converge")["failed"] == []
 
 
-def test_a_fourth_host_joins_and_leaves_while_phones_send(ha: Store, tmp_path: Path) -> None:
-    wait_for(ha.is_ready, "a whole store before", 600)
-    path = tmp_path / "four.yml"
-    extra = "  extra: {roles: [hdfs/datanode, hbase/regionserver, hbase/thrift], count: 1, memory_mb: 1536}\n"
-    path.write_text(ha.demo.topology.read_text().replace("  redis: {", f"{extra}  redis: {{"))
-    four = Cli(path)
-    rehearsal = Rehearsal(ha, ha.burst(1800))
-    rehearsal.begin()
-    four.run("up", "--yes", "--take-over")
-    assert four.json("converge")["failed"] == []
-    assert four.json("down", "--node", "extra-1")["removed"] == ["extra-1"]
-    ha.demo.run("up", "--yes", "--take-over")
-    assert ha.demo.json("converge")["failed"] == []
-    certificate = rehearsal.certificate()
-    assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.said[-5:]
-    wait_for(ha.is_ready, "a whole store after", 600)
-
-
 @pytest.fixture
 def with_earlier_hbase(ha: Store, tmp_path: Path) -> Cli:
     """The repository as it is, but for HBase's patch release."""

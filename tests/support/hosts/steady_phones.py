@@ -14,14 +14,14 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Cli
-from tests.support.servers.collector_server import event
+from tests.support.servers.collector_server import SHOW, event
 from tests.support.waiting import wait_for
 
 EVERY_S = 0.2
 
 
 @contextmanager
-def sending(cli: Cli) -> Iterator[set[str]]:
+def sending(cli: Cli, show: str = SHOW) -> Iterator[set[str]]:
     """Yields the growing set of acknowledged ids. Events are acknowledged before the block and after it."""
     acknowledged, ended = set[str](), threading.Event()
 
@@ -29,7 +29,7 @@ def sending(cli: Cli) -> Iterator[set[str]]:
         while not ended.wait(EVERY_S):
             with suppress(OSError, http.client.HTTPException, PrimetimeError):  # then look up the entrance again
                 for address, port in itertools.cycle(live(load(str(cli.topology))).entrance()):
-                    sent = event()
+                    sent = event(show=show)
                     connection = http_client.Connection(address, port)
                     try:
                         connection.request("POST", "/events", json.dumps([sent]))

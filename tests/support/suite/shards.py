@@ -68,7 +68,7 @@ OTHERS = {
     "services": LOCAL,
     "vms": ("machine/*qemu*", "machine/test_vagrant_*", "machine/test_control_machines.py", "*/test_ha_on_servers.py"),
     "ec2": ("*ec2*", "machine/test_cloud_demo.py", "machine/test_scaling_*", "machine/test_self_configuration.py"),
-    "ha": ("*/test_upgrade*", "*/test_second_namenode.py", "*/test_quorum.py"),
+    "ha": ("*/test_upgrade*", "*/test_growth.py", "*/test_quorum.py"),
     "slow-checks": ("checks/*", "alerts/*"),
     "slow-faults": ("fault/*", "crash/*"),
     "slow-cluster": ("cluster/*",),

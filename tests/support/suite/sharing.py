@@ -20,7 +20,7 @@ SERIES = {
     # Two cores carry only one cluster with three hosts of the store.
     "ha": (
         *("cluster/test_edits.py", "cluster/test_ha_*", "cluster/test_host_down.py", "cluster/test_long_evening.py"),
-        *("fault/ha/*", "fault/test_second_namenode.py", "*_of_two_namenodes*", "*/test_first_show_on_servers.py"),
+        *("fault/ha/*", "fault/test_growth.py", "*_of_two_namenodes*", "*/test_first_show_on_servers.py"),
     ),
     DEMO: (),
     # The others share a cluster, or names and addresses.

@@ -39,7 +39,7 @@ def declaring(**roles: str) -> Inventory:
         (("redis", "base"), ("base", "redis"), ""),
         (("warehouse", "base"), ("base", "base"), ""),
         (("warehouse", "base"), ("base", "warehouse"), "it has the last copy of /var/lib/primetime-warehouse"),
-        (("zookeeper", "zookeeper"), ("base", "zookeeper"), "its hosts decide by majority"),
+        (("zookeeper", "zookeeper"), ("base", "zookeeper"), "declare it again, and converge first"),
         (("hdfs/namenode", "base"), ("base", "base"), "the stored events depend on it"),
         (("hdfs/datanode", "hdfs/datanode"), ("base", "hdfs/datanode"), "--node a-1"),
     ],

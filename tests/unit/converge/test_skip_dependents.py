@@ -46,7 +46,8 @@ GROUPS = {
 
 def daemon(name: str) -> None:
     server.shell(name="Start it", commands=[f"start {name}"])
-    server.shell(name="Restart it", commands=[f"restart {name}"], _serial=True)
+    restart = server.shell(name="Restart it", commands=[f"restart {name}"], _serial=True)
+    server.shell(name="Ask for the result, also of a skipped restart", commands=[], _if=restart.did_change)
 
 
 # The names are those of the roles' own deploys.

@@ -39,7 +39,7 @@ RACK = f"""{EXTRA.partition("groups:")[0]}groups:
 @pytest.mark.parametrize(
     ("topology", "nodes", "says"),
     [
-        (load("ha"), ["third-1"], "zookeeper needs a majority of its hosts: a host can be replaced, but not removed"),
+        (load("demo"), ["store-1"], "zookeeper would have 0 hosts left, but needs 1"),
         (load("demo"), ["redis-1"], "redis would have 0 hosts left, but needs 1"),
         (
             load("ha"),

@@ -35,6 +35,7 @@ from primetime.machines.ec2 import (
 )
 from primetime.machines.ec2.plan import Plan, Step
 from primetime.machines.ec2.resources.desired_state import Resource
+from primetime.topology.membership import Membership
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology, world
 
@@ -188,7 +189,7 @@ def test_a_booting_machine_repeats_only_calls_that_may_succeed_later(
 @pytest.mark.parametrize("lost_answers", [1, 100])
 def test_up_looks_again_after_a_lost_answer_but_not_forever(lost_answers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = Plan([Step("make", Resource("network", "evening"))])
-    look = Answers(SimpleNamespace(found={}, dns_conflict=None, plan=plan, orphans=[]))
+    look = Answers(SimpleNamespace(found={}, dns_conflict=None, plan=plan, orphans=[], members=Membership()))
     monkeypatch.setattr(up_down, "make_plan", look)
     monkeypatch.setattr(up_down, "_require_possible", lambda *_, **__: None)
     monkeypatch.setattr(up_down.Builder, "take", Answers(*[Unanswered(refusal("NoAnswer"))] * lost_answers, Stop()))

@@ -5,10 +5,12 @@ from __future__ import annotations
 import pytest
 
 from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.inventory import member_record
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import find
 from primetime.machines.ec2 import preview, undeclared, up_down
-from primetime.topology import parse
+from primetime.topology import membership, parse
+from roles.zookeeper.settings import Zookeeper
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT, StrictAccount
 from tests.support.aws.show_day import quiet
 
@@ -73,12 +75,25 @@ def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     for name, says in (
         ("quorum-1", "quorum-1 is not an undeclared node or group of evening: choose from master, quorum-2, quorum-3"),
         ("quorum", "quorum is not an undeclared node or group"),
-        ("quorum-3", "quorum-3 is part of the quorum of zookeeper"),
+        ("quorum-2,quorum-3", "zookeeper would have only 1 of its 3 hosts left"),
         ("master-1", "stored events depend on hdfs/namenode of master-1"),
     ):
         with pytest.raises(UsageError, match=says):
-            undeclared.remove(services, smaller, [name], quiet, purge=True)
+            undeclared.remove(services, smaller, name.split(","), quiet, purge=True)
     assert find(services, "evening").keys() == before.keys()
+
+
+@pytest.mark.long
+def test_a_moving_member_keeps_its_ports_until_a_converge(account: StrictAccount) -> None:
+    account.up(topology_text(QUORUM))
+    text = topology_text(QUORUM.replace("quorum", "other"), QUORUM.replace("zookeeper", "base"))
+    services, moved, waiting = account.as_user(OPERATOR), parse(text, "t.yml"), []
+    account.up(text)
+    up_down.up(services, moved, quiet, on_unconverged=waiting.extend)
+    assert waiting == ["other-1", "other-2", "other-3"]
+    assert ("tcp", Zookeeper().peer_port, "other") in find(services, "evening")["rules", "quorum"].values["rules"]
+    member_record.write(moved, membership.direct(member_record.read(moved), moved.nodes))
+    assert {step.resource.kind for step in preview.make_plan(services, moved).plan.steps} == {"rules"}
 
 
 def test_a_stopped_node_is_resized_and_started(account: StrictAccount) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from primetime.archive.places import bucket_of
 from primetime.drivers.aws.iam import Account, trust
 from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, NEW, OWNER, SHIPPED
-from primetime.inventory import guard_record
+from primetime.inventory import guard_record, member_record
 from primetime.machines.ec2.policies import key_policy, renewal_policy
 from primetime.topology import Topology, app, app_role, cloud_of, ec2_names, inventory_groups
 from primetime.topology.ec2_account import SSM
@@ -58,6 +58,7 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         # Without this, S3 answers 403 for a missing object. No prefix can limit it: a GET of an object has none.
         _allow(["s3:ListBucket"], [bucket]),
         _allow(_DESCRIBE, ["*"]),
+        _allow(["s3:GetObject"], [f"{bucket}/{ec2_names.record(member_record.NAME)}"]),
     ]
     if "monitoring" in group.roles:  # Prometheus asks for them each time it looks for members
         statements.append(_allow(["ec2:DescribeAvailabilityZones"], ["*"]))

@@ -1,0 +1,72 @@
+"""The step of primetime/topology/membership.py that one run of the deploy applies, and its record."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from primetime.converge.removal import members, store_ports
+from primetime.core.errors import NotAsDeclared
+from primetime.core.progress import Progress
+from primetime.inventory import member_record
+from primetime.inventory.host_data import heap_mb
+from primetime.inventory.model import Inventory
+from primetime.topology import membership
+from primetime.topology.membership import GROUPS, REDIS, Membership
+
+
+class MemberStep:
+    """`inventory` has the members of the first of `steps`. `limit` names the hosts of the run; empty means all."""
+
+    def __init__(self, declared: Inventory, limit: Collection[str]) -> None:
+        self._topology, self._recorded = declared.topology, member_record.read(declared.topology)
+        self._present, self._is_known = (self._recorded, True) if self._recorded else member_record.survey(declared)
+        self.steps = membership.route(self._present, declared.fixed)
+        self.inventory = member_record.at_step(declared, step := self.steps[0])
+        for later in self.steps[1:]:
+            for node in membership.arranged(declared.topology, later).nodes:
+                heap_mb(node)  # fails for a host that is too small
+        leaving = {name for group in GROUPS for name in step.leaving(group) if name in step.hosts}
+        store = leaving | {node.name for node in self.inventory.fixed if set(node.groups) & set(store_ports.UNITS)}
+        self._is_staged = membership.is_staged(self.steps)
+        self._has_store, self._has_all = not limit or bool(store & set(limit)), not limit or store <= set(limit)
+
+    @property
+    def remaining(self) -> list[str]:
+        """The steps after this one, if this run applies it."""
+        return list(map(str, self.steps[1:])) if self._has_all else []
+
+    def require_hosts(self, down: Collection[str]) -> None:
+        """NotAsDeclared if the step would reach only a part of the store."""
+        if self._is_staged and self._has_store and (down or not (self._has_all and self._is_known)):
+            start = f"start {', '.join(down)}, and " if down else ""
+            raise NotAsDeclared(
+                f"nothing was changed, because this step needs all hosts: {self.steps[0]}",
+                hint=f"{start}run {self._topology.command('converge')} without a selection",
+            )
+
+    def begin(self, progress: Progress) -> None:
+        """Let the members that stay take over, and record the step, so that it continues after an interruption."""
+        step, present = self.steps[0], self._present
+        if not self._has_store:
+            redis = {**present.members, REDIS: step.members[REDIS]}
+            self._record(replace(present, hosts=step.hosts, members=redis))
+            return
+        if step.before:
+            progress(str(step))
+        for group in step.before if step.before != present.before and self._is_staged else ():
+            if step.staying(group) and set(step.before[group]) <= set(step.hosts):
+                members.take_over(self.inventory, group, step.staying(group), step.leaving(group), progress)
+        # If no member with data stays, the role may refuse, and the operator may declare the old ones again.
+        if all(set(old) & set(step.members[group]) for group in GROUPS if (old := present.members.get(group))):
+            self._record(step)
+
+    def end(self) -> None:
+        """After a run without failures."""
+        if self._has_all:
+            self._record(replace(self.steps[0], before={}))
+
+    def _record(self, state: Membership) -> None:
+        if self._is_known and state != self._recorded:
+            member_record.write(self._topology, state)
+            self._recorded = state

@@ -1,0 +1,68 @@
+"""Proves that other ZooKeepers, JournalNodes or NameNodes have the data of one that leaves, and lets them take over."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.progress import Progress
+from primetime.core.waiting import wait_while
+from primetime.inventory.model import Inventory
+from primetime.rolespec.dependencies import label
+from primetime.rolespec.settings import value
+from primetime.topology.membership import JOURNALNODE, NAMENODE, ZOOKEEPER
+
+WAIT_FOR, TOOL = "/opt/primetime/bin/wait-for", "/opt/primetime/bin/java-tool"
+JOURNAL = "/var/lib/hdfs/journal/primetime"
+CAUGHT_UP_S, SCRIPT_S = 60, 900.0
+# Without this path, a member that returns starts as an empty one. Several outdated ones could outvote the others.
+OWN_DATA = {ZOOKEEPER: "/var/lib/zookeeper/version-2", JOURNALNODE: JOURNAL, NAMENODE: "/var/lib/hdfs/name/current"}
+
+
+def set_aside(group: str) -> str:
+    """The command for a member that has left."""
+    path = OWN_DATA[group]
+    return f"test ! -e {path} || {{ rm -rf {path}.left && mv {path} {path}.left; }}"
+
+
+def fail_over(source: str, target: str) -> str:
+    """The command for a NameNode's host that makes `target` the active one. A new ZKFC needs a moment to agree."""
+    once = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin -failover {source} {target}"
+    return f"{once} || {{ sleep 10; {once}; }} || {{ sleep 30; {once}; }}"
+
+
+def take_over(
+    inventory: Inventory, group: str, staying: Sequence[str], leaving: Sequence[str], progress: Progress
+) -> None:
+    """Wait until each of `staying` serves with all data, and a NameNode is the active one. Otherwise NotAsDeclared."""
+    progress(f"{label(group)}: checking the data on {', '.join(staying)}")
+    [node] = [node for node in inventory.topology.nodes if node.name == staying[0]]
+    port = value(group, "client_port" if group == ZOOKEEPER else "http_port", inventory.settings(node))
+
+    def wait(kind: str, path: str = "") -> str:
+        return f"{WAIT_FOR} {CAUGHT_UP_S} " + " ".join(f"{kind}:{name}:{port}{path}" for name in staying)
+
+    roll = f"{TOOL} hdfs-journalnode org.apache.hadoop.hdfs.tools.DFSAdmin -rollEdits"
+    commands = {
+        ZOOKEEPER: [wait("zookeeper")],  # a member serves only after it has caught up with the leader
+        JOURNALNODE: [roll, roll, wait("journal", "/primetime")],  # as after a restart
+        NAMENODE: [wait("namenode"), *(fail_over(name, node.name) for name in leaving), wait("hdfs")],
+    }
+    try:
+        inventory.host(node.name).run("\n".join(commands[group]), SCRIPT_S)
+        if group == JOURNALNODE and (gap := wait_while(lambda: _find_gap(inventory, staying, leaving), CAUGHT_UP_S, 2)):
+            raise PrimetimeError(gap)
+    except PrimetimeError as error:
+        raise NotAsDeclared(
+            f"{label(group)} keeps its hosts, because it is not proved that all its data is on {', '.join(staying)}: "
+            f"{error.message}",
+            hint=f"start it there, or undo the edit and repair it with {inventory.topology.command('converge')}",
+        ) from error
+
+
+def _find_gap(inventory: Inventory, staying: Sequence[str], leaving: Sequence[str]) -> str:
+    """A JournalNode fetches the files of edits from before its time in the background."""
+    listing = f"ls {JOURNAL}/current | grep -x 'edits_[0-9]*-[0-9]*' || true"
+    files = {name: set(inventory.host(name).run(listing).split()) for name in (*leaving, *staying)}
+    every = set[str]().union(*files.values())
+    return next((f"{name} lacks {min(every - files[name])}" for name in staying if every - files[name]), "")

@@ -1,0 +1,104 @@
+"""Decides whether hosts with a ZooKeeper, a JournalNode or a NameNode can be deleted before the next converge."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from primetime.converge.removal import members
+from primetime.core.errors import UsageError
+from primetime.core.progress import Progress
+from primetime.inventory import member_record
+from primetime.inventory.model import Inventory
+from primetime.rolespec.dependencies import label
+from primetime.topology import NodeSpec, Topology, membership
+from primetime.topology.membership import GROUPS, NAMENODE, Membership
+
+
+def require_spare(declared: Topology, present: Membership, leaving: Collection[str], existing: Collection[str]) -> None:
+    """UsageError unless enough of the members that the services know are among the other `existing` hosts."""
+    for group in filter(declared.in_group, GROUPS):
+        known = present.members.get(group, ())
+        if not (names := [name for name in known if name in leaving]):
+            continue
+        if group == NAMENODE and len(declared.in_group(group)) < 2:
+            hint = "keep it in the topology, or declare two NameNodes and three hdfs/journalnode"
+            raise UsageError(f"stored events depend on {label(group)} of {names[0]}", hint=hint)
+        left = len([name for name in known if name in existing and name not in leaving])
+        if len(known) - left > membership.spare(group, len(known)):
+            problem = f"{label(group)} would have only {left} of its {len(known)} hosts left"
+            raise UsageError(problem, hint=f"first {_move_roles(declared, present, names)}")
+
+
+def with_recorded_members(present: Membership, node: NodeSpec) -> NodeSpec:
+    """A node with the members that it still runs, although its group has lost the role."""
+    kept = [group for group in GROUPS if node.name in present.members.get(group, ())]
+    return replace(node, groups=tuple(dict.fromkeys((*node.groups, *kept))))
+
+
+def as_serving(existing: Topology, present: Membership, leaving: Collection[str]) -> Topology:
+    """The topology without the successors of leaving members, which only the next converge sets up.
+
+    They stay if a role would have no other host, so that the check of health stops the removal.
+    """
+    if not any(name in leaving for group in GROUPS for name in present.members.get(group, ())):
+        return existing
+    nodes = tuple(
+        node for node in membership.arranged(existing, present).nodes if node.name in {*present.hosts, *leaving}
+    )
+    served = {group for node in nodes if node.name not in leaving for group in node.groups}
+    lost = {group for node in nodes if node.name in leaving for group in node.groups} - served
+    is_needed = any(node.name not in leaving for group in lost for node in existing.in_group(group))
+    return existing if is_needed else replace(existing, nodes=nodes)
+
+
+def hand_over(inventory: Inventory, node: NodeSpec, leaving: Collection[str], progress: Progress) -> None:
+    """Wait until the members that are not `leaving` have all data of this host. Otherwise NotAsDeclared."""
+    for group in (group for group in GROUPS if group in node.groups):
+        others = [other.name for other in inventory.topology.in_group(group) if other.name not in leaving]
+        known = member_record.present(inventory).members.get(group, ())
+        if staying := [name for name in others if name in known] or others:
+            is_serving = node.name in known and node.name in (other.name for other in inventory.fixed)
+            members.take_over(inventory, group, staying, [node.name] if is_serving else [], progress)
+
+
+def plan_lines(declared: Topology, present: Membership, existing: Collection[str]) -> list[str]:
+    """The steps in which members join and leave; none for plain growth."""
+    return _list_edits(declared, present, existing) or membership.describe(membership.route(present, declared.nodes))
+
+
+def _list_edits(declared: Topology, present: Membership, existing: Collection[str]) -> list[str]:
+    """The operator's steps, if undeclared hosts should pass their roles on before they are deleted."""
+    names = {node.name for node in declared.nodes}
+    known = dict.fromkeys(name for group in GROUPS for name in present.members.get(group, ()))
+    if not (leaving := [name for name in known if name in existing and name not in names]):
+        return []
+    try:
+        require_spare(declared, present, leaving, existing)
+    except UsageError:
+        pass
+    else:
+        if not _has_successors(declared, present, leaving):
+            return []
+    remove = declared.command("down", "--node", ",".join(leaving))
+    return [
+        f"edit 1 of 2: {_move_roles(declared, present, leaving)}",
+        f"edit 2 of 2: return to this file, and run {remove} and {declared.command('converge')}",
+    ]
+
+
+def _has_successors(declared: Topology, present: Membership, leaving: Collection[str]) -> bool:
+    """Whether new members wait, and the leaving hosts are whole groups, whose roles can be edited on their own."""
+    is_new = any(
+        node.name not in present.members.get(group, ()) for group in GROUPS for node in declared.in_group(group)
+    )
+    groups = {node.name.rpartition("-")[0] for node in declared.nodes}
+    return is_new and all(name.rpartition("-")[0] not in groups for name in leaving)
+
+
+def _move_roles(declared: Topology, present: Membership, names: Collection[str]) -> str:
+    roles = [label(group) for group in GROUPS if set(present.members.get(group, ())) & set(names)]
+    return (
+        f"keep {', '.join(names)} declared, with {' and '.join(roles)} only on other hosts, and run "
+        f"{declared.command('up', '--yes')} and {declared.command('converge')}"
+    )

@@ -1,0 +1,178 @@
+"""The README's `small` grows to the recommended roles while phones send, retires its first host, and loses another.
+
+The tests change one cluster in turn. With `--on`, a walk can continue at the test that has failed.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from primetime.core import http_client
+from primetime.core.paths import REPO
+from primetime.inventory import member_record
+from primetime.inventory.live import live
+from primetime.inventory.providers import driver_for
+from primetime.inventory.redis_client import client_of
+from primetime.shows import firing_alerts
+from primetime.topology import load
+from tests.support.docs.documented import fenced
+from tests.support.hosts.edited_cluster import Edited
+from tests.support.hosts.edits import Document
+from tests.support.hosts.steady_phones import sending
+from tests.support.waiting import CLUSTER_S, wait_for
+
+pytestmark = pytest.mark.long
+
+SHOW, TALLY = "quiz", "tally:quiz:growth"
+MEMBERS = ("zookeeper", "hdfs/journalnode")
+
+
+def documented(page: str, part: str) -> Document:
+    return dict(yaml.safe_load(next(text for kind, text in fenced(REPO / page) if kind == "yaml" and part in text)))
+
+
+def recommended(group: str, count: int, memory_mb: int) -> Document:
+    roles = documented("docs/run/first-show.md", "provider: ssh")["groups"][group]["roles"]
+    return {"roles": roles, "count": count, "memory_mb": memory_mb}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Iterator[Edited]:
+    if running := request.config.getoption("--on"):
+        yield Edited(Path(running))
+        return
+    small = documented("README.md", "name: small") | {"name": "test-growth"}
+    with Edited.of(tmp_path_factory.mktemp("topology"), small).converged() as cli:
+        yield Edited(cli.topology)
+
+
+@pytest.fixture(autouse=True)
+def phones(cluster: Edited) -> Iterator[set[str]]:
+    """The ids that were acknowledged in this test and in all earlier ones."""
+    file = cluster.topology.with_suffix(".ids")
+    with sending(cluster, SHOW) as acknowledged:
+        acknowledged.update(file.read_text().split() if file.exists() else ())
+        yield acknowledged
+    file.write_text("\n".join(acknowledged))
+
+
+def require_stored(cluster: Edited, acknowledged: set[str]) -> None:
+    ids = set(acknowledged)
+
+    def stored() -> set[str]:
+        return {json.loads(line)["id"] for line in cluster.run("events", SHOW, check=False).stdout.splitlines()}
+
+    wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S)
+    print(f"all {len(ids)} acknowledged events are stored")
+
+
+def edit(cluster: Edited, **groups: Document | None) -> list[str]:
+    """Put these groups above the others, or delete them. Returns the lines of `plan`."""
+    document = cluster.document
+    merged = {**groups, **document["groups"], **groups}
+    cluster.declare(document | {"groups": {name: group for name, group in merged.items() if group}})
+    print(text := cluster.run("plan").stdout, flush=True)
+    return text.splitlines()
+
+
+def follow(cluster: Edited, plan: list[str], start: str) -> None:
+    """Run the commands in a line of the plan."""
+    [line] = [line for line in plan if line.startswith(start)]
+    commands = re.findall(r"primetime (.+?)(?= and |$)", line)
+    assert commands
+    for command in commands:
+        cluster.run(*shlex.split(command))
+
+
+def counted(cluster: Edited) -> int:
+    return int(client_of(live(load(str(cluster.topology)))).hget(TALLY, "a"))
+
+
+def require_health(cluster: Edited) -> None:
+    url = "http://{}:{}/api/v1/alerts".format(*live(load(str(cluster.topology))).endpoint("monitoring", "prometheus"))
+    labels = []
+
+    def is_quiet() -> bool:
+        with http_client.urlopen(url, 30) as response:
+            labels[:] = [alert["labels"] for alert in json.load(response)["data"]["alerts"]]
+        has_heartbeat = any(each["alertname"] == "Watchdog" for each in labels)
+        return has_heartbeat and not any(each.get("severity") in firing_alerts.SEVERITIES for each in labels)
+
+    def has_all_copies() -> bool:
+        report = cluster.ssh("master-1", "hdfs fsck /")
+        return "is HEALTHY" in report and bool(re.search(r"Average block replication:\s+3\.0\n", report))
+
+    wait_for(has_all_copies, "fsck finds three copies of each block", CLUSTER_S)
+    cluster.require_checks()
+    try:
+        wait_for(is_quiet, "no alert is pending or firing", 3 * CLUSTER_S)
+    except AssertionError:
+        raise AssertionError(labels) from None
+
+
+def test_the_small_cluster_has_events_and_counts(cluster: Edited, phones: set[str]) -> None:
+    client_of(live(load(str(cluster.topology)))).hincrby(TALLY, "a", 1000)
+    require_stored(cluster, phones)
+
+
+def test_one_edit_leads_to_the_recommended_roles(cluster: Edited, phones: set[str]) -> None:
+    plan = edit(
+        cluster,
+        watch=recommended("watch", 1, 768),
+        master=recommended("master", 2, 1536),
+        data=recommended("store", 2, 1792),
+        store=recommended("store", 1, 2816),
+    )
+    assert any(line.endswith(": hdfs/namenode leaves store-1 and joins on master-2") for line in plan)
+    cluster.run("up", "--yes")
+    cluster.run("converge")
+    assert cluster.ssh("store-1", "cat /var/lib/zookeeper/myid") == "1\n"
+    assert counted(cluster) == 1000
+    require_stored(cluster, phones)
+
+
+def test_the_first_redis_host_leaves(cluster: Edited) -> None:
+    follow(cluster, edit(cluster, cache=None), "not declared: cache-1")
+
+
+def test_a_new_datanode_takes_over_the_members_of_the_first_host(cluster: Edited) -> None:
+    plan, first = edit(cluster, store=None, data=recommended("store", 3, 1792)), recommended("store", 1, 2816)
+    edit(cluster, store=first | {"roles": [role for role in first["roles"] if role not in MEMBERS]})
+    advice = f"edit 1 of 2: keep store-1 declared, with {' and '.join(MEMBERS)} only on other hosts"
+    follow(cluster, plan, advice)
+    assert member_record.read(load(str(cluster.topology))).ids == {"data-1": 2, "data-2": 3, "data-3": 4}
+
+
+def test_the_first_host_leaves_with_its_datanode(cluster: Edited) -> None:
+    follow(cluster, edit(cluster, store=None), "not declared: store-1")
+    cluster.run("converge")
+
+
+def test_nothing_is_left_from_the_changes(cluster: Edited) -> None:
+    require_health(cluster)
+    assert counted(cluster) == 1000
+    assert "no changes" in edit(cluster, **dict(reversed(cluster.document["groups"].items())))
+    assert cluster.json("converge")["changes"] == []
+
+
+def test_a_host_is_destroyed_with_its_disk(cluster: Edited, phones: set[str]) -> None:
+    driver = driver_for(load(str(cluster.topology)))
+    driver.destroy_node(next(node for node in driver.list_nodes() if node.name == "data-1"))
+    before = len(phones)
+    wait_for(lambda: len(phones) > before + 10, "events are acknowledged without the host")
+    require_stored(cluster, phones)
+    assert "is HEALTHY" in cluster.ssh("master-1", "hdfs fsck /")
+
+
+def test_a_new_host_takes_its_place(cluster: Edited, phones: set[str]) -> None:
+    cluster.run("up", "--yes")
+    cluster.run("converge")
+    require_health(cluster)
+    require_stored(cluster, phones)
