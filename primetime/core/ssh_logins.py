@@ -25,7 +25,7 @@ from primetime.core.waiting import pause
 
 FOLDER_VARIABLE = "PRIMETIME_LOGINS"  # lends the logins to a child process, and gives ssh_jump.py its folder
 MAX_TEMP_BYTES = 40  # a socket's path has at most 104 bytes on macOS, and ssh appends 17 while it creates one
-POLL_S, END_S = 0.005, 2
+POLL_S, END_S = 0.01, 2
 SSH_ERROR = 255
 TIMED_OUT = "the login timed out"
 

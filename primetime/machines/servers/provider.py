@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -14,6 +15,8 @@ from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.on_server import Release
 from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, ReachedServer, recorded_servers
 from primetime.inventory import backup_keys
+from primetime.inventory.locator import locator_of
+from primetime.inventory.model import Inventory
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.machines.doctor.checks import WARNING, Finding
 from primetime.machines.driver_provider import DriverProvider
@@ -27,6 +30,7 @@ from primetime.machines.provider import (
     GuardedChange,
     Plan,
     PlanOptions,
+    Status,
     UpOptions,
 )
 from primetime.machines.servers import checks, claims, effects, shared_state
@@ -35,6 +39,11 @@ from primetime.topology.abilities import Ability
 
 
 class ServersProvider(DriverProvider):
+    def status(self, on_located: Callable[[Inventory], None]) -> Status:
+        with suppress(NotAsDeclared):  # the driver's nodes tell why
+            on_located(locator_of(self.topology).inventory(here=False))  # libcloud is imported during the probes
+        return super().status(lambda _: None)
+
     def plan(self, options: PlanOptions) -> Plan:
         topology = self.topology
         planned = claims.plan(topology)
