@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from primetime.converge.removal.members import TOOL
+from primetime.core.paths import REPO
 from roles.zookeeper.settings import Zookeeper
 from tests.conftest import Cli
-from tests.support.waiting import wait_for
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -90,6 +92,11 @@ def test_a_member_is_deleted_and_the_ensemble_then_shrinks_to_its_successor(quor
         quorum.run(*command)
     quorum.topology.write_text(text.replace("quorum: {roles: [zookeeper]", "quorum: {roles: [base]"))
     assert "step 2 of 2: zookeeper leaves quorum-2" in quorum.run("plan").stdout
+    with subprocess.Popen([REPO / "bin/primetime", "converge", "-t", quorum.topology]) as interrupted:
+        state = "systemctl show -P ActiveState primetime-zookeeper"
+        wait_for(lambda: quorum.ssh("quorum-1", state) != "active\n", "the first member stops", CLUSTER_S)
+        interrupted.kill()
+    assert "step 1 of 2: zookeeper leaves quorum-1" in quorum.run("plan").stdout
     quorum.run("converge")
     assert "from-the-start" in zkcli("new-1", "get /mark")
     assert quorum.ssh("new-1", "cat /var/lib/zookeeper/myid") == "4\n"
