@@ -29,10 +29,15 @@ POLL_S, END_S = 0.01, 2
 SSH_ERROR = 255
 TIMED_OUT = "the login timed out"
 
-# Both shells ignore SIGINT, because a command may need its connections to clean up after Ctrl-C.
+# The shells ignore SIGINT, because a command may need its connections to clean up after Ctrl-C.
 _HOLD_LOGIN = """trap '' INT; exec 3<&0 </dev/null
 (read -r _ <&3; kill 0) &
 "$@"; code=$?; kill $!; exit $code"""
+# This one stays in the command's process group, because only that may read the terminal.
+_HOLD_LOGIN_AT_TERMINAL = """trap '' INT HUP; exec 3<&0 </dev/null
+"$@" & ssh=$!
+(read -r _ <&3; kill $ssh) &
+trap 'kill $ssh' TERM; wait $ssh; code=$?; kill $!; exit $code"""
 _HOLD_FOLDER = """trap '' INT; read -r _
 for socket in "$0"/jump-*; do test ! -S "$socket" || ssh -F none -S "$socket" -O exit jump; done
 rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"""
@@ -104,8 +109,10 @@ class SharedLogin:
     def close(self, *, has_timed_out: bool = False) -> None:
         self._has_timed_out |= has_timed_out
         if self._process and self._process.poll() is None:
-            with suppress(OSError):
+            try:
                 os.killpg(self._process.pid, signal.SIGTERM)
+            except OSError:  # at a terminal, it has no group of its own
+                self._process.terminate()
             with suppress(subprocess.TimeoutExpired):
                 self._process.wait(END_S)
 
@@ -121,7 +128,7 @@ class _Owner:
         self._cleaner = self.start_shell([_HOLD_FOLDER, str(self.folder)], Path(os.devnull))
         atexit.register(self._close)
 
-    def start_shell(self, words: list[str], log: Path) -> subprocess.Popen[bytes]:
+    def start_shell(self, words: list[str], log: Path, *, keeps_terminal: bool = False) -> subprocess.Popen[bytes]:
         with log.open("wb") as errors:
             return subprocess.Popen(
                 ["/bin/sh", "-c", *words],
@@ -129,7 +136,7 @@ class _Owner:
                 stdout=subprocess.DEVNULL,
                 stderr=errors,
                 env={FOLDER_VARIABLE: str(self.folder), **os.environ},
-                start_new_session=True,
+                start_new_session=not keeps_terminal,
             )
 
     def _close(self) -> None:
@@ -158,7 +165,9 @@ def start(config: str, node: str, connect_s: int) -> SharedLogin:
             socket = folder() / name
             socket.unlink(missing_ok=True)  # of an ssh that was killed
             ssh = ["ssh", "-F", config, *_MASTER, f"-oControlPath={socket}", f"-oConnectTimeout={connect_s}", node]
-            process = _owner().start_shell([_HOLD_LOGIN, "sh", *ssh], socket.with_suffix(".log"))
+            may_ask = is_proxied and "ssh_jump.py" not in key[2] and _has_terminal()  # for a password or a code
+            words = [_HOLD_LOGIN_AT_TERMINAL if may_ask else _HOLD_LOGIN, "sh", *ssh]
+            process = _owner().start_shell(words, socket.with_suffix(".log"), keeps_terminal=may_ask)
         _logins[key] = SharedLogin(socket, process, is_proxied)
         return _logins[key]
 
@@ -186,6 +195,12 @@ def folder() -> Path:
 def lend() -> dict[str, str]:
     """The variable with which a child process uses these logins. It must end before this process does."""
     return {FOLDER_VARIABLE: str(folder())}
+
+
+def _has_terminal() -> bool:
+    with suppress(OSError), Path("/dev/tty").open("rb"):
+        return True
+    return False
 
 
 def _key(config: str, node: str) -> tuple[str, str, str]:

@@ -23,8 +23,9 @@ pytestmark = [pytest.mark.quick, pytest.mark.needs("ssh")]
 
 NODE = "store-1"
 PROGRAM = """
-import sys
+import os, sys
 from primetime.core import ssh, ssh_forward
+os.open(os.environ.get("TERMINAL", os.devnull), os.O_RDWR)  # a new session takes the first terminal that it opens
 ssh.run(sys.argv[1], "store-1", "true")
 for node in sys.argv[2:]:
     ssh.start_login(sys.argv[1], node)
@@ -98,6 +99,26 @@ def test_nothing_outlives_a_process_so_a_revoked_key_is_refused_at_once(servers,
     servers.is_key_revoked = True
     result = ssh.Host(config, NODE).attempt("true")
     assert result.returncode == 255 and "Permission denied" in ssh.failure(result)
+
+
+@pytest.mark.parametrize("end", [None, signal.SIGKILL])
+def test_a_proxy_command_can_ask_at_the_terminal_and_ends_with_the_process(servers, end):
+    relay = f"ssh -F {servers.config} -W 127.0.0.1:{servers.port_of(NODE)} {GATE}"
+    asking = f"sh -ec 'read code </dev/tty; test $code = 4711; exec {relay}'"
+    (config := servers.folder / "asking").write_text(
+        f"Host {NODE}\n ProxyCommand {asking}\n{servers.config.read_text()}"
+    )
+    keyboard, terminal = os.openpty()
+    os.write(keyboard, b"4711\n")
+    with start_program(str(config), TERMINAL=os.ttyname(terminal)) as process:
+        assert Path(process.stdout.readline().strip()).is_socket()
+        if end:
+            process.send_signal(end)
+        assert process.communicate()[1] == ""
+    wait_for(lambda: not servers.is_connected(), "the end of all connections")
+    os.close(keyboard)
+    os.close(terminal)
+    assert servers.logins == {GATE: 1, NODE: 1}
 
 
 def test_a_login_that_has_ended_is_made_again(servers):
