@@ -34,6 +34,7 @@ def ping_hbase(inventory: Inventory) -> None:
     """Read an absent row from each slice of the events, and so from each RegionServer. Raises PrimetimeError."""
     if inventory.topology.in_group("hbase_thrift"):
         with closing(hbase_of(inventory, RESPONSE_TIMEOUT_S)) as hbase:
+            _read_absent_row(hbase, 0)  # alone, so that a hung gateway gets only one connection
             list(read_slices(hbase, _read_absent_row, at_once=SMALL_SCANS))
 
 
