@@ -104,8 +104,10 @@ def test_a_file_without_a_name_is_refused_where_only_its_name_is_read(tmp_path: 
         topology.name_in(str(tmp_path / "t.yml"))
 
 
-def test_a_topology_with_a_spare_redis_gets_no_warning() -> None:
-    assert weak_spots.warning(topology.parse(GOOD, "t.yml")) == ""
+def test_a_spare_redis_ends_the_warning_only_with_sentinels_that_promote_it() -> None:
+    assert "redis/sentinel (on 0, needs 3)" in weak_spots.warning(topology.parse(GOOD, "t.yml"))
+    watched = GOOD.replace("groups:\n", "groups:\n  voters: {roles: [redis/sentinel], count: 3, memory_mb: 256}\n")
+    assert weak_spots.warning(topology.parse(watched, "t.yml")) == ""
 
 
 def test_an_existing_key_is_never_replaced_by_a_new_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,21 +5,26 @@ import shlex
 from contextlib import ExitStack, closing
 
 import pytest
+import yaml
 
 from primetime import cli
 from primetime.core import connections, host_knowledge, urgency
 from primetime.core.console import Console
 from primetime.drivers.ssh import surveys
+from primetime.inventory import member_record
 from primetime.machines.providers import provider_for
-from primetime.topology import load
+from primetime.topology import load, membership
+from primetime.topology.membership import Membership
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.commands import POLICIES
 from primetime.workflows.needed_hosts import NEEDS
 from primetime.workflows.policy import Effect, Lock, OnAir
 from roles.hbase.settings import HbaseThrift
 from tests.support.actions import ACTIONS, words_of
+from tests.support.docs.ec2_page import write_certificate
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.ssh_servers import GATE, ROLES, STORE, SshServers
+from tests.support.suite.shards import marks
 
 pytestmark = [pytest.mark.quick, pytest.mark.needs("ssh")]
 
@@ -40,18 +45,27 @@ LINES = {
     "audience show": "audience show fans",
     "audience export": "audience export fans",
     "suggest": "suggest u-17",
+    "app run": "app run -- true",
+    "certificate set": "certificate set chain.pem key.pem",
+    "ledger again": "ledger again 01K00000000000000000000001-w00-0000000001",
+    "ledger reconcile": "ledger reconcile quiz",
+    "rehearse": "rehearse --updates 1 --in 1s --wait 1s",
+    "show ready": "show ready quiz --no-trial",
 }
 WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
     *("init", "check", "completion", "signal", "export", "demo", "validate", "test", "bench", "spool", "scale", "roll"),
-    *("up --prepare", "show capacity", "show calendar", "show freeze", "certificate trust"),
+    *("up --prepare", "show capacity", "show calendar", "show freeze", "certificate trust", "app build"),
+    *("backup list", "backup check", "backup key"),  # without a declared backup
 )
-WITH_MORE = (  # they need an app, files or running services, or send requests beside ssh
-    *("app", "certificate", "restore", "backup list", "backup check", "backup key", "audience friends", "ledger again"),
-    *("ledger reconcile", "stage", "drill", "rehearse", "show ready"),
-)
+WITH_MORE = ("restore", "certificate renew", "stage", "drill")  # they need a backup, an issuer or running services
+WAITING = ("show ready", "ledger reconcile")  # for services that these servers lack
 WITH_PYINFRA = ("converge", "verify")
-COUNTED = [action for action in POLICIES if not action.startswith((*WITHOUT_SERVERS, *WITH_MORE, *WITH_PYINFRA))]
-SURVEYS_WITH_WRITES = {"up": 4, "maintain": 6}
+COUNTED = [
+    pytest.param(action, marks=marks(long=action.startswith(WAITING)))
+    for action in POLICIES
+    if not action.startswith((*WITHOUT_SERVERS, *WITH_MORE, *WITH_PYINFRA))
+]
+MORE_SURVEYS = {"up": 4, "maintain": 6, "certificate set": 2, "show ready": 2, "rehearse": 2}
 TWO_SERVERS = {"redis": [*STORE, "redis", "monitoring", "warehouse"], "collector": ROLES["collector"]}
 
 
@@ -92,13 +106,30 @@ def line_of(action):
     return line.replace("cache-2", "collector-1").replace("cache", "redis")
 
 
+def write_inputs(servers, action):
+    """The files and keys without which the action would end before it reaches a host."""
+    folder, declared = servers.folder, yaml.safe_load(servers.file.read_text())
+    (folder / "friends.csv").write_text("ann,ben\n")
+    if action.startswith("app"):
+        declared["app"] = {"name": "shop", "source": "app"}
+        declared["groups"]["collector"]["roles"].append("app/web")
+        (folder / "app").mkdir()
+        (folder / "app/Procfile").write_text("web: python3 -m http.server $PORT\n")
+        (folder / "app/requirements.txt").touch()
+    if action.startswith("certificate"):
+        declared["settings"] = {"collector_certificate": "given", "collector_names": ["localhost"]}
+        write_certificate(folder, "localhost")
+    servers.file.write_text(yaml.safe_dump(declared))
+
+
 @pytest.mark.parametrize("action", COUNTED)
 def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_write(start, monkeypatch, action):
     """Most of them end with an error, because HBase is the only service."""
     monkeypatch.setattr("primetime.core.waiting.deadline", lambda _: 0)  # no service will become healthy
     servers = start(collectors=1, roles=TWO_SERVERS)
+    write_inputs(servers, action)
     run(servers, line_of(action))
-    expected = SURVEYS_WITH_WRITES.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
+    expected = MORE_SURVEYS.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
     assert (set(servers.logins.values()), max(servers.surveys.values())) == ({1}, expected)
 
 
@@ -113,6 +144,9 @@ def test_the_process_of_pyinfra_uses_the_login_of_its_command(start, action, exp
 def test_42_collectors_get_one_login_and_a_few_ssh_commands_each(start, monkeypatch, action, sessions):
     monkeypatch.setattr(surveys, "GRACE_S", 60)
     servers = start(collectors=42)
+    members = member_record.encode(membership.direct(Membership(), load(str(servers.file)).nodes))
+    for name in servers.names:  # as after a converge
+        servers.store(name, "records", {member_record.NAME: [1, members]})
     run(servers, line_of(action))
     assert servers.logins == servers.surveys == dict.fromkeys(servers.names, 1)
     assert max(servers.sessions.values()) == sessions
