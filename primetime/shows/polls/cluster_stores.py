@@ -22,7 +22,7 @@ LONG_TIMEOUT_S = 30.0
 
 
 def _runs_beside(topology: Topology, counted: Poll, name: str) -> bool:
-    """Whether votes for a poll that nobody has opened are to be expected while the `counted` one is open."""
+    """Whether votes for an unopened poll are to be expected while the `counted` one is open."""
     if name in topology.poll_specs:
         return not counted.opened_ms
     return counted.show == series.rehearsal_show(topology) and spec_of(topology, name) is not None
