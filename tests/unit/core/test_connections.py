@@ -1,15 +1,13 @@
 """Connections to the cluster's hosts ignore proxies, and name the host if its ssh fails."""
 
 import socket
-import tempfile
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from pathlib import Path
 from urllib.error import HTTPError
 
 import pytest
 
-from primetime.core import connections, http_client
+from primetime.core import connections, http_client, ssh_logins
 
 
 class Redirecting(BaseHTTPRequestHandler):
@@ -42,8 +40,7 @@ def test_a_redirect_can_be_refused(url):
 
 @pytest.mark.needs("ssh")
 def test_a_failed_login_names_the_host_and_leaves_no_folder(tmp_path, monkeypatch):
-    folders, make_folder = [], tempfile.mkdtemp
-    monkeypatch.setattr(tempfile, "mkdtemp", lambda **options: folders.append(make_folder(**options)) or folders[-1])
+    before = set(ssh_logins.folder().glob("*/"))  # the folder of the logins lasts until the process ends
     monkeypatch.setattr(connections, "_routes", {})
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -51,4 +48,4 @@ def test_a_failed_login_names_the_host_and_leaves_no_folder(tmp_path, monkeypatc
         connections.set_route("127.0.0.2", connections.Route(str(tmp_path / "config"), "store-1"))
         with pytest.raises(OSError, match=r"ssh to store-1: .*Connection refused"):
             connections.connect(("127.0.0.2", 9), 30)
-    assert [Path(folder).exists() for folder in folders] == [False]
+    assert set(ssh_logins.folder().glob("*/")) == before
