@@ -114,6 +114,10 @@ class Servers:
         with suspended(f"primetime/{self.side.network}-racks/{FROZEN}"):
             return self.run_round((OPEN, CLOSE, STATUS, SSH, RESULT))
 
+    def time_status_without(self, host: str) -> float:
+        with suspended(f"primetime/{self.side.network}-racks/{host}"):
+            return self.run_round((STATUS,))[STATUS].timing.seconds
+
 
 @contextmanager
 def converged(name: str, code: Path, scratch: Path, limit_s: float) -> Iterator[Servers]:
@@ -173,6 +177,8 @@ def measure(clusters: Sequence[Servers]) -> Iterator[Row]:
     for name in (OPEN, CLOSE, RESULT, SSH):
         yield Row(f"{name}: seconds that a frozen {FROZEN} adds", delays(name, frozen), 1)
     yield Row(f"{STATUS}: seconds with a frozen {FROZEN}", [runs[STATUS].timing.seconds for runs in frozen], 15)
+    for host in ("collector-1", "redis-1", "store-1"):  # the store comes last, because it needs minutes to recover
+        yield Row(f"{STATUS}: seconds with a frozen {host}", [each.time_status_without(host) for each in clusters], 15)
 
 
 def run(old: Path, revision: str, scratch: Path, limit_s: float) -> int:

@@ -20,15 +20,13 @@ from primetime.core.paths import REPO
 from primetime.inventory.live import live
 from primetime.inventory.model import STOPPED, HostAccess, Inventory
 from primetime.inventory.warehouse_client import _log_in
-from primetime.storage.hbase import gateway_api as api
-from primetime.storage.hbase.encoding import ALL_VERSIONS, FAMILY
 from primetime.storage.polls import in_redis
 from primetime.storage.tables import forgotten
 from primetime.topology import load
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
-from tests.support.backups import SHOWS, STORE_TOPOLOGY, Store
-from tests.support.damaged_cluster import MemoryStore
+from tests.support.backups import SHOWS, STORE_TOPOLOGY
+from tests.support.hbase.backup_gateway import BackupGateway
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_sentinels import PASSWORDS, Replicated
 from tests.support.waiting import wait_for
@@ -73,19 +71,10 @@ COMMANDS = (
 ERASURES = ("forget anna --yes", f"show delete {OLD} --yes")
 
 
-class Gateway(MemoryStore):
-    def getTableNamesByPattern(self, regex, system):
-        return [api.TableName(qualifier=forgotten.TABLE.encode())]
-
-    def getTableDescriptor(self, table):
-        return api.Table(table, [api.Family(FAMILY, maxVersions=ALL_VERSIONS)])
-
-
 class Cluster(ExitStack):
     def __init__(self, folder, redis, patch, capfd):
         super().__init__()
-        self.redis, self.gateway, self.down, self._capfd = redis, Gateway(), {}, capfd
-        self.gateway.hbase = Store()
+        self.redis, self.gateway, self.down, self._capfd = redis, BackupGateway(), {}, capfd
         self.gateway.start()
         for show in SHOWS:
             self.gateway.hbase.ship(show, "anna", "ben")

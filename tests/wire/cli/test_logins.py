@@ -4,11 +4,12 @@ import io
 import shlex
 from contextlib import ExitStack, closing
 
+import boto3
 import pytest
 import yaml
 
 from primetime import cli
-from primetime.core import connections, host_knowledge, urgency
+from primetime.core import connections, host_knowledge, ssh_logins, urgency
 from primetime.core.console import Console
 from primetime.drivers.ssh import surveys
 from primetime.inventory import member_record
@@ -21,7 +22,9 @@ from primetime.workflows.needed_hosts import NEEDS
 from primetime.workflows.policy import Effect, Lock, OnAir
 from roles.hbase.settings import HbaseThrift
 from tests.support.actions import ACTIONS, words_of
+from tests.support.aws.moto_server import running
 from tests.support.docs.ec2_page import write_certificate
+from tests.support.hbase.backup_gateway import BackupGateway
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.ssh_servers import GATE, ROLES, STORE, SshServers
 from tests.support.suite.shards import marks
@@ -55,15 +58,20 @@ LINES = {
 WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
     *("init", "check", "completion", "signal", "export", "demo", "validate", "test", "bench", "spool", "scale", "roll"),
     *("up --prepare", "show capacity", "show calendar", "show freeze", "certificate trust", "app build"),
-    *("backup list", "backup check", "backup key"),  # without a declared backup
+    "drill --steps",
 )
-WITH_MORE = ("restore", "certificate renew", "stage", "drill")  # they need a backup, an issuer or running services
+WITH_BACKUP = ("backup list", "backup check", "backup key", "restore")
+ALWAYS_ASKING = ("stage", "drill")  # they break hosts, so no answer holds
+AT_FULL_SIZE = ("poll result",)  # the others with 42 collectors are extended tests
 WAITING = ("show ready", "ledger reconcile")  # for services that these servers lack
 WITH_PYINFRA = ("converge", "verify")
 COUNTED = [
-    pytest.param(action, marks=marks(long=action.startswith(WAITING)))
+    pytest.param(
+        action, size, marks=marks(long=action.startswith(WAITING) or (size > 1 and action not in AT_FULL_SIZE))
+    )
     for action in POLICIES
-    if not action.startswith((*WITHOUT_SERVERS, *WITH_MORE, *WITH_PYINFRA))
+    for size in (1, 42)
+    if not action.startswith((*WITHOUT_SERVERS, *WITH_BACKUP, *ALWAYS_ASKING, *WITH_PYINFRA))
 ]
 MORE_SURVEYS = {"up": 4, "maintain": 6, "certificate set": 2, "show ready": 2, "rehearse": 2}
 TWO_SERVERS = {"redis": [*STORE, "redis", "monitoring", "warehouse"], "collector": ROLES["collector"]}
@@ -81,14 +89,21 @@ def start(tmp_path, monkeypatch):
     monkeypatch.setattr("primetime.core.confirmation._ask", None)  # a command leaves its console there
     with ExitStack() as stack:
 
-        def start_servers(**options):
-            servers, gateway = stack.enter_context(closing(SshServers(tmp_path, **options))), GatewayServer()
+        def start_servers(store=GatewayServer, **options):
+            servers, gateway = stack.enter_context(closing(SshServers(tmp_path, **options))), store()
             gateway.start()
             secrets.store(load(str(servers.file))).local.set({"redis_controller": "a", "warehouse_controller": "b"})
             servers.ports = {HbaseThrift.port: gateway.port, gateway.regionserver.port: gateway.regionserver.port}
             return servers
 
         yield start_servers
+
+
+@pytest.fixture
+def moto_server():
+    """Only for S3. The usual one comes with an ssh for moto's instances, which forwards no port."""
+    with running() as server:
+        yield server
 
 
 def run(servers, line):
@@ -110,6 +125,10 @@ def write_inputs(servers, action):
     """The files and keys without which the action would end before it reaches a host."""
     folder, declared = servers.folder, yaml.safe_load(servers.file.read_text())
     (folder / "friends.csv").write_text("ann,ben\n")
+    if action.startswith("drill"):
+        declared["shows"].append("drill")
+        steps = "Given a burst of 10 events in 1 s\nThen every event is acknowledged"
+        (folder / "burst.feature").write_text(f"Feature: A burst\nScenario: a question\n{steps}\n")
     if action.startswith("app"):
         declared["app"] = {"name": "shop", "source": "app"}
         declared["groups"]["collector"]["roles"].append("app/web")
@@ -119,18 +138,49 @@ def write_inputs(servers, action):
     if action.startswith("certificate"):
         declared["settings"] = {"collector_certificate": "given", "collector_names": ["localhost"]}
         write_certificate(folder, "localhost")
+    if action == "certificate renew":  # the stored one is not due, and the issuer is a closed port
+        declared["settings"] |= {"collector_acme_dns": "/bin/true", "collector_acme_directory": "https://127.0.0.1:9/"}
+        bundle = "".join((folder / name).read_text() for name in ("chain.pem", "key.pem"))
+        secrets.store(load(str(servers.file))).local.set({"collector_certificate": bundle})
     servers.file.write_text(yaml.safe_dump(declared))
 
 
-@pytest.mark.parametrize("action", COUNTED)
-def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_write(start, monkeypatch, action):
+@pytest.mark.parametrize(("action", "size"), COUNTED)
+def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_write(start, monkeypatch, action, size):
     """Most of them end with an error, because HBase is the only service."""
     monkeypatch.setattr("primetime.core.waiting.deadline", lambda _: 0)  # no service will become healthy
-    servers = start(collectors=1, roles=TWO_SERVERS)
+    servers = start(collectors=size, roles=TWO_SERVERS)
     write_inputs(servers, action)
     run(servers, line_of(action))
     expected = MORE_SURVEYS.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
     assert (set(servers.logins.values()), max(servers.surveys.values())) == ({1}, expected)
+
+
+def test_each_command_of_a_declared_backup_logs_in_once(start, moto, monkeypatch):
+    """`restore --drill` is left out, because it creates hosts."""
+    monkeypatch.setattr("primetime.storage.tables.forgotten.PROPAGATION_S", 0)
+    boto3.client("s3", region_name="us-east-1", endpoint_url=moto.url).create_bucket(Bucket="evenings")
+    servers, counted = start(BackupGateway, roles={"store": STORE}), {}
+    backup = {"to": "s3://evenings/shows", "every": "1d", "endpoint": moto.url}
+    servers.file.write_text(servers.file.read_text() + yaml.safe_dump({"backup": backup}))
+    expected = {"backup key": 2, "backup": 1, "backup list": 0, "backup check": 1, "restore": 2}
+    for line in expected:
+        assert (run(servers, line), servers.logins.pop("store-1", 0)) == (0, min(1, expected[line])), line
+        counted[line] = servers.surveys.pop("store-1", 0)
+        for login in ssh_logins._logins.values():  # as at the end of its process
+            login.close()
+    assert counted == expected
+
+
+@pytest.mark.parametrize("line", ["stage --port 0", "drill burst.feature"])
+def test_a_command_that_surveys_for_each_read_still_logs_in_once(start, monkeypatch, line):
+    monkeypatch.setattr("primetime.stage.session.Server.run", lambda _, ready: ready())  # instead of Ctrl-C
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+    monkeypatch.setattr("primetime.drills.runner.READY_S", 0)
+    servers = start(collectors=1, roles=TWO_SERVERS)
+    write_inputs(servers, line)
+    run(servers, line)
+    assert servers.logins == dict.fromkeys(servers.names, 1)
 
 
 @pytest.mark.parametrize(("action", "expected"), [("converge", 5), ("verify", 2)])
