@@ -144,6 +144,8 @@ def _without_failover(site: Site) -> Iterator[None]:
 
 @contextmanager
 def hung_primary(site: Site) -> Iterator[None]:
+    """A replica that is behind may be promoted during the repair, and its missed events would be another incident."""
+    wait_for(partial(has_replica, site), "the replica follows", CLUSTER_S)
     node = primary(site)
     (other,) = set(site.redis_hosts) - {node}
     seen = len(sent := site.channels.got["pagerduty"])
