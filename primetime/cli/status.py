@@ -15,6 +15,7 @@ from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.inventory import maintenance
+from primetime.inventory.locator import locator_of
 from primetime.inventory.service_health import Health
 from primetime.shows import vote_flow
 from primetime.topology import Topology, load, name_in
@@ -44,6 +45,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     shows_health = sys.stdout.isatty() and not console.as_json
     print_overview = partial(_print_overview, console, shows_health)
     with urgency.finding_slow_hosts(ssh.login_limit(urgency.LATE_LOGIN_S)) as slow:
+        locator_of(topology).start_lookup()  # the provider is imported during the logins
         cluster = status(topology, print_overview)
         for line in maintenance.status_lines(topology):
             console.print(line)

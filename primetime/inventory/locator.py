@@ -32,6 +32,9 @@ class Locator(ABC):
     def inventory(self, here: bool) -> Inventory:
         """Look up the hosts. `here`: this machine is one of them."""
 
+    def start_lookup(self) -> None:  # noqa: B027
+        """Begin in the background what `inventory` will wait for, in a command that asks all hosts."""
+
     def mark_silent_hosts(self, inventory: Inventory) -> Inventory:
         """The inventory in which silent hosts count as down, where a quick probe can tell."""
         return mark_silent_hosts(inventory, self.topology.nodes)

@@ -50,6 +50,10 @@ class ServersLocator(Locator):
         controllers, unsurveyed = topology.servers.controllers, frozenset(located.keys() - surveyed.keys())
         return Inventory(topology, located, str(topology.network), controllers, down=down, unsurveyed=unsurveyed)
 
+    def start_lookup(self) -> None:
+        assert self.topology.servers
+        self.topology.servers.site.start_surveys()
+
     def ssh_config(self, name: str) -> str:
         self.topology.require_nodes([name])
         [host] = survey_named(self.topology, [name])

@@ -14,7 +14,7 @@ from zoneinfo import ZoneInfo
 from primetime import cli
 from primetime.agents.shipper import spool_survey as on_host
 from primetime.agents.shipper.spool_recorder import SpoolRecorder
-from primetime.cli import poll as command
+from primetime.cli import poll_actions as command
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.inventory import redis_client

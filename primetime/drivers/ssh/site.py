@@ -173,11 +173,20 @@ class Site:
     def in_groups(self, groups: Collection[str]) -> list[Server]:
         return [server for server in self.servers if not set(groups).isdisjoint(self.groups.get(server.name, ()))]
 
-    def _survey_until(self, servers: Sequence[Server], needed: Collection[str]) -> list[ReachedServer]:
+    def start_surveys(self) -> None:
+        """Ask all servers, without waiting for them. Only a command keeps the answers."""
+        needs = host_knowledge.needs()
+        self._start(self.servers, [server.name for server in self.in_groups(needs.groups if needs else ())])
+
+    def _start(self, servers: Sequence[Server], needed: Collection[str]) -> dict[Server, surveys.Survey[ReachedServer]]:
         started = {}
         for server in sorted(servers, key=lambda each: each.name not in needed):
             config = config_for(self.topology, self.login, server)
             started[server] = surveys.start(config, server.name, partial(self._survey, server, config))
+        return started
+
+    def _survey_until(self, servers: Sequence[Server], needed: Collection[str]) -> list[ReachedServer]:
+        started = self._start(servers, needed)
         surveys.wait_for(started.values(), needed)
         states = (
             ReachedServer(server, started[server].config, UNREACHABLE, f"{NO_LOGIN} (timed out)")

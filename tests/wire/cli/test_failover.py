@@ -86,7 +86,7 @@ class Cluster(ExitStack):
         (folder / "t.yml").write_text(TOPOLOGY.format(show=SHOW, **ports))
         self.topology = load("t.yml")
         secrets.store(self.topology).set({"redis_controller": PASSWORDS["controller"]})
-        for name in {"show_delete", *(line.split()[0] for line in (*COMMANDS, *ERASURES))}:
+        for name in {"show_delete", "poll_actions", *(line.split()[0] for line in (*COMMANDS, *ERASURES))}:
             import_module(f"primetime.cli.{name}")
         import_module("primetime.shows.report.collect")
         for name, module in list(sys.modules.items()):

@@ -184,7 +184,7 @@ def test_few_requests_precede_the_answer_of_a_closing_and_of_a_result(cluster, m
     count(redis.Connection, "send_packed_command", "Redis")
     count(Follower, "_run_call", "job")
     for printer in ("_print_order", "_print_result"):
-        monkeypatch.setattr(f"primetime.cli.poll.{printer}", lambda *_: before_answer.append(dict(requests)))
+        monkeypatch.setattr(f"primetime.cli.poll_actions.{printer}", lambda *_: before_answer.append(dict(requests)))
     for action in ("close", "result"):
         requests.clear()
         run(cluster, THERE, "poll", action, "quiz-20261114", THERE)

@@ -5,7 +5,7 @@ from threading import Barrier
 
 import pytest
 
-from primetime.cli import poll as command
+from primetime.cli import poll_actions as command
 from primetime.shows.polls import clocks, count_jobs
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.tables.slices import ORDER, SMALL_SCANS

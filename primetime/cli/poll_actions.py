@@ -1,0 +1,184 @@
+"""Runs the actions of `poll`, and prints their answers."""
+
+from __future__ import annotations
+
+import argparse
+import math
+from datetime import UTC, datetime, tzinfo
+from functools import partial
+
+from primetime.core.console import Console, table
+from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
+from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
+from primetime.machines.providers import provider_for
+from primetime.shows.polls.doubts import faulty_warning, unverified_warning
+from primetime.shows.polls.results import Standing, times_as_json
+from primetime.shows.polls.stores import HBASE
+from primetime.shows.polls.times import format_shift, format_time, occasion
+from primetime.shows.vote_results import spec_of
+from primetime.storage.polls.records import Poll
+from primetime.topology import Topology, series
+from primetime.workflows import polls
+
+
+def run_action(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
+    provider_for(topology)  # imports it before the wait for the hosts
+    if arguments.action == "token":
+        return _token(live(topology), arguments, console)
+    _require_show_and_poll(topology, arguments)
+    asks = arguments.action != "result" and not arguments.yes
+    control = polls.PollControl(
+        partial(live, topology), arguments.show, arguments.poll, number=arguments.round, asks=asks
+    )
+    if arguments.action == "result":
+        wait_s = arguments.timeout or (math.inf if arguments.wait else 0)
+        print_result = partial(_print_result, topology, control, arguments, console)
+        return control.result(wait_s, console.progress, print_result).verdict.exit_code()
+    announce = partial(_print_order, topology, control, arguments, console)
+    if arguments.action == "open":
+        control.open(arguments.at, again=arguments.again, given_s=console.began_s, announce=announce)
+    else:
+        control.close(arguments.grace, arguments.at, given_s=console.began_s, announce=announce)
+    return 0
+
+
+def _print_order(
+    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, poll: Poll
+) -> None:
+    console.history_note = _period(poll, control.zone)
+    console.print(_period(poll, control.zone))
+    if arguments.action == "open":
+        console.print(f"choices: {', '.join(_choice_text(poll, choice) for choice in poll.spec.choices)}")
+    _print_conditions(poll, control.zone, console)
+    mark = poll.closed or poll.opened
+    assert mark
+    _print_clocks(mark.clocks, console)
+    words = ("result", poll.show, poll.name, "--wait") if poll.closed else ("close", poll.show, poll.name)
+    options = ("--round", str(poll.round)) if arguments.round else ()
+    console.print(f"next: {topology.command('poll', *words, *options)}")
+    console.result({**times_as_json(poll), "clocks_off_ms": mark.clocks})
+
+
+def _require_show_and_poll(topology: Topology, arguments: argparse.Namespace) -> None:
+    """UsageError with the whole command if a name is missing, or if the two are swapped."""
+    first, second = arguments.show, arguments.poll
+    is_show = series.declared_show(topology, first)
+    if second is None and is_show:
+        problem, names = (
+            "the poll is missing",
+            (first, next(iter(topology.polls)) if len(topology.polls) == 1 else "POLL"),
+        )
+    elif second is None:
+        problem, names = "the show is missing", (_likely_show(topology), first if spec_of(topology, first) else "POLL")
+    elif not is_show and spec_of(topology, first) and series.declared_show(topology, second):
+        problem, names = "the show comes before the poll", (second, first)
+    else:
+        return
+    known = f", with one of {', '.join(topology.polls)}" if names[1] == "POLL" and topology.polls else ""
+    raise UsageError(problem, hint=f"name both, as in {topology.command('poll', arguments.action, *names)}{known}")
+
+
+def _likely_show(topology: Topology) -> str:
+    """The broadcast that is on air or next, or else the last declared show."""
+    coming = [each for name in topology.shows if (each := series.next_broadcast(topology, name, datetime.now(UTC)))]
+    return min(coming, key=lambda each: each.begins).name if coming else ("SHOW", *topology.shows)[-1]
+
+
+def _print_result(
+    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, standing: Standing
+) -> None:
+    _print_votes(standing, control.zone, console)
+    _print_clocks(standing.clocks, console)
+    page, poll = None, standing.poll
+    which = occasion(topology, poll, with_round=bool(arguments.round))
+    _print_conditions(poll, control.zone, console)
+    if standing.unverified_could_decide:
+        console.print(unverified_warning(standing.unverified_voters))
+    if standing.faulty and standing.faulty_could_decide:
+        console.print(faulty_warning(standing.faulty))
+    if poll.result:
+        console.history_note = f"{_period(poll, control.zone)}; ballots {poll.result.ballots_sha256}"
+        console.print(f"compared: {poll.result.compared[0]}")
+        for reservation in poll.result.reservations:
+            console.print(f"warning: votes may be missing: {reservation}")
+        if arguments.output:
+            page = control.export(standing, arguments.output)
+            console.print(f"wrote {page}, and the ballots beside it")
+        console.print(f"final: {_outcome(standing)} ({which})")
+    else:
+        if arguments.output:
+            console.print(f"nothing was written to {arguments.output}")
+        for reason in standing.verdict.reasons:
+            console.print(f"provisional: {reason} ({which})")
+    console.result({**standing.to_json(), "output": page and str(page)})
+
+
+def _print_votes(standing: Standing, zone: tzinfo | None, console: Console) -> None:
+    spec, tally = standing.poll.spec, standing.tally
+    total = sum(tally.votes.values())
+    width = max(len("votes"), len(f"{total:,}"))
+    rows = [
+        (f"{votes:{width},}", f"{100 * votes / (total or 1):5.1f} %", _choice_text(standing.poll, choice))
+        for choice, votes in sorted(tally.votes.items(), key=lambda item: -item[1])
+    ]
+    console.print("\n".join(filter(None, (_period(standing.poll, zone), spec.question))))
+    console.print(table(rows, ("votes".rjust(width), "  share", "choice")))
+    for rank, tie in tally.shared_places.items():
+        names = ", ".join(_choice_text(standing.poll, choice) for choice in tie)
+        console.print(f"tie for rank {rank} with {plural(tally.votes[tie[0]], 'vote')} each: {names}")
+    if standing.source == HBASE:
+        console.print(f"not counted: {', '.join(f'{number:,} {name}' for name, number in tally.uncounted.items())}")
+    else:
+        console.print("these are the live counts of Redis")
+
+
+def _print_conditions(poll: Poll, zone: tzinfo | None, console: Console) -> None:
+    if poll.spec.votes_per_viewer > 1:
+        console.print(f"each viewer has {poll.spec.votes_per_viewer} votes")
+    for mark, from_ms, to_ms, by, given_ms in poll.corrections:
+        shift = f", {format_shift(from_ms, to_ms)} than {format_time(from_ms, zone)}" if from_ms else ""
+        console.print(f"set by {by} at {format_time(given_ms, zone)}: {mark} {format_time(to_ms, zone)}{shift}")
+    if poll.is_authenticated is False:
+        console.print("voters are not authenticated: that needs collector_tokens: required, or marked")
+
+
+def _print_clocks(off_ms: dict[str, int], console: Console) -> None:
+    for node, ahead_ms in off_ms.items():
+        offset = f"{abs(ahead_ms) / 1000:,.1f} s {'ahead' if ahead_ms > 0 else 'behind'}"
+        console.print(f"warning: the clock of {node} was {offset}, which shifts the period for its votes")
+
+
+def _outcome(standing: Standing) -> str:
+    leaders, votes = standing.tally.leaders, standing.tally.votes
+    if not leaders:
+        return "no valid vote"
+    names = " and ".join(_choice_text(standing.poll, choice) for choice in leaders)
+    share = f"{votes[leaders[0]]:,} of {plural(sum(votes.values()), 'vote')}"
+    return f"{names} wins with {share}" if len(leaders) == 1 else f"a tie of {names}, each with {share}"
+
+
+def _choice_text(poll: Poll, choice: str) -> str:
+    label = poll.spec.choices[choice]
+    return choice if label == choice else f"{label} ({choice})"
+
+
+def _period(poll: Poll, zone: tzinfo | None) -> str:
+    start = f"from {format_time(poll.opened_ms, zone)}" if poll.opened_ms else "from the start"
+    number = f", round {poll.round}" if poll.round > 1 else ""
+    return f"poll {poll.name} of {poll.show}{number}: votes count {start}" + (
+        f" until {format_time(poll.closed_ms, zone)}" if poll.closed_ms else ""
+    )
+
+
+def _token(inventory: Inventory, arguments: argparse.Namespace, console: Console) -> int:
+    if arguments.revoke:
+        revoked = polls.revoke_tokens(inventory, arguments.show)
+        console.print(f"revoked {plural(revoked, 'read token')} of {arguments.show}")
+        console.result({"show": arguments.show, "revoked": revoked})
+    else:
+        token = polls.create_token(inventory, arguments.show)
+        console.print(token)
+        console.result({"show": arguments.show, "token": token})
+    return 0
