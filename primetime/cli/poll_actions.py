@@ -12,6 +12,7 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.jobs.connection import code_version
 from primetime.machines.providers import provider_for
 from primetime.shows.polls.doubts import faulty_warning, unverified_warning
 from primetime.shows.polls.results import Standing, times_as_json
@@ -24,7 +25,7 @@ from primetime.workflows import polls
 
 
 def run_action(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    provider_for(topology)  # imports it before the wait for the hosts
+    _prepare(topology, arguments.action)
     if arguments.action == "token":
         return _token(live(topology), arguments, console)
     _require_show_and_poll(topology, arguments)
@@ -42,6 +43,13 @@ def run_action(topology: Topology, arguments: argparse.Namespace, console: Conso
     else:
         control.close(arguments.grace, arguments.at, given_s=console.began_s, announce=announce)
     return 0
+
+
+def _prepare(topology: Topology, action: str) -> None:
+    """Import and cache what the action needs later, while the hosts are still being asked."""
+    provider_for(topology)
+    if action == "result":
+        code_version()
 
 
 def _print_order(

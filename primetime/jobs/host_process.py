@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 import gc
+
+if __name__ == "__main__":
+    gc.disable()  # during imports, which leave nothing to collect, and would take an eighth longer
+
 import inspect
 import os
 import pickle
@@ -61,6 +65,7 @@ def _run(link: CommandLink) -> object:
     inventory.require_open_ports(link.request.groups)
     function = resolve_name(link.request.function)
     gc.freeze()  # collections can skip the imported objects
+    gc.enable()
     own = {"inventory": inventory, "reporter": link, "progress": link.progress}
     supplied = {name: own[name] for name in inspect.signature(function).parameters if name in own}
     return function(**supplied, **pickle.loads(link.request.arguments))
