@@ -17,7 +17,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws import regions
 from primetime.inventory import backup_places
 from primetime.jobs.host_inventory import UnfitHost
-from primetime.topology import Topology
+from primetime.topology import Topology, ec2_names
 
 PROTOCOL = 5  # the host may have an older Python
 
@@ -55,7 +55,11 @@ def _access_of_hosts(bucket: Bucket, topology: Topology) -> BucketAccess:
         return bucket.access
     if access := backup_places.access_by_secret(topology, bucket):
         return replace(access, kms_key=bucket.access.kms_key)
-    if topology.instance_groups:  # their role may be allowed
+    is_scheduled = any(
+        f"{bucket.address}/".startswith(f"{to.rstrip('/')}/") for to in backup_places.scheduled_place(topology)
+    )
+    may_be_allowed = is_scheduled or not ec2_names.is_own_bucket(topology.name, bucket.name)
+    if topology.instance_groups and may_be_allowed:  # by their role, or by the bucket's policy
         return bucket.access
     raise UnfitHost(f"the hosts have no credentials for {bucket.address}")
 

@@ -51,12 +51,20 @@ def _find_outcome(link: CommandLink) -> Outcome:
     except UnfitHost as error:
         return Obstacle(str(error))
     except PrimetimeError as error:
-        return Obstacle(error.message) if type(error).__module__.startswith(_AWS) else Failure.from_error(error)
+        return _outcome_of(error)
     except MemoryError:
         return Obstacle(f"the job needs more than the {link.request.memory_mb:,} MiB of hbase_jobs_memory_mb")
     except Exception as error:
         traceback.print_tb(error.__traceback__)  # without the error's text, which may name a viewer
         return Obstacle(f"{type(error).__name__}: {error_text.describe(error)}")
+
+
+def _outcome_of(error: PrimetimeError) -> Outcome:
+    if not type(error).__module__.startswith(_AWS):
+        return Failure.from_error(error)
+    if permission := getattr(error, "permission", ""):  # its message would advise a change of the operator's policy
+        return Obstacle(f"the host's credentials lack the permission {permission} for the bucket")
+    return Obstacle(error.message)
 
 
 def _run(link: CommandLink) -> object:

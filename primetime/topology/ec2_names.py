@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -41,6 +42,11 @@ def bucket(topology: str, region: str, account: Account) -> str:
     """Return the bucket's name. Bucket names are global, so it has the account, the region and the topology."""
     digest = hashlib.sha256(f"{account.number}/{region}/{topology}".encode()).hexdigest()[:12]
     return f"primetime-{topology}-{digest}"
+
+
+def is_own_bucket(topology: str, name: str) -> bool:
+    """Whether `bucket` returns this name for some account and region."""
+    return bool(re.fullmatch(rf"primetime-{re.escape(topology)}-[0-9a-f]{{12}}", name))
 
 
 def key_comment(topology: str) -> str:

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from dataclasses import replace
 from importlib import import_module
+from types import SimpleNamespace
 from typing import get_type_hints
 
 import msgspec
@@ -13,13 +14,14 @@ import pytest
 import yaml
 
 from primetime import artifacts
-from primetime.archive.places import open_destination
+from primetime.archive.places import BucketAccess, open_destination
 from primetime.core import job_calls
 from primetime.core.paths import PACKAGE
+from primetime.drivers.aws.errors import PermissionMissing, Refusal
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.jobs import arguments, channel, host_inventory, marker, messages
+from primetime.jobs import arguments, channel, host_inventory, host_process, marker, messages
 from primetime.jobs.host_inventory import HostInventory, UnfitHost
-from primetime.topology import load, parse
+from primetime.topology import ec2_names, load, parse
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 
 MODULES = [
@@ -82,6 +84,21 @@ def test_the_operator_s_credentials_stay_and_a_host_must_use_the_same_server(mon
         monkeypatch.setenv("AWS_ENDPOINT_URL", f"{server.url.rpartition(':')[0]}:1")
         with pytest.raises(UnfitHost, match="its S3 server is not"):
             pickle.loads(packed)
+
+
+def test_hosts_try_only_the_scheduled_place_in_the_cluster_s_own_bucket():
+    topology, name = load("production"), ec2_names.bucket("production", HOME, SimpleNamespace(number="123456789012"))
+    bucket = SimpleNamespace(name=name, address=f"s3://{name}/backup", access=BucketAccess())
+    with pytest.raises(UnfitHost, match="no credentials"):
+        arguments._access_of_hosts(bucket, topology)
+    scheduled = replace(topology, settings={"backup_to": bucket.address})
+    assert arguments._access_of_hosts(bucket, scheduled) is bucket.access
+
+
+def test_a_refusal_of_the_host_s_role_does_not_blame_the_operator_s_policy():
+    refusal = Refusal(action="s3:PutObject", status=403, code="AccessDenied", message="Access Denied")
+    reason = host_process._outcome_of(PermissionMissing(refusal)).reason
+    assert reason == "the host's credentials lack the permission s3:PutObject for the bucket"
 
 
 def test_a_firewall_before_redis_is_not_taken_for_an_outage(monkeypatch):
