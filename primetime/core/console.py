@@ -150,9 +150,9 @@ class Console:
         """Read the answer to a question from the terminal. Progress pauses meanwhile."""
         with self._one_at_a_time:
             self._wipe()
-            print(_escaped(question), end="", file=sys.stderr, flush=True)
             had_terminal, answer = os.isatty(0), ""
             try:
+                print(_escaped(question), end="", file=sys.stderr, flush=True)
                 answer = sys.stdin.readline()
                 is_closed = had_terminal and not os.isatty(0)
             except OSError:
