@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 import warnings
 from collections.abc import Callable
@@ -21,6 +22,12 @@ class SlowRecovery(UserWarning):
 
 def stretch(seconds: float) -> float:
     return seconds * factor
+
+
+def sleep_of_this_test(replacement: Callable[[float], object]) -> Callable[[float], object]:
+    """A replacement for time.sleep. Threads that are already running, as from earlier tests, still really sleep."""
+    others, sleep = set(threading.enumerate()) - {threading.current_thread()}, time.sleep
+    return lambda seconds: (sleep if threading.current_thread() in others else replacement)(seconds)
 
 
 def wait_for(condition: Callable[[], T], what: str = "the condition", deadline_s: float = TIMEOUT_S) -> T:

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from primetime.drivers.aws.errors import Refusal
+from tests.support.waiting import sleep_of_this_test
 
 
 class Answers:
@@ -37,6 +38,6 @@ def refusal(code: str, message: str = "") -> Refusal:
 def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """Records each sleep, which then only moves the clock."""
     slept, now = list[float](), time.monotonic
-    monkeypatch.setattr(time, "sleep", slept.append)
+    monkeypatch.setattr(time, "sleep", sleep_of_this_test(slept.append))
     monkeypatch.setattr(time, "monotonic", lambda: now() + sum(slept))
     return slept

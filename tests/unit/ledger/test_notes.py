@@ -22,6 +22,7 @@ from primetime.topology import parse
 from tests.support.aws.answers import Answers
 from tests.support.shipping import SHOW, SPOOL, event
 from tests.support.valid_topology import GOOD
+from tests.support.waiting import sleep_of_this_test
 
 SOURCE = f"{SPOOL}-w00"
 
@@ -76,7 +77,7 @@ def test_the_warehouse_is_waited_for_while_missing_events_arrive(left: int, monk
     """They arrive for longer than CATCHES_UP_S, one in each second."""
     slept: list[float] = []
     missing = range(3 * int(warehouse_check.STALL_TIMEOUT_S), left - 1, -1)
-    monkeypatch.setattr(time, "sleep", slept.append)
+    monkeypatch.setattr(time, "sleep", sleep_of_this_test(slept.append))
     monkeypatch.setattr(time, "monotonic", lambda: sum(slept))
     monkeypatch.setattr(warehouse_check, "_query_number", Answers(*missing))
     assert warehouse_check._wait_for_missing(None, SHOW, len) == left

@@ -19,7 +19,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.storage.warehouse.audiences import Audience
 from tests.support.broadcasts import config, deliver, votes
 from tests.support.servers.postgres_server import PostgresServer
-from tests.support.waiting import TIMEOUT_S
+from tests.support.waiting import TIMEOUT_S, sleep_of_this_test
 
 LARGE = 1 << 20  # more than a socket's buffer, so it arrives in parts
 
@@ -87,7 +87,7 @@ def test_new_tables_are_published_when_a_long_query_has_ended(
     with warehouse.connect("reader", autocommit=False) as analyst, warehouse.connect(autocommit=False) as postgres:
         analyst.execute("SELECT count(*) FROM viewer_shows")
         swap.create_new_tables(postgres)
-        monkeypatch.setattr(time, "sleep", pause)
+        monkeypatch.setattr(time, "sleep", sleep_of_this_test(pause))
         swap.finish(postgres, ["reader"])
         assert postgres.execute("SELECT count(*) FROM viewer_shows").fetchall() == [(0,)]
     assert set(pauses) == {swap.WAIT_S}

@@ -15,6 +15,7 @@ from tests.support.aws.moto_server import Moto
 from tests.support.aws.show_day import EVENING, quiet
 from tests.support.aws.topologies import QUIET
 from tests.support.simulated_ec2.hooks import LAUNCHING, Hooks, acting
+from tests.support.waiting import sleep_of_this_test
 
 GROUP = "evening-collector"
 STAMP = "2026-11-29T20:00:00Z"
@@ -86,7 +87,7 @@ def test_up_stops_after_two_failed_members(services: Aws, tmp_path: Path, monkey
 
     fails(0)  # before anybody waits: it does not count
     before = failed.pop()
-    monkeypatch.setattr("time.sleep", fails)
+    monkeypatch.setattr("time.sleep", sleep_of_this_test(fails))
     with pytest.raises(
         PrimetimeError, match=r"2 new members of group collector failed.*bundle 1 is not signed"
     ) as told:

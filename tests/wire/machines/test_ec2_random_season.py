@@ -18,6 +18,7 @@ from primetime.drivers.aws.autoscaling import ScheduledAction
 from primetime.machines.ec2 import parking
 from tests.support import rotation
 from tests.support.aws.season import GROUP, MINUTE, Season
+from tests.support.waiting import sleep_of_this_test
 
 SHOWS = ("quiz", "news", "talk", "final")
 PROCESSES = ("Launch", "Terminate", "ScheduledActions", "HealthCheck", "ReplaceUnhealthy", "AddToLoadBalancer")
@@ -163,7 +164,10 @@ class Walk:
         cluster = self.cluster
         if self.held is not None or self.needed(cluster.now):
             return
-        with mock.patch("time.sleep", lambda _: cluster.members()), mock.patch.object(parking, "EMPTY_S", 60):
+        with (
+            mock.patch("time.sleep", sleep_of_this_test(lambda _: cluster.members())),
+            mock.patch.object(parking, "EMPTY_S", 60),
+        ):
             parking.empty_groups(cluster.services, cluster.topology, lambda _: None)
         assert cluster.size_after(self.random.choice([10, 60, 1440])) == 0
         self.members, self.promised, self.allowed = set(), 0, 0

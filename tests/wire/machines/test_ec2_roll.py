@@ -23,6 +23,7 @@ from tests.support.aws.show_day import (
     quiet,
 )
 from tests.support.simulated_ec2.hooks import acting
+from tests.support.waiting import sleep_of_this_test
 
 WRITES = 14  # at most
 SAMPLE = (6,)
@@ -36,7 +37,7 @@ def world(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> It
             up_down.services(EVENING), boto3.client("autoscaling", region_name=REGION, endpoint_url=moto.url)
         )
         monkeypatch.setattr("primetime.machines.ec2.roll.SOAK_S", 0.0)
-        monkeypatch.setattr("time.sleep", world.turn)
+        monkeypatch.setattr("time.sleep", sleep_of_this_test(world.turn))
         up_down.up(world.services, EVENING, quiet, wait=False)
         world.turn()
         up_down.up(world.services, NEWER, quiet, wait=False)
@@ -82,7 +83,7 @@ def test_a_stopped_roll_can_be_reverted(world: SimulatedGroup) -> None:
         turn(seconds)
 
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr("time.sleep", second_fails)
+        patched.setattr("time.sleep", sleep_of_this_test(second_fails))
         with pytest.raises(PrimetimeError, match="roll stopped"):
             world.roll()
     assert sorted(world.serving().values()) == ["1", "2"]

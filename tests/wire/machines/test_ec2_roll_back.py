@@ -15,6 +15,7 @@ from tests.support.aws.show_day import EVENING, quiet
 from tests.support.aws.topologies import QUIET
 from tests.support.guarded_cluster import KEY
 from tests.support.simulated_ec2.hooks import acting
+from tests.support.waiting import sleep_of_this_test
 
 EARLIER = yaml.safe_load(QUIET) | {"operators": {"first": KEY, "former": KEY[:-1] + "B"}}
 KEPT = {"operators": {"first": KEY}, "shows": [*EARLIER["shows"], "final"], "controllers": ["203.0.113.9/32"]}
@@ -24,7 +25,7 @@ def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(m
     world = SimulatedGroup(up_down.services(EVENING), boto3.client("autoscaling", REGION))
     monkeypatch.setattr(config_bundle, "files", only_topology)
     monkeypatch.setattr("primetime.machines.ec2.roll.SOAK_S", 0.0)
-    monkeypatch.setattr("time.sleep", world.turn)
+    monkeypatch.setattr("time.sleep", sleep_of_this_test(world.turn))
     with acting():
         later = EARLIER | KEPT | {"settings": EARLIER.get("settings", {}) | {"collector_workers": 3}}
         for data in (EARLIER, later | {"shows": [EARLIER["shows"][0] | {"lasts": "1h"}, "final"]}, later):

@@ -32,6 +32,7 @@ from tests.support.aws.show_day import (
     quiet,
 )
 from tests.support.simulated_ec2.hooks import acting, imaging
+from tests.support.waiting import sleep_of_this_test
 
 WRITES = 9  # at most
 SAMPLE = (4,)  # its image is made
@@ -79,7 +80,7 @@ class World:
 def world(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[World]:
     with acting(), imaging():
         world = World(up_down.services(EVENING), moto)
-        monkeypatch.setattr("time.sleep", world.turn)
+        monkeypatch.setattr("time.sleep", sleep_of_this_test(world.turn))
         up_down.up(world.services, EVENING, quiet, wait=False)
         yield world
 
