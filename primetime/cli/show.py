@@ -72,7 +72,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     sub.add_argument("--cores", type=reading(count), default="2", help="CPU cores of a collector (default: 2)")
     add_topology(sub, of_action=True)
-    sub = actions.add_parser("calendar", help="list upcoming shows, with their collectors and costs")
+    sub = actions.add_parser("calendar", help="list upcoming shows, and on EC2 their collectors and costs")
     add_topology(sub, of_action=True)
     sub.add_argument("--days", type=reading(count), default="7", help="number of days (default: 7)")
     sub.add_argument(
@@ -181,8 +181,14 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
-    topology = load(arguments.topology)
-    shows, changes, size = show_calendar.upcoming(topology, arguments.since or datetime.now(UTC), arguments.days)
+    topology, since = load(arguments.topology), arguments.since or datetime.now(UTC)
+    if topology.timed and not (topology.scaling_collectors or arguments.measured):
+        shows = show_calendar.list_dates(topology, since, arguments.days)
+        rows = [(show["show"], show["local"]) for show in shows]
+        console.print(table(rows, ("show", "begins")) if rows else "no shows in this period")
+        console.result({"topology": topology.name, "shows": shows})
+        return 0
+    shows, changes, size = show_calendar.upcoming(topology, since, arguments.days)
     _print_calendar(console, shows, changes, size)
     for line in web_hosts.text_lines(topology):
         console.print(line)

@@ -11,7 +11,7 @@ from primetime.core.errors import UsageError
 from primetime.machines.ec2.prices import cost
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_schedule import calendar, size_at
-from primetime.topology.schedule import Broadcast, Change
+from primetime.topology.schedule import Broadcast, Change, broadcasts
 from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
@@ -37,13 +37,7 @@ def upcoming(topology: Topology, since: datetime, days: int) -> tuple[list[dict[
         price = cost([size] * most.collectors + others, topology.region)
         shows.append(
             {
-                "show": broadcast.name,
-                "begins": broadcast.begins.isoformat(),
-                "local": _local(broadcast),
-                "from": broadcast.since.isoformat(),
-                "lead_s": broadcast.show.lead_s,
-                "until": broadcast.until.isoformat(),
-                "phones": broadcast.show.phones or None,
+                **_describe(broadcast),
                 "collectors": most.collectors,
                 "needed": most.needed,
                 "cost": None if price.unknown else round(price.per_hour * hours, 2),
@@ -51,6 +45,11 @@ def upcoming(topology: Topology, since: datetime, days: int) -> tuple[list[dict[
             }
         )
     return shows, planned.changes, size
+
+
+def list_dates(topology: Topology, since: datetime, days: int) -> list[dict[str, Any]]:
+    """The broadcasts as JSON, without sizes and costs."""
+    return [_describe(each) for each in broadcasts(topology.timed, since, since + timedelta(days=days))]
 
 
 def recent_launches(topology: Topology) -> Launches:
@@ -79,6 +78,14 @@ def _peak_changes(changes: Iterable[Change]) -> dict[str, Change]:
     return peaks
 
 
-def _local(broadcast: Broadcast) -> str:
+def _describe(broadcast: Broadcast) -> dict[str, Any]:
     zone = broadcast.show.time_zone
-    return f"{broadcast.begins.astimezone(ZoneInfo(zone)):%a %Y-%m-%d %H:%M} {zone}"
+    return {
+        "show": broadcast.name,
+        "begins": broadcast.begins.isoformat(),
+        "local": f"{broadcast.begins.astimezone(ZoneInfo(zone)):%a %Y-%m-%d %H:%M} {zone}",
+        "from": broadcast.since.isoformat(),
+        "lead_s": broadcast.show.lead_s,
+        "until": broadcast.until.isoformat(),
+        "phones": broadcast.show.phones or None,
+    }

@@ -142,6 +142,21 @@ def test_the_calendar_of_local_hosts_explains_itself() -> None:
         show.run(parser.parse_args(["calendar", "-t", "demo"]), Console())
 
 
+def test_fixed_hosts_get_the_dates_of_their_series(capsys, tmp_path) -> None:
+    series = (
+        "{name: quiz, start: '2026-11-23 20:00', time_zone: UTC, lasts: 1h, updates: 100, within: 5s, "
+        "repeat: daily, skip: [2026-11-26], until: 2026-11-27}"
+    )
+    (tmp_path / "t.yml").write_text(
+        f"name: t\nprovider: nspawn\nimage: bookworm\nshows: [{series}]\n"
+        "groups: {redis: {roles: [redis], count: 1, memory_mb: 256}}"
+    )
+    assert [(each["show"], each["local"]) for each in calendar(capsys, tmp_path / "t.yml")["shows"]] == [
+        ("quiz-20261125", "Wed 2026-11-25 20:00 UTC"),
+        ("quiz-20261127", "Fri 2026-11-27 20:00 UTC"),
+    ]
+
+
 def test_a_price_has_a_source_and_a_missing_one_is_unknown() -> None:
     assert "libcloud" in str(price("c6i.large", "eu-central-1")) and ", 20" in str(price("c6i.large", "eu-central-1"))
     assert price("c6i.large", "eu-west-1").per_hour is None  # nought in the table
