@@ -287,13 +287,15 @@ def changing(
     groups: Collection[str] | None = None,
     confirm: Callable[[Change], None] = lambda change: None,
     progress: Progress = SILENT.progress,
+    typed: str = "",
 ) -> Iterator[Change]:
     """Guard the block as the table of commands says for `action`, for example "app deploy".
 
     A `dry` run takes no lock, and only warns of an old checkout. A block that first has to find out whether it will
     do harm turns off `checks_show` or `checks_commit`, and then calls `recheck` or `check_commit` itself. A block that
     applies the checkout does so within `applying`, and then calls `record_commit`. `confirm` is a further guard of
-    the caller, and runs before the groups of `--with` are stored.
+    the caller, and runs before the groups of `--with` are stored. `typed` is another program's command,
+    for the history.
     """
     provider = cluster if isinstance(cluster, Provider) else provider_for(cluster)
     change = Change(provider, action, overrides, groups)
@@ -319,7 +321,7 @@ def changing(
         if checks_show and not dry:
             change.check_recorded_shows()
         if is_change and policy.trace is not Trace.NONE and not dry:
-            after_lock.enter_context(recording(topology, action, lambda: change.exit_code))
+            after_lock.enter_context(recording(topology, action, lambda: change.exit_code, typed))
         if policy.announced_as and not dry:
             under_lock.enter_context(announcing_failure(topology, policy.announced_as))
         if policy.applies_checkout and checks_commit:

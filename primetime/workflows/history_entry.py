@@ -17,7 +17,6 @@ from primetime.core.paths import project
 from primetime.core.waiting import scale_by_load
 from primetime.inventory import history
 from primetime.topology import Topology
-from primetime.workflows.commands import VAGRANT_POLICIES
 
 SEND_TIMEOUT_S = 3.0
 is_command = threading.Event()  # set while a command runs, which adds its own entry
@@ -76,7 +75,7 @@ def _send(topology: Topology, within_s: float, problems: list[Exception]) -> Non
 
 
 @contextmanager
-def recording(topology: Topology, action: str, exit_code: Callable[[], int]) -> Iterator[None]:
+def recording(topology: Topology, action: str, exit_code: Callable[[], int], typed: str = "") -> Iterator[None]:
     """Add the block of a Python program to the history, with the exit code that the command would have."""
     if is_command.is_set() or _is_nested.get() or not topology.file:
         yield
@@ -90,5 +89,4 @@ def recording(topology: Topology, action: str, exit_code: Callable[[], int]) -> 
     finally:
         _is_nested.reset(token)
         with suppress(Exception):
-            command = action if action in VAGRANT_POLICIES else f"{action} (Python)"
-            entry.store(topology, command, failure or exit_code())
+            entry.store(topology, typed or f"{action} (Python)", failure or exit_code())

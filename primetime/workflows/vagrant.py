@@ -71,7 +71,8 @@ def adopt(topology: Topology, folder: Path, home: str) -> None:
 def run(topology: Topology, command: VagrantCommand, reporter: Reporter) -> tuple[int, list[str]]:
     """Return Vagrant's exit code, and the command of primetime that must follow to apply the roles, if any."""
     is_change = command.action in VAGRANT_POLICIES and (command.verb == "up" or project.recorded(topology.name))
-    with changing(topology, command.action) if is_change else nullcontext() as change:
+    typed = " ".join([command.action, *command.targets])
+    with changing(topology, command.action, typed=typed) if is_change else nullcontext() as change:
         names = _select(topology, command)
         if not change:
             return _run_vagrant(topology, command), _converge(command, names) if command.verb == "provision" else []

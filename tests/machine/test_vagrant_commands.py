@@ -79,7 +79,8 @@ def test_edits_options_and_a_user_with_sudo(cli):
     cli.vagrant("provision one-1")
     assert cli.on("one-1", "nft", "list", "table", "inet", "primetime") == 0
     assert cli.states() == {"one-1": "running", "extra-1": "stopped"}
-    assert "vagrant halt" in cli.run("history").stdout
+    history = cli.run("history").stdout
+    assert "vagrant halt" in history and "vagrant destroy one-1" in history
     assert cli.json("down")["left"] == []
 
 
