@@ -7,6 +7,7 @@ import shlex
 import socket
 import subprocess
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -51,7 +52,7 @@ def run(*words: str) -> str:
     return subprocess.run(words, capture_output=True, text=True).stdout
 
 
-def find_missing_disk(unit: str) -> str:
+def find_missing_disk(unit: str, run: Callable[..., str]) -> str:
     """Name the disk that keeps a unit from starting, if any. For a bind mount, it is the disk of its source."""
     shown = run("systemctl", "show", "--property=ActiveState,Requires,What,Where,ExecStart", "--", unit)
     state = dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
@@ -61,14 +62,14 @@ def find_missing_disk(unit: str) -> str:
         return f"{volume[1]} at {volume[2]}"
     mounts = [name for name in shlex.split(state.get("Requires", "")) if name.endswith((".mount", "-spool.service"))]
     own = f"{state.get('What')} at {state['Where']}" if "Where" in state else ""
-    return next(filter(None, map(find_missing_disk, mounts)), own)
+    return next(filter(None, (find_missing_disk(mount, run) for mount in mounts)), own)
 
 
 def look(units: list[str], requests: dict[str, Any]) -> dict[str, Any]:
     with ThreadPoolExecutor(1) as pool:
         answers = pool.submit(exchange_all, requests)
         states = dict(zip(units, run("systemctl", "is-active", *units).split(), strict=False))
-        disks = {unit: find_missing_disk(unit) for unit, state in states.items() if state != "active"}
+        disks = {unit: find_missing_disk(unit, run) for unit, state in states.items() if state != "active"}
         states |= {unit: f"waiting for the disk {disk}" for unit, disk in disks.items() if disk}
         states |= dict.fromkeys(find_suspended(units), "hung")
         return {"states": states, "sockets": run("ss", "-Hltun"), "answers": answers.result()}

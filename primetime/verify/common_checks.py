@@ -1,10 +1,12 @@
 """Checks that every role gets from its declarations: services run in sandboxes, and endpoints listen."""
 
 import re
+import shlex
 from collections.abc import Callable
 from typing import Any
 
 from primetime.drivers.ssh import kernel
+from primetime.inventory.service_probe import find_missing_disk
 from primetime.rolespec.settings import value
 from primetime.verify import sandbox, server_owner
 from primetime.verify.collect import Skipped
@@ -41,6 +43,8 @@ def _skip_unmanaged_sshd(node: Any, service: str) -> None:
 def test_is_running(host: Host, node: Any, service: str) -> None:
     _skip_unmanaged_sshd(node, service)
     state = survey(host, node).unit(service).active
+    if state != "active" and (disk := find_missing_disk(service, lambda *words: host.run(shlex.join(words)).stdout)):
+        state = f"waiting for the disk {disk}"
     assert state == "active", f"it is {state}"
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from primetime.core import bind_mount
+from primetime.core.paths import page
 from primetime.machines.doctor.checks import BROKEN, WARNING, Finding
 from primetime.machines.servers.subject import Subject
 
@@ -24,7 +25,8 @@ def check(subject: Subject, verdict: str) -> Iterator[Finding]:
         yield _check_space(f"disk {number}", folders, disk["free_mb"], needed_mb, verdict)
         yield _check_sync(f"sync {number}", folders, disk["sync_ms"], verdict, may_be_slow=not disk["has_data"])
     for point in subject.facts["unmounted"]:
-        yield Finding("mount", f"{point} is in /etc/fstab, but not mounted", WARNING, "mount it, or remove that line")
+        fix = f"mount {point}, or see {page('repair/disks.md')} if its disk is lost"
+        yield Finding("mount", f"{point} is in /etc/fstab, but not mounted", WARNING, fix)
     for link, target in subject.facts["links"].items():
         fix = bind_mount.instead_of_link(link, target)
         yield Finding("link", f"{link} is a link, so services cannot wait for its disk", WARNING, fix)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+import shlex
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
+from unittest.mock import Mock
 
 import jinja2
 import pytest
@@ -18,6 +20,7 @@ from primetime.machines.ec2.demo import instance
 from primetime.machines.local import expiry
 from primetime.machines.maintenance import pause
 from primetime.rolespec import RoleSettings
+from primetime.verify import common_checks
 from roles.base import watched_units
 from roles.base.watched_units import OURS, declared_units, name_pattern
 
@@ -154,7 +157,7 @@ def test_a_project_s_units_are_watched_whatever_their_names(monkeypatch, is_need
         ("primetime-spool.service", "vol-0a at /var/spool/primetime"),
     ],
 )
-def test_status_finds_the_disk_of_a_stopped_service(monkeypatch, requires: str, disk: str) -> None:
+def test_status_and_verify_find_the_disk_of_a_stopped_service(monkeypatch, requires: str, disk: str) -> None:
     shown = {
         "it": f"Requires={requires}\nActiveState=inactive",
         "-.mount": "Where=/\nWhat=/dev/sda\nActiveState=active",
@@ -162,5 +165,8 @@ def test_status_finds_the_disk_of_a_stopped_service(monkeypatch, requires: str, 
         "srv.mount": "Where=/srv\nWhat=/dev/sdb\nRequires=-.mount dev-sdb.device\nActiveState=inactive",
         "primetime-spool.service": "ExecStart={ argv[]=/opt/primetime/bin/spool-volume vol-0a /var/spool/primetime ; }",
     }
-    monkeypatch.setattr(service_probe, "run", lambda *words: shown[words[-1]])
-    assert service_probe.find_missing_disk("it") == disk
+    assert service_probe.find_missing_disk("it", lambda *words: shown[words[-1]]) == disk
+    host = Mock(run=lambda line: Mock(stdout=shown[shlex.split(line)[-1]]))
+    monkeypatch.setattr(common_checks, "survey", lambda *_: Mock(unit=lambda _: Mock(active="inactive")))
+    with pytest.raises(AssertionError, match=f"the disk {disk}" if disk else "it is inactive"):
+        common_checks.test_is_running(host, None, "it")
