@@ -41,7 +41,7 @@ def _hint_for_path(path: str) -> str:
     if not path.startswith("/") or {"", ".", ".."} & set(path.split("/")[1:]) or not path.isprintable():
         return "write the absolute path of files, such as /var/log/shop/*.log"
     if re.search(r"\*\*|[{}\\$]|/\.\*|\[[^]/]*(/|$)", path):
-        return "use only the wildcards *, ? and [a-z], each within one name"
+        return "use only the wildcards *, ? and [a-z], each within one name, and no regular expression"
     if re.match(r"/(tmp|var/tmp|dev|proc|sys)/", path):
         return "the sender cannot follow files there, so log to /var/log"
     if path.endswith(".gz"):

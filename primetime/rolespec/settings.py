@@ -161,7 +161,8 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
         if name not in names and project_variables.is_read(key):
             continue
         if name not in names:
-            hint = _hint_for_unknown(cls.group, name, names)
+            is_secret = any(secret.name == key for secret in cls.secrets)
+            hint = "it is a secret, so use `secret set`" if is_secret else _hint_for_unknown(cls.group, name, names)
             found.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))
             continue
         try:

@@ -56,6 +56,13 @@ def _hint_to_nest(name: str) -> str:
     return next((f"move it under {place}" for place, names in places.items() if name in names and "_" in name), "")
 
 
+def _hint_for_key(name: str) -> str:
+    families = {family for key in KEYS if key.name == name for family in key.families}
+    if families and LOCAL not in families:
+        return f"it needs the provider {' or '.join(sorted(families))}"
+    return _hint_to_nest(name)
+
+
 def _hint_for_setting(name: str) -> str:
     if any(key.name == name for key in KEYS):
         return "it is a key of the topology, so move it out of settings"
@@ -140,7 +147,7 @@ def check(source: Source, groups: list[DeclaredGroup], fresh: bool) -> Iterator[
     else:
         if _needs_shows(data):
             keys["shows"] = shows.VALUE.required()
-        yield from values.record(keys, "", misplaced=_hint_to_nest).problems(top)
+        yield from values.record(keys, "", misplaced=_hint_for_key).problems(top)
         for name, group in data["groups"].items() if isinstance(data.get("groups"), dict) else ():
             if isinstance(group, dict):
                 yield from _check_group(top.child("groups").child(name, f"group {name}"), family, groups, fresh)

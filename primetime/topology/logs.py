@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -58,6 +59,8 @@ def fits(source: Source, groups: list[DeclaredGroup], settings: Mapping[str, Any
         yield Problem(
             f"{source.at('settings', TO)}: {TO}: this topology has no HDFS", "write hdfs://NAMENODE:PORT/FOLDER"
         )
+    elif re.match(r"hdfs:///+hbase(/|$)", to):
+        yield Problem(f"{source.at('settings', TO)}: {TO}: this folder belongs to HBase", "write hdfs:///archive")
     elif to.startswith("s3://") and backups.OWN_BUCKET.fullmatch(to.split("/")[2]):
         yield Problem(f"{source.at('settings', TO)}: {TO}: `down` deletes this bucket", "create another one")
     elif to.startswith(("s3:", "hdfs:")) and not to.startswith("hdfs:///"):

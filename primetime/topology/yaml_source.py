@@ -176,6 +176,9 @@ def _not_yaml(error: yaml.YAMLError, text: str) -> Problem:
         return Problem(f"{position}: not YAML: a backtick: if these lines come from a web page, remove its ```")
     if "'\\t'" in problem:
         return Problem(f"{position}: not YAML: a tab: indent with spaces")
+    if mark and "expected ','" in problem and text[mark.index : mark.index + 1] in ("[", "{"):
+        hint = "if this bracket belongs to a value, put that value in quotes"
+        return Problem(f"{position}: not YAML: {problem}", hint)
     return prefixed(f"{position}: not YAML: ", problem)
 
 

@@ -10,7 +10,7 @@ _PLACE = {  # the job's unit hides the excluded folders
     "pattern": r"(?a)s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[\w./=-]*)?|hdfs://([a-zA-Z0-9.-]+:\d+)?/[\w./=-]+"
     r"|/(?!(home|root|tmp|var/tmp)(/|$))[\w./=-]+",
     "like": "s3://BUCKET/PREFIX, hdfs:///FOLDER, hdfs://NAMENODE:PORT/FOLDER, "
-    "or an absolute path outside of /home, /root, /tmp and /var/tmp",
+    "or an absolute path outside of /home, /root, /tmp and /var/tmp, all without spaces and escapes such as %Y",
 }
 _ENDPOINT = {"pattern": r"(?a)https?://[\w.-]+(:\d{1,5})?/?", "like": "a URL like https://s3.example.org:9000"}
 _KMS_KEY = {"pattern": r"arn:[\w-]+:kms:[\w-]+:\d{12}:key/[\w-]+", "like": "the ARN of a KMS key, not of an alias"}

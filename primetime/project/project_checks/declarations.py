@@ -15,7 +15,7 @@ from pathlib import Path
 
 from primetime.artifacts import jar_pins
 from primetime.converge.project_code.mistakes import import_hint
-from primetime.core import inputs, project_file, project_modules
+from primetime.core import distributions, inputs, project_file, project_modules
 from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
@@ -26,8 +26,8 @@ from primetime.rolespec import alerts, project_packages, project_variables, role
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data
-from primetime.rolespec.settings import problems, settings_classes
-from primetime.topology import load, logs, name_in, names, path_of
+from primetime.rolespec.settings import from_data, problems, settings_classes
+from primetime.topology import Topology, load, logs, name_in, names, path_of
 from primetime.verify import check_files, collect, drift
 
 _CONTEXT = re.compile(r"\b(host|inventory|state|config)\.")  # of pyinfra
@@ -90,6 +90,7 @@ def warnings() -> Iterator[str]:
     for file in source_files(project() / "group_data", "*.py"):
         yield from (f"{file}: {text}" for text in project_variables.collisions(group_data()[file.stem]))
         yield from map(str, unread_settings.under_other_names(file))
+    yield from map(str, unread_settings.outside_of_classes())
     yield from project_packages.conflicts()
     yield from jar_pins.warnings()
 
@@ -209,8 +210,16 @@ def _topologies(findings: Findings) -> None:
                 findings.warnings.append(
                     f"{file}: no host stores the log files of {', '.join(sorted(unsent))}: {logs.ADD_STORE}"
                 )
+            findings.warnings += [f"{file}: {problem}" for problem in _jenkins_warnings(topology)]
             findings.providers[file.stem] = topology.provider
             topology.require_no_conflicts()
+
+
+def _jenkins_warnings(topology: Topology) -> Iterator[Problem]:
+    for node in topology.in_group("jenkins"):
+        settings = from_data(settings_classes()["jenkins"], topology.settings_of(node.groups))
+        release = distributions.release(topology.image)
+        yield from importlib.import_module("roles.jenkins.requirements").warnings(settings, release)
 
 
 def _group_data(findings: Findings) -> None:

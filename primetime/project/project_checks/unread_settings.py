@@ -16,6 +16,8 @@ from primetime.rolespec.settings import setting_names
 
 _FOLDERS = ("group_data", "group_vars", "inventories/group_data", "inventories/group_vars")
 _SUFFIXES = ("", ".py", ".yml", ".yaml", ".json", ".toml", ".ini", ".cfg", ".conf", ".env", ".txt")
+_OF_CLASS = ("needed_for_votes", "log_files")  # a role works without them, so nothing else shows a misplaced one
+_MOVE_TO_CLASS = "move it into the class in the role's settings.py"
 
 
 def in_other_files(groups: Collection[str]) -> Iterator[Problem]:
@@ -49,7 +51,16 @@ def under_other_names(file: Path) -> Iterator[Problem]:
             yield Problem(f"{file}: {name} is no setting, so only your own code reads it", hint)
 
 
+def outside_of_classes() -> Iterator[Problem]:
+    for file in source_files(project(), "roles/*/settings.py"):
+        for name in _OF_CLASS:
+            if re.findall(rf"(?m)^( *){name} *[:=]", _read(file)) == [""]:
+                yield Problem(f"{file}: {name} has no effect here", _MOVE_TO_CLASS)
+
+
 def _hint_for(name: str, group: str, settings: list[str]) -> str:
+    if name in _OF_CLASS:
+        return _MOVE_TO_CLASS
     ending = [each for each in settings if f"_{each}".endswith(f"_{name}")]
     of_group = sorted((each for each in ending if each.startswith(f"{group}_")), key=len)
     if meant := of_group or (ending if len(ending) == 1 and "_" in name else []):

@@ -162,3 +162,32 @@ def test_a_variable_or_file_that_the_project_reads_causes_no_warning(project):
     project.write("group_data/redis.py", "maxmemory_mb = 64\nsource = 'redis.yml'")
     project.write("deploy.py", "print(host.data.maxmemory_mb)")
     assert [*unread_settings.in_other_files({"redis"}), *declarations.warnings()] == []
+
+
+def test_a_declaration_outside_of_the_role_s_class_gets_a_warning(project):
+    project.write("group_data/all.py", "needed_for_votes = False")
+    [warning] = declarations.warnings()
+    assert "all.py: needed_for_votes" in warning and "into the class" in warning
+    project.write("roles/right/settings.py", "class Right:\n    needed_for_votes = False")
+    project.write("roles/wrong/settings.py", "class Wrong: ...\nneeded_for_votes = False")
+    [problem] = unread_settings.outside_of_classes()
+    assert "wrong/settings.py: needed_for_votes has no effect" in problem.message
+
+
+@pytest.mark.parametrize(
+    ("image", "settings", "text"),
+    [
+        ("trixie", "", ""),
+        ("bookworm", "", "needs Java 21"),
+        ("trixie", "jenkins_deploy_agents: [primetime-1]", "also in jenkins_agents"),
+        ("trixie", "jenkins_version: 2.580.1", "can run code"),
+    ],
+)
+def test_check_warns_of_jenkins_settings_before_there_is_a_host(project, image, settings, text):
+    project.write(
+        "inventories/ci.yml",
+        f"name: ci\nprovider: nspawn\nimage: {image}\nsettings: {{{settings}}}\n"
+        "groups: {ci: {roles: [jenkins], count: 1, memory_mb: 2048}}",
+    )
+    found = declarations.read()
+    assert not found.problems and [text in line for line in found.warnings] == [True] * bool(text)

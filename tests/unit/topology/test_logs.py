@@ -64,8 +64,10 @@ def test_a_wrong_declaration_is_named_in_a_topology_and_in_a_role(entry, problem
         (text_of(logs_archive_to="hdfs:///logs"), "has no HDFS"),
         (text_of(logs_archive_to="/home/logs"), "outside of /home"),
         (text_of(logs_archive_to="s3://primetime-t-0123456789ab"), "deletes this bucket"),
+        (text_of(logs_archive_to="/srv/%Y-%m"), "escapes such as %Y"),
+        (text_of(["logs/store", "hdfs/namenode", "hdfs/datanode"], logs_archive_to="hdfs:///hbase"), "to HBase"),
     ],
-    ids=range(5),
+    ids=range(7),
 )
 def test_settings_that_cannot_work_are_refused(text, problem):
     with pytest.raises(UsageError, match=problem):

@@ -142,3 +142,16 @@ def test_receivers_of_alerts_cannot_bypass_their_validation_as_a_setting() -> No
     assert "monitoring_notify cannot be set: use the key notify" in problems(
         with_value(LOCAL, "settings.monitoring_notify", {})
     )
+
+
+@pytest.mark.parametrize(
+    ("line", "hint"),
+    [
+        ("parked: true", "it needs the provider ec2"),
+        ("settings: {base_proxy_password: x}", "it is a secret"),
+        ("settings: {logs_sender_files: {ä: {path: /var/log/a[0-9].log}}}", "put that value in quotes"),
+    ],
+)
+def test_a_refusal_names_its_cause(line, hint) -> None:
+    with pytest.raises(UsageError, match=hint):
+        topology.parse(f"{GOOD.partition('settings:')[0]}{line}\n", "t.yml")
