@@ -32,7 +32,7 @@ def add_options(parser: argparse.ArgumentParser, *, units: bool = True) -> None:
         "--grep",
         default="",
         metavar="PATTERN",
-        help="only lines that match; case-insensitive if PATTERN is all lower case",
+        help="only lines that match; the case of A to Z is ignored if PATTERN is all lower case",
     )
     parser.add_argument("-f", "--follow", action="store_true", help="keep printing new lines, until Ctrl-C")
 
@@ -64,7 +64,7 @@ def print_logs(arguments: argparse.Namespace, console: Console) -> int:
     for node, why in not_read.items():
         console.print_error(f"primetime: {node}: cannot read the journal: {why}")
     if not number and not not_read:
-        console.print_error(f"primetime: no matching lines since {query.since.astimezone(zone):%Y-%m-%d %H:%M:%S}")
+        console.print_error(f"primetime: no matching lines since {query.since.astimezone(zone):%Y-%m-%d %H:%M:%S %Z}")
     console.result({"lines": number, "not_read": not_read})
     return 0 if is_complete else 3
 
@@ -72,7 +72,8 @@ def print_logs(arguments: argparse.Namespace, console: Console) -> int:
 def _print_line(line: Line, zone: tzinfo | None, as_json: bool, console: Console) -> None:
     at = line.at.astimezone(zone)
     if as_json:
-        print(json.dumps({"at": at.isoformat(), **{k: v for k, v in vars(line).items() if k != "at_us"}}), flush=True)
+        fields = {name: text for name, text in vars(line).items() if name != "at_us" and (text or name != "file")}
+        print(json.dumps({"at": at.isoformat(), **fields}), flush=True)
         return
     first, *more = line.message.splitlines() or [""]
     console.print(f"{at:%H:%M:%S}.{at.microsecond // 1000:03d} {line.node} {line.unit} {line.severity}: {first}")

@@ -20,6 +20,7 @@ class Line:
     unit: str
     severity: str
     message: str
+    file: str = ""  # the declared log file that it comes from
 
     @property
     def at(self) -> datetime:
@@ -38,7 +39,8 @@ def parse(text: bytes, node: str) -> Line | None:
     severity = SEVERITIES[int(priority)] if priority in "01234567" and priority else "info"
     if "_HOSTNAME" in entry:
         node = _text(entry["_HOSTNAME"]).partition(".")[0]  # the log store has the lines of all hosts
-    return Line(at_us, node, unit.removesuffix(".service").removeprefix(OURS), severity, _text(entry.get("MESSAGE")))
+    unit = unit.removesuffix(".service").removeprefix(OURS)
+    return Line(at_us, node, unit, severity, _text(entry.get("MESSAGE")), _text(entry.get("PRIMETIME_FILE")))
 
 
 def _text(value: Any) -> str:

@@ -16,7 +16,7 @@ from primetime.core.quantities import seconds
 from primetime.logs.line import OURS, SEVERITIES
 
 ALSO = {"error": "err", "warn": "warning", "critical": "crit", "emergency": "emerg"}
-FIELDS = "MESSAGE,PRIORITY,_SYSTEMD_UNIT,UNIT,SYSLOG_IDENTIFIER,_HOSTNAME,_TRANSPORT,PRIMETIME_SEQNUM"
+FIELDS = "MESSAGE,PRIORITY,_SYSTEMD_UNIT,UNIT,SYSLOG_IDENTIFIER,_HOSTNAME,_TRANSPORT,PRIMETIME_SEQNUM,PRIMETIME_FILE"
 STORE_FOLDER = "/var/lib/primetime-logs-store"  # where the role `logs/store` keeps the journals of all hosts
 CURSOR_FOLDER = "/var/lib/primetime-logs-sender"  # where a host's sender keeps its position
 OVERLAP_S = 60  # the sender may move on between the readings of the log store and of its host

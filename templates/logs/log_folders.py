@@ -17,6 +17,7 @@ from fnmatch import fnmatchcase
 
 MAX_LINKS = 8
 _NUMBER = r"[._-]\d[\d._T-]*"  # .1, -20270306 or .2027-03-06
+_DATE = r".20\d\d[-_.]?\d\d[-_.]?\d\d"
 _UNREADABLE = (".bz2", ".lz4", ".xz", ".zip", ".zst")
 _AT_EMPTY_PATH, _STATX_BTIME = 0x1000, 0x800
 _LIBC = ctypes.CDLL(None)
@@ -32,11 +33,12 @@ def original_name(name: str, pattern: str, neighbours: Collection[str]) -> str:
     if name.endswith(_UNREADABLE):
         return ""
     plain = name.removesuffix(".gz")
-    if (parts := re.fullmatch(rf"(.+?){_NUMBER}(\.[a-z]+)?", plain)) and matches(
-        stem := parts[1] + (parts[2] or ""), pattern
+    if (parts := re.fullmatch(rf"(.+?)({_NUMBER})(\.[a-z]+)?", plain)) and matches(
+        stem := parts[1] + (parts[3] or ""), pattern
     ):
         is_declared = matches(plain, pattern)
-        if stem in neighbours if is_declared else not parts[2]:
+        is_rotation = not parts[3] or re.match(_DATE, parts[2])  # app-2.log may be of another program
+        if stem in neighbours if is_declared else is_rotation:
             return stem
     return plain if matches(plain, pattern) else ""
 

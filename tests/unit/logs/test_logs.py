@@ -10,6 +10,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from primetime.cli.journal import _print_line
+from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.logs import reading
 from primetime.logs.line import parse
@@ -141,3 +143,12 @@ def test_a_line_has_the_name_of_its_node_unless_the_log_store_names_its_sender(h
     journal(hosts, "a", entry(1, "x", _HOSTNAME="rack-6"))
     assert read(Query(NOW), "a") == (["1 a"], {})
     assert read(Query(NOW, of_hosts=()), "a") == (["1 rack-6"], {})
+
+
+def test_only_the_record_of_a_log_file_has_a_file_in_json(capsys) -> None:
+    assert "PRIMETIME_FILE" in Query(NOW).command()
+    for more in ({}, {"PRIMETIME_FILE": "/var/log/a.log"}):
+        _print_line(parse(entry(1, "", **more).encode(), "web-1"), UTC, True, Console())
+    plain, of_file = map(json.loads, capsys.readouterr().out.splitlines())
+    assert list(plain) == ["at", "node", "unit", "severity", "message"]
+    assert of_file == plain | {"file": "/var/log/a.log"}

@@ -144,6 +144,19 @@ def test_files_that_were_rotated_while_the_sender_was_stopped_are_sent_in_order(
     assert b"".join(host.sent()) == b"01234"
 
 
+@pytest.mark.parametrize("name", ["a-2027-01-05-1.log", "a.2027-01-05.0.log", "a_20270105.log"])
+def test_a_date_may_stand_before_the_extension_of_a_rotated_file(host, name):
+    host.declare("a.log")
+    host.write(b"one\n")
+    host.sent()
+    host.write(b"two\n")
+    host.pack(host.log.rename(host.folder / name).name)
+    host.write(b"three\n")
+    host.write(b"of another program\n", "a-2.log")
+    host.restart()
+    assert (host.sent(), host.gaps()) == ([b"one", b"two", b"three"], "")
+
+
 def test_an_empty_file_that_was_filled_and_packed_while_the_sender_was_stopped_is_no_gap(host):
     host.write(b"")
     host.sent()
