@@ -10,6 +10,7 @@ from primetime.core.errors import Problem, UsageError
 from primetime.core.quantities import seconds
 from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, series
+from primetime.topology.schedule import broadcasts
 
 MAX_AHEAD = timedelta(days=1)
 _FORMAT_HINT = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
@@ -87,6 +88,8 @@ def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | No
         return None
     if upcoming and upcoming.name == show:
         hint = "if this is a rehearsal, the opening on air needs --again"
+    if not any(each.name == show for each in broadcasts([named.show], named.since, named.until)):
+        return Problem(f"{show} is not on air (the calendar leaves out that date)", hint)
     start = named.begins.astimezone(zone_of(topology, show))
     return Problem(
         f"{show} is not on air ({'it begins' if now < start else 'it began'} {start:%a %Y-%m-%d %H:%M %Z})", hint

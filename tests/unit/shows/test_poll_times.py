@@ -59,3 +59,10 @@ def test_a_broadcast_is_on_air_from_its_lead_time_to_its_overrun():
     show = series.broadcast_named(topology, "quiz-20261121")
     moments = show.since - second, show.since, show.until - second, show.until
     assert [why_not_on_air(topology, show.name, at) is None for at in moments] == [False, True, True, False]
+
+
+@pytest.mark.parametrize("key", ["skip: [2026-11-24]", "weekdays: [sat-mon]", "until: 2026-11-23"])
+def test_no_start_is_announced_for_a_date_without_a_broadcast(key):
+    topology = parse(TOPOLOGY.format(start=NOW, choices="[a, b]").replace("weekly", f"daily, {key}"), "t.yml")
+    assert "it begins Mon" in why_not_on_air(topology, "quiz-20261123", NOW).message
+    assert "leaves out that date" in why_not_on_air(topology, "quiz-20261124", NOW).message
