@@ -154,3 +154,9 @@ def test_primetime_s_address_keeps_the_user_of_ssh_and_no_credential(project, mo
     project.git("remote", "add", "origin", remote)
     monkeypatch.setattr(version, "REPO", project.folder)
     assert pipelines.requirement() == f"primetime @ git+{url}"
+
+
+def test_the_address_of_a_local_primetime_has_a_host_for_older_pips(project, monkeypatch):
+    monkeypatch.setattr(version, "origin", lambda: "/srv/primetime")
+    add_pipeline(project, "gitlab")
+    assert "git+file://localhost/srv/primetime" in (project.folder / pipelines.REQUIREMENTS).read_text()
