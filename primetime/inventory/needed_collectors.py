@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from primetime.core.errors import PrimetimeError
 from primetime.inventory import phones
 from primetime.topology import Topology, cloud_of, crowds, schedule
-from primetime.topology.capacity import Figure, Load, capacity
+from primetime.topology.capacity import Figure, Load, capacity, collector_share
 from primetime.topology.capacity_data import CHEAPEST_KEY, KEY_COSTS
 from primetime.topology.secrets import topology as secrets
 
@@ -17,6 +17,21 @@ def by_show(topology: Topology) -> dict[str, int]:
     """Show → its collectors by the figures of the calendar."""
     figures = topology.sizing.calendar_figures()
     return {show: _count(topology, load, figures) for show, load in _loads(topology).items()}
+
+
+def shares_by_show(topology: Topology) -> Mapping[str, float]:
+    """The figures to add up for overlapping shows. Small shows share a fixed collector, so these are fractions.
+
+    A calendar's rates may be higher than the measured ones, so the larger share counts.
+    """
+    whole = by_show(topology)
+    if topology.scaling_collectors:
+        return whole
+    tables = topology.sizing.calendar_figures(), topology.sizing.sizing_figures()
+    return {
+        show: min(whole[show], max(collector_share(load, figures) for figures in tables))
+        for show, load in _loads(topology).items()
+    }
 
 
 def rate_warnings(topology: Topology) -> dict[str, str]:
@@ -79,10 +94,9 @@ def _loads(topology: Topology) -> dict[str, Load]:
 
 def _count(topology: Topology, load: Load, figures: Mapping[str, Figure]) -> int:
     """The machines of `show capacity`. Only a group that scales gets its reserve for the loss of a zone."""
-    needs = capacity(load, figures).needs
     if topology.scaling_collectors:
-        return int(needs["collectors"])
-    return max(math.ceil(needs["collector_cores"] / load.cores), int(needs.get("phone_collectors", 0)))
+        return int(capacity(load, figures).needs["collectors"])
+    return math.ceil(collector_share(load, figures))
 
 
 def _cores(topology: Topology) -> int:

@@ -10,7 +10,7 @@ from primetime.topology import Topology, time_zones
 
 def showtimes(topology: Topology) -> dict[str, Any]:
     """The shows with a start time, in the format of templates/monitoring/showtimes.py."""
-    needed = _collectors_by_show(topology)
+    needed, shares = _collectors_by_show(topology), needed_collectors.shares_by_show(topology)
     return {
         "shows": [
             {
@@ -24,6 +24,7 @@ def showtimes(topology: Topology) -> dict[str, Any]:
                 "lead_s": show.lead_s,
                 "lasts_s": show.lasts_s + show.overrun_s,
                 "collectors": needed[show.name],
+                "share": shares[show.name],
                 "fixed_collectors": 0 if topology.scaling_collectors else len(topology.in_group("collector")),
             }
             for show in topology.timed

@@ -98,6 +98,14 @@ def accepted_per_core(batch: int, figures: Mapping[str, Figure]) -> tuple[int, f
     return known, figures[f"accept_batch_{known}"].value
 
 
+def collector_share(crowd: Load, figures: Mapping[str, Figure]) -> float:
+    """The collectors that a crowd fills, without rounding and without a reserve for a lost zone."""
+    accepting = crowd.updates / crowd.seconds / (accepted_per_core(crowd.batch, figures)[1] * HEADROOM)
+    connections = math.ceil(crowd.phones / crowd.per_connection)
+    opening = connections / crowd.connecting_s / (figures["tls_handshakes"].value * HEADROOM)
+    return max(accepting / crowd.cores, opening / crowd.cores, connections / figures["connections_each"].value)
+
+
 def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float) -> int:
     """Returns the collectors that remain when a zone is lost."""
     known, per_core = accepted_per_core(crowd.batch, figures)

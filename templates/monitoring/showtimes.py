@@ -7,6 +7,7 @@ need the sum of their collectors while they overlap. FILE is read at each reques
 """
 
 import json
+import math
 import sys
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -40,7 +41,8 @@ def rendered(declared: dict[str, Any], now: datetime) -> str:
         if following := next_one(show, now):
             name, begins = following
             at = max(now, begins - READY_BEFORE)
-            needed = sum(other["collectors"] for other in shows if other is show or is_on(other, at))
+            together = [other for other in shows if other is show or is_on(other, at)]
+            needed = math.ceil(sum(other.get("share", other["collectors"]) for other in together))
             needed = min(needed, show.get("fixed_collectors") or needed)
             lines.append(f'{PREFIX}begins_timestamp_seconds{{show="{name}"}} {begins.timestamp():.0f}\n')
             lines.append(f'{PREFIX}collectors{{show="{name}"}} {needed}\n')

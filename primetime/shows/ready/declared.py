@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -60,7 +61,7 @@ class Declared:
 
     topology: str
     shows: tuple[Show, ...]
-    collectors: dict[str, int]  # show → the collectors that it needs
+    collectors: Mapping[str, float]  # show → the collectors that it fills
     hosts: dict[str, int]
     scaling: Scaling | None
     names: tuple[str, ...]  # that phones use
@@ -96,7 +97,7 @@ class Occasion:
         return schedule.on_air(schedule.broadcasts(self.declared.shows, at, at + timedelta(days=1)), at)
 
     def collectors_at(self, at: datetime) -> int:
-        return sum(self.declared.collectors[each.show.name] for each in self.on_air(at))
+        return math.ceil(sum(self.declared.collectors[each.show.name] for each in self.on_air(at)))
 
     def due_shows(self) -> list[str]:
         """The shows whose members must serve now, or when this one's are due. Those of a later lead may still start."""
@@ -153,7 +154,7 @@ def declared_by(topology: Topology) -> Declared:
     return Declared(
         topology=topology.name,
         shows=topology.timed,
-        collectors=needed_collectors.by_show(topology),
+        collectors=needed_collectors.shares_by_show(topology),
         hosts=hosts,
         scaling=scaling,
         names=tuple(phones.host_names(topology)),

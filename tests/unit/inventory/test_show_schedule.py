@@ -36,7 +36,7 @@ FINAL = {"name": "final", "start": "2026-10-25 02:30", "time_zone": "Europe/Berl
 
 
 def topology(*shows: dict[str, str]) -> Topology:
-    timed = [{**show, "updates": "1e6", "within": "5s"} for show in shows]
+    timed = [{"updates": "1e6", "within": "5s", **show} for show in shows]
     groups = {"collector": {"roles": ["collector"], "count": 3, "memory_mb": 256}}
     content = {"name": "timed", "provider": "nspawn", "image": "bookworm", "partial": True, "groups": groups}
     return parse(yaml.safe_dump({**content, "shows": ["rehearsal", *timed]}), "t.yml")
@@ -91,6 +91,12 @@ def test_the_alert_expects_the_sum_of_shows_only_once_the_calendar_has_started_i
 def test_shows_together_need_no_more_fixed_collectors_than_there_are(program: ModuleType) -> None:
     told = read(program.rendered(showtimes(topology(QUIZ, NEWS)), datetime(2026, 10, 18, 19, 30, tzinfo=UTC)))
     assert [value for name, value in told.items() if "collectors" in name] == [3, 3]
+
+
+def test_small_shows_together_need_one_fixed_collector(program: ModuleType) -> None:
+    shows = showtimes(topology(QUIZ | {"updates": "1e3"}, NEWS | {"updates": "2e3"}))
+    told = read(program.rendered(shows, datetime(2026, 10, 18, 19, 30, tzinfo=UTC)))
+    assert [value for name, value in told.items() if "collectors" in name] == [1, 1]
 
 
 def test_a_show_without_a_start_has_no_metrics(program: ModuleType) -> None:

@@ -108,6 +108,13 @@ def test_fixed_hosts_are_compared_with_the_audience(shows: str, message: str) ->
         Gauges(occasion(demo(shows)), None).capacity()
 
 
+def test_small_shows_share_a_fixed_collector():
+    shows = ", ".join(WEEKLY.replace("quiz", name).replace("1e5", "2e3, phones: 2000") for name in ("quiz", "b", "c"))
+    gauges = Gauges(occasion(demo(shows)), None)
+    gauges.ready_collectors = lambda: 1
+    assert gauges.capacity().startswith("1 collector is needed")
+
+
 @pytest.mark.parametrize(("updates", "is_warned"), [("1e5", False), ("2.5e5", True)])
 def test_plan_and_readiness_warn_where_the_measured_rate_needs_more_collectors(updates, is_warned):
     topology = demo(WEEKLY.replace("1e5", updates))
