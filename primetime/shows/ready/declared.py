@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -61,7 +61,7 @@ class Declared:
 
     topology: str
     shows: tuple[Show, ...]
-    collectors: Mapping[str, float]  # show → the collectors that it fills
+    collectors: dict[str, int]  # show → the collectors that it needs
     hosts: dict[str, int]
     scaling: Scaling | None
     names: tuple[str, ...]  # that phones use
@@ -81,6 +81,7 @@ class Declared:
     connection_warnings: tuple[str, ...] = ()
     votes_in_all_polls: int = 1  # of one viewer
     disk_warnings: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by show, for the kept broadcasts
+    shares: dict[str, float] = field(default_factory=dict)  # `collectors` before rounding
 
 
 @dataclass(frozen=True)
@@ -97,7 +98,8 @@ class Occasion:
         return schedule.on_air(schedule.broadcasts(self.declared.shows, at, at + timedelta(days=1)), at)
 
     def collectors_at(self, at: datetime) -> int:
-        return math.ceil(sum(self.declared.collectors[each.show.name] for each in self.on_air(at)))
+        shares = self.declared.collectors | self.declared.shares
+        return math.ceil(sum(shares[each.show.name] for each in self.on_air(at)))
 
     def due_shows(self) -> list[str]:
         """The shows whose members must serve now, or when this one's are due. Those of a later lead may still start."""
@@ -154,7 +156,8 @@ def declared_by(topology: Topology) -> Declared:
     return Declared(
         topology=topology.name,
         shows=topology.timed,
-        collectors=needed_collectors.shares_by_show(topology),
+        collectors=needed_collectors.by_show(topology),
+        shares=dict(needed_collectors.shares_by_show(topology)),
         hosts=hosts,
         scaling=scaling,
         names=tuple(phones.host_names(topology)),
