@@ -196,7 +196,8 @@ def _numbers_of_hosts(source: Source, groups: list[DeclaredGroup]) -> Iterator[P
             yield Problem(f"{at}: {label(name)} is on {plural(total, 'host')}{spread}, but {hint}")
         if cls.max_hosts and total > cls.max_hosts:
             yield Problem(
-                f"{at}: {label(name)} is on {plural(total, 'host')}{spread}, but at most {cls.max_hosts} are allowed"
+                f"{at}: {label(name)} is on {plural(total, 'host')}{spread}, but at most {cls.max_hosts} are allowed",
+                "give the further hosts a separate group without it",
             )
         others = cls.needs_if_several
         if others and (total > 1) != any(label(others) in group.roles for group in groups):

@@ -17,7 +17,7 @@ from primetime.topology.membership import GROUPS, NAMENODE, Membership
 
 def require_spare(declared: Topology, present: Membership, leaving: Collection[str], existing: Collection[str]) -> None:
     """UsageError unless enough of the members that the services know are among the other `existing` hosts."""
-    for group in filter(declared.in_group, GROUPS):
+    for group in sorted(filter(declared.in_group, GROUPS), key=lambda group: group != NAMENODE):
         known = present.members.get(group, ())
         if not (names := [name for name in known if name in leaving]):
             continue
@@ -75,8 +75,9 @@ def _list_edits(declared: Topology, present: Membership, existing: Collection[st
         return []
     try:
         require_spare(declared, present, leaving, existing)
-    except UsageError:
-        pass
+    except UsageError as error:
+        if len(declared.in_group(NAMENODE)) == 1 and {*present.members.get(NAMENODE, ())} & {*leaving}:
+            return [f"warning: {error}"]  # no order of edits moves the only NameNode
     else:
         if not _has_successors(declared, present, leaving):
             return []

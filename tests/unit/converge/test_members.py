@@ -234,6 +234,13 @@ def test_a_host_is_deleted_only_while_a_majority_of_the_known_members_exists(clu
         leaving_members.require_spare(declared, present, ["store-4", "store-5"], {*present.hosts} - {"store-1"})
 
 
+def test_plan_advises_no_move_of_the_only_namenode(cluster):
+    cluster.converge(SMALL)
+    declared, present = cluster.inventory({"renamed": SMALL["store"]}).topology, cluster.present
+    [line] = leaving_members.plan_lines(declared, present, present.hosts)
+    assert "or declare two NameNodes" in line
+
+
 def test_a_successor_that_is_not_converged_does_not_count(cluster):
     [first] = [node for node in cluster.converge(SPLIT).topology.nodes if node.name == "first-1"]
     declared, present = cluster.inventory({"master": SPLIT["master"], "store": f"3 {QUORUM}"}).topology, cluster.present

@@ -219,7 +219,7 @@
 - claim: three NameNodes
   replace: ["    count: 1", "    count: 3"]
   says:
-    - 't.yml:9:12: hdfs/namenode is on 3 hosts, but at most 2 are allowed'
+    - 't.yml:9:12: hdfs/namenode is on 3 hosts, but at most 2 are allowed: give the further hosts a separate group without it'
     - 't.yml:9:12: hdfs/journalnode belongs to several hdfs/namenode hosts, and there are 3: add hdfs/journalnode to three hosts'
 - claim: JournalNodes for one NameNode
   replace: ["[zookeeper, hdfs/namenode]", "[zookeeper, hdfs/namenode, hdfs/journalnode]"]
