@@ -125,6 +125,14 @@ def test_all_keys_at_once(team):
 
 
 @slow
+def test_each_key_goes_and_returns_with_the_same_machines(team):
+    complete = team.create(team.page)
+    for key in KEYS:
+        team.switch(team.without(key, *NEEDED_BY.get(key, ())))
+        assert team.switch(team.page) == complete, key
+
+
+@pytest.mark.long  # it creates a cluster for each key
 def test_each_key_alone(team):
     complete = team.create(team.page)
     for key in KEYS:
