@@ -72,6 +72,12 @@ def assert_keeps_trying(unit: dict[str, list[str]]) -> None:
     assert written <= set(unit.get("Unit.RequiresMountsFor", ()))
 
 
+def test_a_nightly_job_that_fails_is_repeated_before_the_next_night():
+    timers = [path for path in FILES if re.search(r"^OnCalendar=(?!hourly|minutely)", path.read_text(), re.MULTILINE)]
+    jobs = [render(REPO / f"{str(timer).partition('.timer')[0]}.service.j2") for timer in timers]
+    assert len(jobs) >= 4 and [job.get("Service.Restart") for job in jobs] == [["on-failure"]] * len(jobs)
+
+
 @pytest.mark.parametrize("path", SERVICES, ids=lambda path: path.name)
 def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
     assert_keeps_trying(unit := render(path))
