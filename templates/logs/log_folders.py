@@ -17,7 +17,7 @@ from fnmatch import fnmatchcase
 
 MAX_LINKS = 8
 _NUMBER = r"[._-]\d[\d._T-]*"  # .1, -20270306 or .2027-03-06
-_DATE = r".20\d\d[-_.]?\d\d[-_.]?\d\d"
+_DATE = r"[._-]20\d\d[-_.]?\d\d[-_.]?\d\d"
 _UNREADABLE = (".bz2", ".lz4", ".xz", ".zip", ".zst")
 _AT_EMPTY_PATH, _STATX_BTIME = 0x1000, 0x800
 _LIBC = ctypes.CDLL(None)
@@ -33,14 +33,16 @@ def original_name(name: str, pattern: str, neighbours: Collection[str]) -> str:
     if name.endswith(_UNREADABLE):
         return ""
     plain = name.removesuffix(".gz")
-    if (parts := re.fullmatch(rf"(.+?)({_NUMBER})(\.[a-z]+)?", plain)) and matches(
-        stem := parts[1] + (parts[3] or ""), pattern
-    ):
-        is_declared = matches(plain, pattern)
-        is_rotation = not parts[3] or re.match(_DATE, parts[2])  # app-2.log may be of another program
-        if stem in neighbours if is_declared else is_rotation:
-            return stem
-    return plain if matches(plain, pattern) else ""
+    is_declared = matches(plain, pattern)
+    if parts := re.fullmatch(rf"(.+?)({_NUMBER})(\.[a-z]+)?", plain):
+        base, numbers, extension = parts.groups("")
+        # The first numbers may belong to the name, as in app-2-2027-03-06.log.
+        for cut in (0, *(date.start() for date in re.finditer(_DATE, numbers))):
+            stem = base + numbers[:cut] + extension
+            is_rotation = not extension or re.match(_DATE, numbers[cut:])  # app-2.log may be of another program
+            if matches(stem, pattern) and (stem in neighbours if is_declared else is_rotation):
+                return stem
+    return plain if is_declared else ""
 
 
 def open_folders(pattern: str, problems: dict[str, str]) -> Iterator[tuple[str, int]]:

@@ -157,6 +157,18 @@ def test_a_date_may_stand_before_the_extension_of_a_rotated_file(host, name):
     assert (host.sent(), host.gaps()) == ([b"one", b"two", b"three"], "")
 
 
+@pytest.mark.parametrize("pattern", ["a-2.log", "a-*.log"])
+def test_a_number_of_the_name_may_stand_before_the_date(host, pattern):
+    host.declare(pattern)
+    host.write(b"one\n", "a-2.log")
+    host.sent()
+    host.write(b"two\n", "a-2.log")
+    host.pack((host.folder / "a-2.log").rename(host.folder / "a-2-2027-01-05.log").name)
+    host.write(b"three\n", "a-2.log")
+    host.restart()
+    assert (host.sent(), host.gaps()) == ([b"one", b"two", b"three"], "")
+
+
 def test_an_empty_file_that_was_filled_and_packed_while_the_sender_was_stopped_is_no_gap(host):
     host.write(b"")
     host.sent()
