@@ -84,12 +84,14 @@ def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | No
         hint = f"{upcoming.name} is {'on air' if upcoming.since <= now else 'the next broadcast'}"
         if not named:
             return Problem(f"this applies to votes for the name {show}, and not for {upcoming.name}", hint)
-    if not named or named.since <= now < named.until:
+    if not named:
+        return None
+    if not any(each.name == show for each in broadcasts([named.show], named.since, named.until)):
+        return Problem(f"{show} is not on air (the calendar leaves out that date)", hint)
+    if named.since <= now < named.until:
         return None
     if upcoming and upcoming.name == show:
         hint = "if this is a rehearsal, the opening on air needs --again"
-    if not any(each.name == show for each in broadcasts([named.show], named.since, named.until)):
-        return Problem(f"{show} is not on air (the calendar leaves out that date)", hint)
     start = named.begins.astimezone(zone_of(topology, show))
     return Problem(
         f"{show} is not on air ({'it begins' if now < start else 'it began'} {start:%a %Y-%m-%d %H:%M %Z})", hint

@@ -65,4 +65,5 @@ def test_a_broadcast_is_on_air_from_its_lead_time_to_its_overrun():
 def test_no_start_is_announced_for_a_date_without_a_broadcast(key):
     topology = parse(TOPOLOGY.format(start=NOW, choices="[a, b]").replace("weekly", f"daily, {key}"), "t.yml")
     assert "it begins Mon" in why_not_on_air(topology, "quiz-20261123", NOW).message
-    assert "leaves out that date" in why_not_on_air(topology, "quiz-20261124", NOW).message
+    for now in (NOW, series.broadcast_named(topology, "quiz-20261124").begins):
+        assert "leaves out that date" in why_not_on_air(topology, "quiz-20261124", now).message
