@@ -14,7 +14,7 @@ from primetime.cli.parser import reading
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.quantities import count, seconds
-from primetime.topology import Topology, cloud_of, connection_limits, crowds, evening, load, real_viewers, web_hosts
+from primetime.topology import Topology, connection_limits, crowds, evening, load, real_viewers, web_hosts
 from primetime.topology.capacity import Load, capacity
 from primetime.topology.capacity_data import CHEAPEST_KEY, KEY_COSTS, Sizing, handshake_rate
 from primetime.topology.schedule import Change
@@ -186,13 +186,12 @@ def _calendar(arguments: argparse.Namespace, console: Console) -> int:
         shows = show_calendar.list_dates(topology, since, arguments.days)
         rows = [(show["show"], show["local"]) for show in shows]
         console.print(table(rows, ("show", "begins")) if rows else "no shows in this period")
-        console.result({"topology": topology.name, "shows": shows})
-        return 0
-    shows, changes, size = show_calendar.upcoming(topology, since, arguments.days)
-    _print_calendar(console, shows, changes, size)
-    for line in web_hosts.text_lines(topology):
-        console.print(line)
-    if is_parked := cloud_of(topology).is_parked:
+    else:
+        shows, changes, size = show_calendar.upcoming(topology, since, arguments.days)
+        _print_calendar(console, shows, changes, size)
+        for line in web_hosts.text_lines(topology):
+            console.print(line)
+    if is_parked := bool(topology.cloud and topology.cloud.is_parked):
         console.print(f"warning: {topology.name} is declared as parked, so no show gets collectors until you wake it")
     measured = _launch_times(topology, console) if arguments.measured else {}
     console.result({"topology": topology.name, "shows": shows, "parked": is_parked, **measured})

@@ -157,6 +157,15 @@ def test_fixed_hosts_get_the_dates_of_their_series(capsys, tmp_path) -> None:
     ]
 
 
+def test_the_calendar_of_fixed_collectors_says_that_their_cluster_is_parked(capsys, tmp_path) -> None:
+    data = yaml.safe_load(PRODUCTION) | {"parked": True}
+    collectors = {key: value for key, value in data["groups"]["collector"].items() if key in ("cores", "spool_gb")}
+    data["groups"]["collector"] = data["groups"]["master"] | collectors | {"roles": ["collector", "shipper"]}
+    (tmp_path / "t.yml").write_text(yaml.safe_dump(data))
+    found = calendar(capsys, tmp_path / "t.yml")
+    assert found["parked"] and found["shows"]
+
+
 def test_a_price_has_a_source_and_a_missing_one_is_unknown() -> None:
     assert "libcloud" in str(price("c6i.large", "eu-central-1")) and ", 20" in str(price("c6i.large", "eu-central-1"))
     assert price("c6i.large", "eu-west-1").per_hour is None  # nought in the table
