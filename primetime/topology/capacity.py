@@ -100,16 +100,24 @@ def accepted_per_core(batch: int, figures: Mapping[str, Figure]) -> tuple[int, f
 
 def collector_share(crowd: Load, figures: Mapping[str, Figure]) -> float:
     """The collectors that a crowd fills, without rounding and without a reserve for a lost zone."""
-    accepting = crowd.updates / crowd.seconds / (accepted_per_core(crowd.batch, figures)[1] * HEADROOM)
     connections = math.ceil(crowd.phones / crowd.per_connection)
-    opening = connections / crowd.connecting_s / (figures["tls_handshakes"].value * HEADROOM)
-    return max(accepting / crowd.cores, opening / crowd.cores, connections / figures["connections_each"].value)
+    return max(_accepting_cores(crowd, figures) / crowd.cores, *_connection_shares(crowd, figures, connections))
+
+
+def _accepting_cores(crowd: Load, figures: Mapping[str, Figure]) -> float:
+    return crowd.updates / crowd.seconds / (accepted_per_core(crowd.batch, figures)[1] * HEADROOM)
+
+
+def _connection_shares(crowd: Load, figures: Mapping[str, Figure], connections: float) -> tuple[float, float]:
+    """The collectors that open these connections before the burst, and those that hold them, without rounding."""
+    cores = connections / crowd.connecting_s / (figures["tls_handshakes"].value * HEADROOM)
+    return cores / crowd.cores, connections / figures["connections_each"].value
 
 
 def _accepting(found: Capacity, crowd: Load, figures: Mapping[str, Figure], rate: float) -> int:
     """Returns the collectors that remain when a zone is lost."""
     known, per_core = accepted_per_core(crowd.batch, figures)
-    cores = math.ceil(rate / (per_core * HEADROOM))
+    cores = math.ceil(_accepting_cores(crowd, figures))
     found.step(
         "collector_cores",
         cores,
@@ -175,7 +183,7 @@ def _machines_for_connections(found: Capacity, crowd: Load, figures: Mapping[str
     """Machines that the phones' connections need: to open them before the burst, and to keep them open."""
     connections, each = found.needs["connections"], figures["connections_each"].value
     opened, per_core = connections / crowd.connecting_s, figures["tls_handshakes"].value * HEADROOM
-    opening, holding = math.ceil(opened / per_core / crowd.cores), math.ceil(connections / each)
+    opening, holding = map(math.ceil, _connection_shares(crowd, figures, connections))
     found.step(
         "phone_collectors",
         max(opening, holding),
