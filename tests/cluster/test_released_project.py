@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.files import source_files
 from primetime.core.paths import REPO
-from tests.support.checkouts import RELEASES, checkout, git, upgrades_since
+from tests.support.checkouts import LAST_RELEASE, RELEASES, checkout, git, upgrades_since
 from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.installed import install
 from tests.support.projects import Project
@@ -55,19 +55,25 @@ def assert_events_outlast_the_upgrade_and_a_restore(then, now):
 
 
 @pytest.mark.parametrize("release", upgrades_since("0.3.0"))
-def test_its_topology_role_data_and_drills_work_without_an_edit(installation, tmp_path, monkeypatch, release):
+def test_its_topology_role_data_drills_and_pipeline_work_without_an_edit(installation, tmp_path, monkeypatch, release):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     then = Project(tmp_path / NAME, checkout(tmp_path / "release", RELEASES[release]) / "bin")
     now = Project(then.folder, installation / "bin")
     run(Project(tmp_path, then.programs), f"init {NAME}")
     run(then, "init --role counter")
     then.edit(TOPOLOGY, "roles: [redis]", "roles: [redis, counter]")
+    if has_pipeline := release == LAST_RELEASE:
+        then.git("init", "-qb", "main")
+        run(then, "init --ci github")
+        then.commit()
     files = {path: path.read_bytes() for path in source_files(then.folder)}
     try:
         run(then, "up --yes")
         run(then, "converge")
         run(now, "check")
         assert_events_outlast_the_upgrade_and_a_restore(then, now)
+        if has_pipeline:
+            now.shell("ci/run check; ci/run list; ci/run plan; ci/run apply; ci/run drift")
         assert "all 100,000 acknowledged updates are stored" in run(now, "demo")
         assert run(now, "ssh redis-1 -- systemctl is-active primetime-counter") == "active\n"
         assert run(now, "events quiz-20261114 --from 0:10 --to 0:20")

@@ -6,9 +6,12 @@ tests/machine/test_first_show_on_ec2.py has the real ones.
 
 from __future__ import annotations
 
+import json
+import os
 import re
 import socket
 import subprocess
+import sys
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -49,6 +52,7 @@ from tests.support.aws.moto_server import REGION
 from tests.support.aws.rolling import SimulatedGroup
 from tests.support.aws.show_day import Crash
 from tests.support.aws.wire import FIXTURES, query_error
+from tests.support.checkouts import RELEASES, checkout, upgrades_since
 
 pytestmark = pytest.mark.long
 
@@ -171,6 +175,42 @@ def test_a_cluster_parks_in_order_says_so_and_wakes_with_the_same_resources(even
     assert "evening is parked, and up wakes it" in cluster.plan(evening.declare(AWAKE)).lines
     evening.up(AWAKE)
     assert (evening.state(), resources()) == ((Phase.WAKING, 3, 2), before)
+
+
+# Runs in the clone of a release, with that release's stand-ins. Prints the policy that it has exported.
+PARK_IN_RELEASE = """
+import json, pathlib, sys, types, pytest
+from primetime.machines.ec2 import config_bundle
+from tests.support.aws.account import OPERATOR, StrictAccount
+from tests.wire.machines import test_ec2_parking as parking
+
+folder, url, parking.AWAKE = pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3]
+(folder / "tree.tar").write_text("an earlier tree")
+config_bundle.files = lambda *_: [config_bundle.File("tree", folder / "tree.tar")]
+account = StrictAccount(None, types.SimpleNamespace(users={}), folder, pytest.MonkeyPatch())
+evening = next(parking.evening.__wrapped__(account, types.SimpleNamespace(url=url), folder, account.patch))
+evening.up(parking.AWAKE + parking.KEY)
+print(json.dumps(account.authority.users[OPERATOR]))
+"""
+
+
+@pytest.mark.parametrize("release", upgrades_since("0.8.0"))
+def test_a_cluster_that_a_release_has_parked_stays_so_and_wakes_with_its_policy(evening, account, moto, release):
+    moto.reset()
+    done = subprocess.run(
+        [sys.executable, "-c", PARK_IN_RELEASE, account.folder, moto.url, AWAKE],
+        cwd=checkout(account.folder / "release", RELEASES[release]),
+        env=os.environ | {"PYTHONPATH": "", "AWS_ENDPOINT_URL": moto.url},
+        stdout=subprocess.PIPE,
+        check=True,
+    )
+    account.authority.users[OPERATOR] = json.loads(done.stdout.splitlines()[-1])
+    master = find(evening.group.services, "evening")["node", "master-1"].id
+    assert evening.state() == (Phase.PARKED, 0, 0)
+    assert (cluster.plan(evening.declare(PARKED)).steps, evening.up(PARKED).changed) == ([], 0)
+    evening.up(AWAKE)
+    assert evening.state() == (Phase.WAKING, 3, 2)
+    assert find(evening.group.services, "evening")["node", "master-1"].id == master
 
 
 def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
