@@ -21,10 +21,14 @@ from typing import Any
 import pytest
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from libcloud.compute.base import Node
+from moto.autoscaling import autoscaling_backends
+from moto.core import DEFAULT_ACCOUNT_ID
+from moto.elbv2 import elbv2_backends
 from moto.elbv2.models import FakeHealthStatus, FakeTargetGroup
 
 from primetime.core.paths import REPO
 from roles.balancer.settings import Balancer as Settings
+from tests.support.aws.moto_server import REGION
 from tests.support.simulated_ec2 import hypervisor
 from tests.support.simulated_ec2.hooks import SERVING
 from tests.support.simulated_ec2.instances import SimulatedEc2
@@ -47,16 +51,20 @@ class Listener:
     check_every_s: int
 
 
-def listeners(elbv2: Any) -> list[Listener]:
+def _elbv2() -> Any:
+    """moto's state. Asking its API each second would take a sixth of a core."""
+    return elbv2_backends[DEFAULT_ACCOUNT_ID][REGION]
+
+
+def listeners() -> list[Listener]:
     """The listeners that AWS has. A target group without a listener gets neither connections nor health checks."""
-    groups = {each["TargetGroupArn"]: each for each in elbv2.describe_target_groups()["TargetGroups"]}
     found = []
-    for each in elbv2.describe_load_balancers()["LoadBalancers"]:
-        for listener in elbv2.describe_listeners(LoadBalancerArn=each["LoadBalancerArn"])["Listeners"]:
-            group = groups[listener["DefaultActions"][0]["TargetGroupArn"]]
-            health = group["Port"] if group["HealthCheckPort"] == "traffic-port" else int(group["HealthCheckPort"])
-            every_s = group["HealthCheckIntervalSeconds"]
-            found.append(Listener(listener["Port"], group["TargetGroupArn"], group["Port"], health, every_s))
+    for each in list(_elbv2().load_balancers.values()):
+        for listener in list(each.listeners.values()):
+            group = _elbv2().target_groups[listener.default_actions[0].data["TargetGroupArn"]]
+            health = group.port if group.health_check_port == "traffic-port" else group.health_check_port
+            every_s = int(group.health_check_interval_seconds)
+            found.append(Listener(int(listener.port), group.arn, int(group.port), int(health), every_s))
     return found
 
 
@@ -127,7 +135,7 @@ class Balancer:
                 traceback.print_exc()
 
     def _look(self) -> None:
-        declared = listeners(self.aws.client("elbv2"))
+        declared = listeners()
         groups = {group: self._targets(group) for group in {each.target_group for each in declared}}
         targets = {each: groups[each.target_group] for each in declared}
         if targets != self.loaded:
@@ -141,10 +149,9 @@ class Balancer:
 
     def _targets(self, group: str) -> dict[str, str]:
         """Instance → address of those that are registered: a group does that when their launch is over, moto before."""
-        told = self.aws.client("elbv2").describe_target_health(TargetGroupArn=group)["TargetHealthDescriptions"]
-        every = self.aws.client("autoscaling").describe_auto_scaling_instances()["AutoScalingInstances"]
-        come = {each["InstanceId"] for each in every if each["LifecycleState"].startswith((SERVING, "Terminating"))}
-        hosts = {each["Target"]["Id"] for each in told} & come & self.aws.hosts.keys()
+        every = autoscaling_backends[DEFAULT_ACCOUNT_ID][REGION].describe_auto_scaling_instances([])
+        launched = {each.instance_id for each in every if each.lifecycle_state.startswith((SERVING, "Terminating"))}
+        hosts = set(_elbv2().target_groups[group].targets) & launched & self.aws.hosts.keys()
         return {each: str(self.aws.hosts[each].private_ips[0]) for each in sorted(hosts)}
 
     def _metrics(self) -> str:

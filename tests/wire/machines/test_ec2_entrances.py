@@ -27,8 +27,8 @@ def elbv2(moto: Moto, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Any:
     return boto3.client("elbv2", region_name=REGION, endpoint_url=moto.url)
 
 
-def ports(elbv2: Any) -> dict[int, int]:
-    return {each.port: each.to_port for each in listeners(elbv2)}
+def ports() -> dict[int, int]:
+    return {each.port: each.to_port for each in listeners()}
 
 
 def preserved(elbv2: Any) -> list[str]:
@@ -47,7 +47,7 @@ def entrance(declared: Topology) -> entrances.Entrance:
 def test_the_balancer_listens_on_the_standard_ports_and_hides_client_addresses(elbv2: Any) -> None:
     declared = topology(HTTPS)
     up(declared)
-    assert ports(elbv2) == {80: 8080, 8080: 8080, 443: 8443, 8443: 8443}
+    assert ports() == {80: 8080, 8080: 8080, 443: 8443, 8443: 8443}
     assert preserved(elbv2) == ["false", "false"]
     assert {("tcp", port, "0.0.0.0/0") for port in (8080, 8443)} <= set(
         ingress(declared, cloud_of(declared))["collector"]
@@ -86,13 +86,13 @@ def test_up_adds_them_to_a_cluster_that_has_only_the_collectors_ports(elbv2: Any
 def test_a_port_has_one_listener_and_only_if_it_is_public(elbv2: Any, settings: str, listening: dict[int, int]) -> None:
     declared = topology(f"settings: {{{settings}}}")
     up(declared)
-    assert ports(elbv2) == listening
+    assert ports() == listening
     assert up(declared) == 0
 
 
 def test_the_simulated_balancer_has_only_the_declared_listeners(elbv2: Any) -> None:
     up(topology("settings: {collector_certificate: given, collector_plain: false}"))
-    text = configuration("192.0.2.1", {each: {"i-1": "10.40.0.9"} for each in listeners(elbv2)})
+    text = configuration("192.0.2.1", {each: {"i-1": "10.40.0.9"} for each in listeners()})
     bound = {line.split()[1] for line in text.splitlines() if line.strip().startswith("bind ")}
     assert bound == {"192.0.2.1:443", "192.0.2.1:8443", "192.0.2.1:8405"}  # the last is for HAProxy's metrics
     assert "server i-1 10.40.0.9:8443" in text and "check port 8080" in text

@@ -97,7 +97,7 @@ class Team:
             for key, thing in found.items()
             if thing.kind not in ("bundle", "parameter")
         } | {
-            "ports": {listener.port: listener.to_port for listener in listeners(self.client("elbv2"))},
+            "ports": {listener.port: listener.to_port for listener in listeners()},
             "records": sorted((record["Name"], record["Type"]) for record in records),
             "guards": replace(guards, id="", operators=guards.operators if guards.has_operators else {}),
         }
