@@ -63,7 +63,9 @@ def run_probe(host: Host, node: Any, unit: str, ssh_port: int) -> ProbeResult:
         "beyond": [[OUTSIDE_ADDRESS, DNS_PORT]] if restricts_network(host, node, unit) else [],
         **forbidden_targets(node, ssh_port),
     }
-    start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *_after_resets(_properties(host, node, unit))]
+    # Without a description, systemd would log the probe's whole source.
+    start = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", "--description=A sandbox probe of primetime"]
+    start += _after_resets(_properties(host, node, unit))
     command = shlex.join([*start, "/usr/bin/python3", "-IS", "-c", f"asked = {wanted}{PROBE}"])
 
     def probe() -> ProbeResult:
