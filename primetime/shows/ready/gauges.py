@@ -14,6 +14,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.quantities import age
+from primetime.core.waiting import wait_for
 from primetime.rolespec.alerts import SPOOL_SHARE, UNLESS_UNBALANCED
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.incidents import MEMBER, PUBLIC
@@ -29,6 +30,11 @@ WAREHOUSE_PATH = "/var/lib/primetime-warehouse"
 STORE_RESERVE = 256 * MB  # two blocks: HDFS begins no file without room for a whole one
 # Members of scaling groups are silent while they start. The check of capacity counts them.
 _FIXED = f'{{node!~"{MEMBER}",group!="{PUBLIC}"}}'
+_MISSED_ONCE = " or ".join(
+    f"{series} == 0 and count_over_time({series}[1m]) - sum_over_time({series}[1m]) == 1"
+    for series in (f"up{_FIXED}", f"probe_success{_FIXED}")
+)
+NEXT_SCRAPE_S = 20.0  # the default interval of costly targets, and a timeout
 _READY = 'primetime_collector_ready == 1 unless on (node) probe_success{group="collector"} == 0' + UNLESS_UNBALANCED
 
 Sample = tuple[dict[str, str], float]
@@ -69,6 +75,8 @@ class Gauges:
     def hosts(self) -> str:
         verify = f"run {self.occasion.command('verify')}"
         try:
+            # A busy host misses a single scrape now and then, so the next one decides.
+            wait_for(lambda: not self._samples(_MISSED_ONCE), NEXT_SCRAPE_S, every_s=1)
             answers = self._samples(f"up{_FIXED}") + self._samples(f"probe_success{_FIXED}")
         except PrimetimeError as error:
             self.prometheus, self.why_not = None, "Prometheus does not answer"

@@ -31,6 +31,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.live import live
 from primetime.shows.ready import entrance, scheduled
+from primetime.shows.ready.gauges import Gauges, Latest, Sample
 from primetime.shows.ready.result import FAILED, PASSED, TITLES
 from primetime.storage.tables import probe
 from primetime.topology import load
@@ -41,6 +42,7 @@ from tests.support.aws.account import StrictAccount
 from tests.support.docs.shown_output import assert_shown
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts import noted_hosts
+from tests.support.monitoring.written_prometheus import written_prometheus
 from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ORIGIN, ReadyCluster, ready_cluster
 
 Break = Callable[[ReadyCluster], AbstractContextManager[object]]
@@ -105,6 +107,13 @@ def action(number: int, **changes: Any) -> Break:
 
 
 @contextmanager
+def silent_exporter(cluster: ReadyCluster) -> Iterator[None]:
+    """It misses two scrapes."""
+    with gauge("redis_exporter", 0)(cluster), gauge("redis_exporter", 0)(cluster):
+        yield
+
+
+@contextmanager
 def other_store(cluster: ReadyCluster) -> Iterator[None]:
     """Events are acknowledged, and do not arrive in the HBase that is read."""
     empty = GatewayServer()
@@ -130,7 +139,7 @@ TICKET = 'ALERTS{alertname="%s",alertstate="firing",severity="ticket",node="stor
 CHAIN_END = f'probe_ssl_earliest_cert_expiry{{group="collector",node="{MEMBER}"}}'
 # (how it is broken, the checks that fail with a part of their text). The first of each check is in the default suite.
 BREAKS: list[tuple[Break, dict[str, str]]] = [
-    (gauge("redis_exporter", 0), {"hosts": "no answer from store-1 (redis/exporter)"}),
+    (silent_exporter, {"hosts": "no answer from store-1 (redis/exporter)"}),
     (gauge("collector_ready", 0), {"capacity": "needed for 1,000,000 updates in 5 s, but 0 are ready"}),
     (action(0), {"calendar": "AWS keeps 1 collector instead of 6"}),
     (lambda c: mock.patch.object(c, "quota", 13), {"quotas": "quota is 13 on-demand vCPUs"}),
@@ -209,6 +218,27 @@ def test_each_broken_condition_is_named(cluster: ReadyCluster) -> None:
     assert len({probe.id_of(each) for each in cluster.server.stored()} - {None}) == entrance.EVENTS
     assert cluster.gateway.events() == []
     see_each_named(cluster, BREAKS)
+
+
+@pytest.mark.parametrize("series", ['up{job="redis",node="a"}', 'probe_success{group="redis",node="a"}'])
+def test_the_scrape_after_a_single_missed_one_decides(tmp_path: Path, series: str) -> None:
+    def check(*scrapes: int) -> str:
+        """Prometheus has all scrapes but the last, which follows its first answer."""
+
+        def now(expression: str) -> list[Sample]:
+            found = Latest(f"http://127.0.0.1:{prometheus.port}").now(expression)
+            prometheus.write({series: scrapes[-1]})
+            return found
+
+        for value in scrapes[:-1]:
+            prometheus.write({series: value})
+        return Gauges(mock.Mock(), mock.Mock(now=now)).hosts()
+
+    with written_prometheus(tmp_path) as prometheus:
+        assert check(1, 0, 1) == "all services answer on 1 host"
+        series = series.replace('"a"', '"b"')
+        with pytest.raises(PrimetimeError, match=r"no answer from b \(redis\)"):
+            check(1, 0, 0)
 
 
 def test_tickets_are_a_warning_and_a_broken_replica_is_a_no_go(cluster: ReadyCluster) -> None:
