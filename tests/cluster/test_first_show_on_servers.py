@@ -183,6 +183,8 @@ def test_the_timer_sends_a_go_through_the_public_address(team: Team) -> None:
 @pytest.mark.parametrize("incident", SILENT, ids=lambda incident: incident.name)
 def test_the_message_and_the_manual_end_an_incident_on_air(team: Team, incident: Incident) -> None:
     with team.voting() as site:
+        if "VotesNotAccepted" in incident.alerts:
+            site.phones.pause_s = 0.05  # no poll is open yet, and in a break only many refusals page
         handle(site, incident)
 
 

@@ -28,12 +28,13 @@ FINDINGS = re.compile(r"primetime (status|verify|plan|ledger$|warehouse status)"
 
 @dataclass
 class Phones:
-    """Two votes a second, to each of the collectors in turn. A test changes `show` and `key` as a faulty app would."""
+    """Sends votes to each of the collectors in turn. A test changes `show` and `key` as a faulty app would."""
 
     collectors: Sequence[tuple[str, int]]
     show: str
     tls: ssl.SSLContext | None = None
     key: str = TOKEN_KEY
+    pause_s: float = 0.5
     acknowledged: list[str] = field(default_factory=list)
 
     @contextmanager
@@ -55,7 +56,7 @@ class Phones:
 
     def _vote_until(self, stop: Event) -> None:
         for number in count():
-            if stop.wait(0.5):
+            if stop.wait(self.pause_s):
                 return
             name, show = ulid(time.time_ns() // 1_000_000, number), self.show
             vote = {"id": name, "show": show, "pos_ms": number, "user": name, "type": "vote"}
