@@ -14,7 +14,10 @@ def _silent(metric: str, selector: str = "") -> str:
     """Return an expression for services that do not answer, except those that a new member has not started yet."""
     members = f"{metric}{{{_MEMBER}}}"
     known = f"{members} offset 30m or max_over_time({members}[30m]) > 0"
-    return f"{metric}{selector} < $threshold unless ({members} unless ({known}))"
+    # A Prometheus that stores nothing sees its last sample for five minutes, even if only that scrape has failed.
+    failures = f"count_over_time({metric}[5m]) - sum_over_time({metric}[5m])"
+    is_stale = f"{failures} == 1 unless count_over_time({metric}[30s])"
+    return f"{metric}{selector} < $threshold unless ({members} unless ({known})) unless ({is_stale})"
 
 
 BLIND = Alert(

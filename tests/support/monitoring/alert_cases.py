@@ -295,6 +295,14 @@ CASES: dict[str, tuple[Case, ...]] = {
     ),
     "TargetDown": (
         Case("it restarts", {UP: "1x4 0x3 1x20"}, "3m"),
+        Case("one scrape fails, and then Prometheus stores nothing", {UP: "1x4 0"}, "3m"),
+        Case(
+            "it stays away, and then Prometheus stores nothing",
+            {UP: "1x4 0x6"},
+            "5m",
+            REDIS,
+            "redis_exporter on redis-1 has not answered Prometheus for a minute.",
+        ),
         Case(
             "it stays away",
             {UP: "1x4 0x20"},
