@@ -191,7 +191,7 @@ def _calendar(arguments: argparse.Namespace, console: Console) -> int:
         _print_calendar(console, shows, changes, size)
         for line in web_hosts.text_lines(topology):
             console.print(line)
-    if is_parked := bool(topology.cloud and topology.cloud.is_parked):
+    if is_parked := topology.is_parked:
         console.print(f"warning: {topology.name} is declared as parked, so no show gets collectors until you wake it")
     measured = _launch_times(topology, console) if arguments.measured else {}
     console.result({"topology": topology.name, "shows": shows, "parked": is_parked, **measured})

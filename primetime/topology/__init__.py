@@ -186,6 +186,11 @@ class Topology:
         return ec2_schedule.collecting(self.cloud) if self.cloud else None
 
     @property
+    def is_parked(self) -> bool:
+        """Whether the file has `parked: true`."""
+        return bool(self.cloud and self.cloud.is_parked)
+
+    @property
     def sizing(self) -> Sizing:
         """The settings by which collectors are planned."""
         return Sizing.from_settings(self.settings)
