@@ -7,7 +7,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -55,19 +55,16 @@ class StrictAccount:
     authority: Authority
     folder: Path
     patch: pytest.MonkeyPatch
-    policies: dict[str, str] = field(default_factory=dict)  # a topology's text → its export, which takes a second
 
     def declare(self, text: str = TEXT) -> Topology:
         """Write a topology's file, grant the operator the policy that the command prints, and set given secrets."""
         file = self.folder / "topology.yml"
         file.write_text(text)
-        if text not in self.policies:
-            words = ["export", "iam-policy", "-t", str(file), "--account", DEFAULT_ACCOUNT_ID]
-            done = subprocess.run([sys.executable, "-m", "primetime", *words], cwd=REPO, capture_output=True, text=True)
-            assert done.returncode == 0, done.stderr
-            assert "amounts to administrator access" in done.stderr
-            self.policies[text] = done.stdout
-        self.authority.users[OPERATOR] = json.loads(self.policies[text])
+        words = ["export", "iam-policy", "-t", str(file), "--account", DEFAULT_ACCOUNT_ID]
+        done = subprocess.run([sys.executable, "-m", "primetime", *words], cwd=REPO, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        assert "amounts to administrator access" in done.stderr
+        self.authority.users[OPERATOR] = json.loads(done.stdout)
         topology, parameters = parse(text, str(file)), self.as_user(OPERATOR).parameters
         for name, (_, secret) in secrets.declared(topology).items():
             if not secret.random_bytes:
