@@ -141,10 +141,11 @@ class Report:
 
     def note_progress(self, is_caught_up: bool) -> None:
         """Touch the file that means: everything logged so far is in the store. Without it, the guard does not wait."""
-        file = Path(self._folder, "caught-up")
-        if self._folder and not file.exists():
-            file.touch()
-            os.utime(file, (0, 0))
+        file, new = Path(self._folder, "caught-up"), Path(self._folder, "new")
+        if self._folder and not file.exists():  # it must not have the present time even for a moment
+            new.write_text("")
+            os.utime(new, (0, 0))
+            new.rename(file)
         if self._folder and is_caught_up and abs(time.time() - file.stat().st_mtime) > TOLD_S:
             file.touch()
 

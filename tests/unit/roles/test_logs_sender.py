@@ -124,6 +124,14 @@ def test_before_it_stops_it_sends_everything_and_reports_that_nothing_waits(tmp_
     assert server.came[1:] == [sent(1), sent(2)]  # type: ignore[attr-defined]
 
 
+def test_a_sender_that_has_just_started_is_at_no_moment_caught_up(tmp_path: Path, monkeypatch) -> None:
+    file, set_time, seen = tmp_path / "caught-up", os.utime, []
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
+    monkeypatch.setattr(os, "utime", lambda *words: seen.append(file.exists()) or set_time(*words))
+    sender.Report().note_progress(False)
+    assert (any(seen), file.stat().st_mtime) == (False, 0)
+
+
 def test_a_host_that_never_pauses_sends_long_before_a_batch_is_full(tmp_path: Path, monkeypatch) -> None:
     (tmp_path / "entry").write_bytes(entry(1))
     script = f"for _ in $(seq 600); do cat {tmp_path}/entry || exit; sleep 0.02; done"
