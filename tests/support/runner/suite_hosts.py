@@ -17,7 +17,8 @@ from primetime.drivers.vagrant import containers
 PREFIX = "test-"  # of every topology of the suite, but a user's may have it too
 ORPHAN_S = 180  # a `demo` whose suite was killed ends within this time
 # By default, all local hosts together get as much CPU as one server that another test starts, however low its priority.
-PREFERRED_CPU_WEIGHT = 400
+# Two clusters with a store need one core beside a dozen such servers, or their services miss scrapes and page.
+PREFERRED_CPU_WEIGHT = 1200
 
 
 @contextmanager

@@ -73,7 +73,7 @@ def test_hosts_get_more_cpu_only_while_other_tests_run(tmp_path, monkeypatch):
     def other_tests():
         weight.parent.mkdir()
         weight.touch()
-        wait_for(lambda: weight.read_text() == "400", "the higher weight")
+        wait_for(lambda: weight.read_text() == "1200", "the higher weight")
 
     with ThreadPoolExecutor() as beside:
         suite_hosts.prefer_hosts_until(running := beside.submit(other_tests))
