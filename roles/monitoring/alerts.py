@@ -14,9 +14,9 @@ def _silent(metric: str, selector: str = "") -> str:
     """Return an expression for services that do not answer, except those that a new member has not started yet."""
     members = f"{metric}{{{_MEMBER}}}"
     known = f"{members} offset 30m or max_over_time({members}[30m]) > 0"
-    # A Prometheus that stores nothing sees its last sample for five minutes, even if only that scrape has failed.
-    failures = f"count_over_time({metric}[5m]) - sum_over_time({metric}[5m])"
-    is_stale = f"{failures} == 1 unless count_over_time({metric}[30s])"
+    # A Prometheus that stores nothing sees its last sample for five minutes, however short the silence was until then.
+    answered_at = f"max_over_time((timestamp({metric}) and {metric} == 1)[6m:5s])"
+    is_stale = f"timestamp({metric}) - {answered_at} < 60 unless count_over_time({metric}[30s])"
     return f"{metric}{selector} < $threshold unless ({members} unless ({known})) unless ({is_stale})"
 
 

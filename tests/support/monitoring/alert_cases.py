@@ -296,6 +296,8 @@ CASES: dict[str, tuple[Case, ...]] = {
     "TargetDown": (
         Case("it restarts", {UP: "1x4 0x3 1x20"}, "3m"),
         Case("one scrape fails, and then Prometheus stores nothing", {UP: "1x4 0"}, "3m"),
+        Case("some scrapes fail, and then Prometheus stores nothing", {UP: "1 0 1 1 0 0"}, "3m"),
+        Case("the last of these scrapes is almost five minutes old", {UP: "1 0 1 1 0 0"}, "6m"),
         Case(
             "it stays away, and then Prometheus stores nothing",
             {UP: "1x4 0x6"},
