@@ -127,6 +127,7 @@ def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluster, 
         cluster.cli.run("up", "--yes")
         cluster.wait_for("store-1")
         yield cluster, before
+        aws.wait_for_guards()  # the member that has adopted a spool stays protected for another minute
         assert cluster.cli.json("down", "--yes")["left"] == []  # all is shipped: no spool is left either
 
 
