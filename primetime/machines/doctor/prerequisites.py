@@ -63,6 +63,9 @@ TEST = {
     "haproxy": "haproxy",
     "tinyproxy": "tinyproxy-bin",
     "logrotate": "logrotate",
+    "shellcheck": "shellcheck",
+    "certutil": "libnss3-tools",
+    "ruby": "ruby",
 }
 TEST_RELEASE = {
     **TEST,
@@ -74,8 +77,6 @@ TEST_RELEASE = {
     "firefox-esr": "firefox-esr",
     "WebKitWebDriver": "webkit2gtk-driver",
     "Xvfb": "xvfb",
-    "shellcheck": "shellcheck",
-    "certutil": "libnss3-tools",
 }
 BOX_BUILDER = {
     **{name: name for name in ("genimage", "fakeroot", "jq", "arch-test")},
@@ -89,7 +90,6 @@ TEST_ALL = {
     **BOX_BUILDER,
     "pipx": "pipx",
     "clang": "clang",
-    "ruby": "ruby",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
     "tsung": "tsung",

@@ -41,6 +41,13 @@ def require(*names: str) -> None:
             lacks(PROBES[name][0] if name in PROBES else f"the program {name}")
 
 
+def refuse_uninstalled(tier: str, *names: str) -> None:
+    """Fail if only a later tier installs one of these programs, because a fresh machine would never run the test."""
+    installed = {"gate": prerequisites.TEST_RELEASE, "extended": prerequisites.TEST_ALL}.get(tier, prerequisites.TEST)
+    if late := [name for name in names if name in prerequisites.TEST_ALL and name not in installed]:
+        pytest.fail(f"the tier {tier} does not install {', '.join(late)}: change the tables in prerequisites.py")
+
+
 def lacks(what: str) -> NoReturn:
     pytest.skip(LACKS + what)
 

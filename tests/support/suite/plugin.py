@@ -101,7 +101,9 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     if step := item.parent.stash.get(FAILED_STEP, ""):
         pytest.skip(NOT_REACHED + step)
+    tier = shards.tier(_file(item), {mark.name for mark in item.iter_markers()})
     for mark in item.iter_markers("needs"):
+        capabilities.refuse_uninstalled(tier, *mark.args)
         capabilities.require(*mark.args)
     if not shards.matches(_file(item), shards.LOCAL):
         capabilities.require("mount", "namespaces")

@@ -55,6 +55,11 @@ def test_a_missing_capability_skips_and_fails_with_all(run):
     assert run("--all") == (1, "1 passed, 1 failed, 0 skipped")
 
 
+def test_a_test_fails_if_only_a_later_tier_installs_its_program(run):
+    assert run(test_a="@pytest.mark.needs('chromium')\ndef test_a(): pass") == (1, "0 passed, 1 failed, 0 skipped")
+    assert "the tier quick does not install chromium" in run.output
+
+
 def test_errors_in_threads_and_teardowns_and_missing_files_fail(run):
     text = """
 @pytest.fixture
