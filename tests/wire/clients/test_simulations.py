@@ -11,6 +11,7 @@ import os
 import random
 import sqlite3
 import subprocess
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -171,7 +172,7 @@ def simulated(world: World) -> Any:
         def join(self, *seconds: float) -> None: ...
 
     module._Line = Line
-    module.threading = SimpleNamespace(Condition=Condition, Thread=Thread, RLock=Condition)
+    module.threading = SimpleNamespace(Condition=Condition, Thread=Thread, RLock=threading.RLock)
     module.time = SimpleNamespace(monotonic=lambda: world.now, time_ns=lambda: world.chance.randrange(-(2**70), 2**70))
     module.random = world.chance
     module.sqlite3 = SimpleNamespace(
