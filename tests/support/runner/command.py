@@ -187,7 +187,7 @@ def _run_selection(arguments: argparse.Namespace, options: list[str]) -> dict[st
             *_report(arguments, "oldest"),
             *(words or (str(group_folder(group)) for group in selected_groups(arguments))),
         ]
-    return {"the selection": _pytest([*options, *words]).returncode} if words else {}
+    return {"the selection": _run_single_lane([*options, *words])} if words else {}
 
 
 def _repeat_failures(
@@ -196,7 +196,7 @@ def _repeat_failures(
     """Run each failed file once more, unless its failure is critical. Returns the exit codes that still count."""
     if files := suite_record.list_files(record, "failed") - suite_record.list_files(record, suite_record.CRITICAL):
         codes = {names: code for names, code in codes.items() if code != TESTS_FAILED}
-        codes["the repetition"] = _pytest([*options, *_report(arguments, "repeated"), *sorted(files)]).returncode
+        codes["the repetition"] = _run_single_lane([*options, *_report(arguments, "repeated"), *sorted(files)])
     return codes
 
 
@@ -253,6 +253,16 @@ def _run_lanes(arguments: argparse.Namespace, options: list[str], wanted: Sequen
             for pytest in running.values():
                 print(pytest.result().stdout or "", end="", flush=True)
     return {name: pytest.result().returncode for name, pytest in running.items()}
+
+
+def _run_single_lane(words: list[str]) -> int:
+    """Uses a thread, because in the main one `subprocess.run` kills pytest at Ctrl-C, before its fixtures end."""
+    with ThreadPoolExecutor(1) as beside:
+        try:
+            return beside.submit(_pytest, words).result().returncode
+        except KeyboardInterrupt:
+            subprocesses.interrupt()
+            raise
 
 
 def _isolation() -> tuple[str, ...]:

@@ -70,6 +70,22 @@ def test_c(): subprocess.run(['misspelt'])"""
     assert run(test_a=text) == (1, "0 passed, 3 failed, 0 skipped")
 
 
+def test_an_interrupted_selection_ends_its_fixtures(run):
+    text = """import signal, time
+@pytest.fixture
+def server(): yield; time.sleep(0.5); open('ran-teardown', 'w').close()
+def test_a(server): os.kill(os.getppid(), signal.SIGINT); time.sleep(60)"""
+    file = suite.REPO / "tests/unit/test_a.py"
+    file.write_text(f"import os, pytest\n{text}\n")
+    program = f"""
+import argparse, pathlib
+from tests.support.runner import command
+command.REPO = pathlib.Path({str(suite.REPO)!r})
+command._run_selection(argparse.Namespace(pytest=["tests/unit"], minutes=None), [])"""
+    done = subprocess.run([sys.executable, "-c", program], cwd=REPO, capture_output=True, text=True)
+    assert "KeyboardInterrupt" in done.stderr and (suite.REPO / "ran-teardown").exists()
+
+
 def test_a_failure_can_be_read_before_the_run_ends(run, tmp_path):
     run(test_a="def test_a(): raise ValueError('the cause')\ndef test_b(): os._exit(0)")
     (failures,) = (tmp_path / "cache").rglob("*.txt")
