@@ -47,6 +47,8 @@ def with_scanned_bytes(question, *arguments, **options):
         return question(*arguments, **options), sum(sizes)
 
 
+@pytest.mark.long
+@pytest.mark.gate
 def test_questions_read_no_more_in_a_larger_show_with_a_longer_ledger(hbase, tmp_path):
     def final_count():
         count, verdict = count_and_compare(hbase, POLL, check_shipped(hbase, surveying(), SHOW, CLOSED_MS), is_open)
