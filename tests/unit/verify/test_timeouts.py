@@ -19,6 +19,8 @@ from primetime.verify.port_matrix import CONTROLLER, Prober, ProbeTimeout
 from primetime.verify.run import is_unreachable
 from primetime.verify.runner import SSH_CHECK, LiveNode, run_check, run_checks
 
+pytestmark = pytest.mark.usefixtures("no_local_hosts")
+
 TOPOLOGY = """
 name: a
 provider: nspawn
