@@ -29,6 +29,7 @@ from primetime.topology.secrets.value import Value
 S = TypeVar("S", bound=RoleSettings)
 START_S = 1200.0  # HBase takes 200 s with an eighth of a core, which the load average need not show
 MAX_STARTS = 3  # of a service, while `up` waits for it
+LOG_LINES = 40  # the next start is already writing, so they must reach back to the end of the failed one
 _DIGEST = "configuration.sha256"
 
 
@@ -98,7 +99,7 @@ class NodeSetup:
             return self.process.starts_of(service) > limit or not self.process.is_running
 
         if not wait_for(lambda: has_failed() or is_ready(), START_S, 0.2) or has_failed():
-            log = "\n".join(line.message for line in last_lines(self.process, 12, service))
+            log = "\n".join(line.message for line in last_lines(self.process, LOG_LINES, service))
             raise PrimetimeError(f"{self.spec.name}: {service} did not start. The end of its log:\n{log}")
 
     def wait_for_port(self, service: str, port: int) -> None:
