@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
-from primetime.converge.removal import drains, refusals
+from primetime.converge.removal import refusals
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
@@ -15,17 +15,14 @@ from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import changes, hosts
-from primetime.machines.maintenance import datanodes, handover, health, leaving_members, silences, snapshots
-from primetime.machines.maintenance.drain import drain
+from primetime.machines.maintenance import datanodes, handover, health, leaving_members
+from primetime.machines.maintenance.retirement import STOPPED_S, resume, retire
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice
 from primetime.topology.membership import GROUPS
 
 HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
-STOPPED_S = 900.0
-SILENCED_S = 900.0  # Prometheus looks for a removed host until the next converge
-REGIONS = "/opt/primetime/hbase/Regions.java"
 STORE = ("zookeeper", "hdfs", "hbase")
 
 
@@ -111,53 +108,6 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     inventory.host(node.name).run("systemctl stop 'primetime-*.service'", STOPPED_S)
     driver = driver_for(inventory.topology)
     driver.destroy_node(next(found for found in driver.list_nodes() if found.name == node.name))
-
-
-def resume(inventory: Inventory, node: NodeSpec) -> None:
-    """Start the parts of the store that an interrupted removal may have stopped, so that all steps can be repeated."""
-    if "hdfs_datanode" in node.groups:
-        datanodes.resume(inventory, node)
-    if units := _units(node, "hdfs_datanode", "hbase_master", "hbase_regionserver", "hbase_thrift"):
-        inventory.host(node.name).attempt(f"systemctl start --no-block {units}")
-
-
-def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
-    """Wait until a running host's events are stored, and its blocks replaced. If that fails, it serves again."""
-    host, has_blocks = inventory.host(node.name), "hdfs_datanode" in node.groups
-    drain(host, inventory.settings(node), progress)
-    writers, alone = _units(node, "hbase_regionserver", "hbase_master"), replace(node, groups=())
-
-    def report(text: str) -> None:
-        progress(text)
-        silences.silence(inventory, alone, SILENCED_S)  # without its groups, the alerts of other hosts stay on
-
-    try:
-        report(f"{node.name}: stopping its services")
-        if writers:  # they close their logs
-            host.run(f"for unit in {writers}; do systemctl stop $unit; done", STOPPED_S)
-        if "hbase_regionserver" in node.groups:
-            _forget_regionserver(inventory, node)
-        if has_blocks:
-            datanodes.decommission(inventory, node, report)
-    except BaseException:
-        host.attempt(
-            f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {writers} {_units(node, 'collector')}"
-        )
-        silences.silence(inventory, alone, 0)
-        raise
-    if has_blocks:
-        datanodes.strike_off(inventory, node)
-
-
-def _units(node: NodeSpec, *groups: str) -> str:
-    return " ".join(unit for group in groups if group in node.groups for unit in settings_classes()[group].services)
-
-
-def _forget_regionserver(inventory: Inventory, node: NodeSpec) -> None:
-    try:
-        snapshots.on_master(inventory, REGIONS)("forget", f"{HEALTHY_S:.0f}", node.name)
-    except PrimetimeError as error:
-        notices.send(f"warning: HBase counts {node.name} as dead until the next converge: {error.message}")
 
 
 def _peers(inventory: Inventory, node: NodeSpec, leaving: Collection[str]) -> Inventory:

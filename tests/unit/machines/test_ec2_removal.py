@@ -20,7 +20,7 @@ from primetime.machines.ec2 import generators, undeclared, user_data
 from primetime.machines.ec2.resources import resize
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import StepContext
-from primetime.machines.maintenance import datanodes, decommission, handover, health
+from primetime.machines.maintenance import datanodes, handover, health, retirement
 from primetime.topology import NodeSpec, Topology
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology, world
@@ -61,7 +61,7 @@ class Cluster:
         self.troubles, self.drained = Answers([]), Answers("")
         monkeypatch.setattr(live, "inventory", self._inventory)
         monkeypatch.setattr(health, "find_problems", self._recording_call("health", lambda: iter(self.troubles())))
-        monkeypatch.setattr(decommission, "drain", self._recording_call("drain", lambda: self.drained()))
+        monkeypatch.setattr(retirement, "drain", self._recording_call("drain", lambda: self.drained()))
         monkeypatch.setattr(undeclared, "_remove_groups", lambda *_: None)
         monkeypatch.setattr(Remover, "all", lambda _, found: self.calls.extend(f"delete {kind}" for kind, _ in found))
         monkeypatch.setattr(handover, "hand_over", self._recording_call("hand over"))

@@ -1,0 +1,67 @@
+"""Ends the work of a host that leaves: its events are stored, HBase stops, and HDFS copies its blocks."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from primetime.converge.removal import drains
+from primetime.core import notices
+from primetime.core.errors import PrimetimeError
+from primetime.core.progress import Progress
+from primetime.inventory.model import Inventory
+from primetime.machines.maintenance import datanodes, silences, snapshots
+from primetime.machines.maintenance.drain import drain
+from primetime.rolespec.settings import settings_classes
+from primetime.topology import NodeSpec
+
+FORGOTTEN_S = 120.0
+STOPPED_S = 900.0
+SILENCED_S = 900.0  # Prometheus looks for a removed host until the next converge
+REGIONS = "/opt/primetime/hbase/Regions.java"
+
+
+def resume(inventory: Inventory, node: NodeSpec) -> None:
+    """Start the parts of the store that an interrupted removal may have stopped, so that all steps can be repeated."""
+    if "hdfs_datanode" in node.groups:
+        datanodes.resume(inventory, node)
+    if units := _units(node, "hdfs_datanode", "hbase_master", "hbase_regionserver", "hbase_thrift"):
+        inventory.host(node.name).attempt(f"systemctl start --no-block {units}")
+
+
+def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
+    """Wait until a running host's events are stored, and its blocks replaced. If that fails, it serves again."""
+    host, has_blocks = inventory.host(node.name), "hdfs_datanode" in node.groups
+    drain(host, inventory.settings(node), progress)
+    writers, alone = _units(node, "hbase_regionserver", "hbase_master"), replace(node, groups=())
+
+    def report(text: str) -> None:
+        progress(text)
+        silences.silence(inventory, alone, SILENCED_S)  # without its groups, the alerts of other hosts stay on
+
+    try:
+        report(f"{node.name}: stopping its services")
+        if writers:  # they close their logs
+            host.run(f"for unit in {writers}; do systemctl stop $unit; done", STOPPED_S)
+        if "hbase_regionserver" in node.groups:
+            _forget_regionserver(inventory, node)
+        if has_blocks:
+            datanodes.decommission(inventory, node, report)
+    except BaseException:
+        host.attempt(
+            f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {writers} {_units(node, 'collector')}"
+        )
+        silences.silence(inventory, alone, 0)
+        raise
+    if has_blocks:
+        datanodes.strike_off(inventory, node)
+
+
+def _units(node: NodeSpec, *groups: str) -> str:
+    return " ".join(unit for group in groups if group in node.groups for unit in settings_classes()[group].services)
+
+
+def _forget_regionserver(inventory: Inventory, node: NodeSpec) -> None:
+    try:
+        snapshots.on_master(inventory, REGIONS)("forget", f"{FORGOTTEN_S:.0f}", node.name)
+    except PrimetimeError as error:
+        notices.send(f"warning: HBase counts {node.name} as dead until the next converge: {error.message}")
