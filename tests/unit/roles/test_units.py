@@ -23,9 +23,13 @@ from primetime.rolespec import RoleSettings
 from primetime.verify import common_checks
 from roles.base import watched_units
 from roles.base.watched_units import OURS, declared_units, name_pattern
+from roles.guard.adopting import REQUESTS_FOLDER
 
-FILES = [path for path in sorted(REPO.glob("templates/*/*")) if re.search(r"\.(service|timer|path)\b", path.name)]
+FILES = [
+    path for path in sorted(REPO.glob("templates/*/*")) if re.search(r"\.(service|timer|path|socket)\b", path.name)
+]
 SERVICES = [*(path for path in FILES if ".service" in path.name), REPO / "primetime/project/scaffolds/role/unit.txt"]
+EARLY_TARGETS = {"sysinit.target", "basic.target", "paths.target", "sockets.target", "timers.target"}
 SLOTS = "templates/app/slots.py"
 REDIS = "templates/redis/primetime-redis.service.j2"
 
@@ -91,6 +95,17 @@ def test_a_rare_timer_catches_up_after_its_host_was_off() -> None:
     frequent = (None, ["minutely"], ["hourly"])
     rare = [name for name, timer in timers.items() if timer.get("Timer.OnCalendar") not in frequent]
     assert rare and [name for name in rare if timers[name].get("Timer.Persistent") != ["true"]] == []
+
+
+@pytest.mark.parametrize("path", [path for path in FILES if ".service" not in path.name], ids=lambda path: path.name)
+def test_no_trigger_of_the_early_boot_needs_a_data_disk(path: Path) -> None:
+    """systemd makes a unit require the mount of each path that it watches, and sshd waits for basic.target."""
+    text = render_text(path).replace("/wanted/", f"{REQUESTS_FOLDER}/")
+    unit = parse(text)
+    named = re.findall(r"^(?!Description|On)\w+=(/.*|.*\.mount)", text, re.MULTILINE)
+    is_early = unit.get("Unit.DefaultDependencies") != ["no"] or EARLY_TARGETS & set(unit.get("Unit.Before", ()))
+    if is_early:
+        assert [word for word in named if not word.startswith("/run/")] == []
 
 
 def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
