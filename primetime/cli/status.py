@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Collection
 from contextlib import suppress
 from datetime import datetime
-from functools import partial
 
 from primetime.cli import add_topology
 from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_other_clusters, print_result
 from primetime.core import run_log, ssh, urgency
 from primetime.core.console import Console, table
-from primetime.core.errors import PrimetimeError
+from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
 from primetime.inventory import maintenance
 from primetime.inventory.locator import locator_of
 from primetime.inventory.service_health import Health
 from primetime.shows import vote_flow
 from primetime.topology import Topology, load, name_in
+from primetime.workflows import status_problems
 from primetime.workflows.control import session_state
 from primetime.workflows.status import Overview, setup_log, status
 
@@ -29,11 +30,16 @@ OUTCOMES = {run_log.RUNNING: "running", run_log.CUT_SHORT: "interrupted"}
 
 def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
+    parser.add_argument(
+        "--check", action="store_true", help="exit 3 unless all is well: hosts, services, votes, alerts and warnings"
+    )
     parser.add_argument("--runs", action="store_true", help="list recent runs that changed something, with their logs")
     parser.add_argument("--log", metavar="INSTANCE", help="print the setup log of an EC2 instance")
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    if arguments.check and (arguments.runs or arguments.log):
+        raise UsageError("--check judges the live cluster, so it excludes --runs and --log", hint="remove one of them")
     if arguments.runs:
         return _runs(name_in(arguments.topology), console)
     topology = load(arguments.topology)
@@ -43,7 +49,13 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.result({"topology": topology.name, "instance": arguments.log, "log": text})
         return 0
     shows_health = sys.stdout.isatty() and not console.as_json
-    print_overview = partial(_print_overview, console, shows_health)
+    problems: list[str] = []
+
+    def print_overview(overview: Overview) -> None:
+        away = _hosts_in_maintenance(overview)
+        problems[:] = status_problems.of_overview(overview, away)
+        _print_overview(console, shows_health, overview, away)
+
     with urgency.finding_slow_hosts(ssh.login_limit(urgency.LATE_LOGIN_S)) as slow:
         locator_of(topology).start_lookup()  # the provider is imported during the logins
         cluster = status(topology, print_overview)
@@ -58,13 +70,32 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         print_endpoints(console, cluster.inventory, cluster.left_out)
     if cluster.details.get("expires"):
         print_expiry(console, topology.name)
-    print_result(console, topology, cluster)
+    problems += status_problems.of_cluster(cluster)
+    print_result(console, topology, cluster, healthy=not problems)
     if not cluster.inventory:
         print_other_clusters(console, topology, "status")
+    if arguments.check:
+        return _print_health(console, problems)
     return 0 if cluster.is_complete else 3
 
 
-def _print_overview(console: Console, has_table: bool, overview: Overview) -> None:
+def _print_health(console: Console, problems: list[str]) -> int:
+    if problems:
+        console.print_wrapped(f"not healthy: {'; '.join(problems)}", "red")
+        return 3
+    console.print("healthy: status has found no problem", "green")
+    return 0
+
+
+def _hosts_in_maintenance(overview: Overview) -> Collection[str]:
+    """Reading the record may cost a login, so this is empty if there is no problem to excuse."""
+    if status_problems.of_overview(overview):
+        with suppress(PrimetimeError):  # a later line says so
+            return maintenance.windows(overview.inventory.topology)
+    return ()
+
+
+def _print_overview(console: Console, has_table: bool, overview: Overview, away: Collection[str]) -> None:
     topology, (firing, unknown) = overview.inventory.topology, overview.alerts
     for name, (state, detail) in overview.votes.items():
         console.print_wrapped(f"votes {name}: {state} ({detail})", COLOURS.get(state, "yellow"))
@@ -83,15 +114,10 @@ def _print_overview(console: Console, has_table: bool, overview: Overview) -> No
     else:
         for health in troubled:
             console.print(f"{health.node.name}: {health}")
-    _print_repairs(console, topology, troubled)
+    _print_repairs(console, topology, [health for health in troubled if health.node.name not in away])
 
 
 def _print_repairs(console: Console, topology: Topology, troubled: list[Health]) -> None:
-    """A host in maintenance has stopped services on purpose."""
-    if troubled:
-        with suppress(PrimetimeError):  # a later line says so
-            away = maintenance.windows(topology)
-            troubled = [health for health in troubled if health.node.name not in away]
     for health in troubled:
         if units := dict.fromkeys(fault.unit for fault in health.faults if fault.unit):
             console.print(f"next: {topology.command('ssh', health.node.name)} -- systemctl restart {' '.join(units)}")

@@ -69,13 +69,19 @@ def read_overview(inventory: Inventory) -> Overview:
     if was_urgent and len(nodes) > 1 and all(health.absence for health in nodes):
         urgency.relax()
         return read_overview(inventory)
-    declared = [group for node in (*topology.nodes, *inventory.coming) for group in node.groups]
-    votes, alerts = vote_flow.judge(nodes, declared), firing_alerts.read(nodes)
+    alerts = firing_alerts.read(nodes)
+    return Overview(inventory, nodes, judge_votes(inventory, nodes, alerts), alerts)
+
+
+def judge_votes(inventory: Inventory, nodes: list[Health], alerts: firing_alerts.Alerts) -> dict[str, vote_flow.Step]:
+    """The steps of the votes' way through these nodes."""
+    declared = [group for node in (*inventory.topology.nodes, *inventory.coming) for group in node.groups]
+    votes = vote_flow.judge(nodes, declared)
     for name, step in votes.items():  # an alert has looked for longer
         for alert in alerts.firing:
             if step.state in _DESPITE_ALERT and alert.name == f"VotesNot{name.title()}":
                 votes[name] = vote_flow.Step(_DESPITE_ALERT[step.state], f"{alert.name} is firing; {step.detail}")
-    return Overview(inventory, nodes, votes, alerts)
+    return votes
 
 
 def setup_log(topology: Topology, instance: str) -> str:

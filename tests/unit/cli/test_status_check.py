@@ -1,0 +1,115 @@
+"""`status --check` and the field `healthy` cover each fault that `status` prints. Plain `status` exits as released."""
+
+import json
+import time
+from dataclasses import replace
+
+import pytest
+
+from primetime import cli
+from primetime.core import notices
+from primetime.core.console import Console
+from primetime.inventory import maintenance
+from primetime.inventory.model import HostAccess, Inventory
+from primetime.inventory.service_health import Fault, Health
+from primetime.machines import driver_provider
+from primetime.shows import firing_alerts, vote_flow
+from primetime.topology import load
+from primetime.workflows import status
+
+TOPOLOGY = """\
+name: test-status-check
+provider: nspawn
+image: bookworm
+shows: [quiz]
+partial: true
+groups:
+  edge: {roles: [collector, shipper], count: 2, memory_mb: 384}
+  cache: {roles: [redis], count: 1, memory_mb: 256}
+  watch: {roles: [monitoring], count: 1, memory_mb: 256}
+"""
+STOPPED_COLLECTOR = Fault("collector", "primetime-collector is inactive", "primetime-collector")
+STOPPED_EXPORTER = Fault("base_exporter", "primetime-base-exporter is failed", "primetime-base-exporter")
+
+
+class Cluster:
+    """Hosts whose answers a test can spoil. They are well at first."""
+
+    def __init__(self, file, capsys):
+        self.file, self._capsys = str(file), capsys
+        self.faults, self.windows, self.lines = {}, {}, []
+        self.alerts = [("none", "Watchdog", "")]
+        self.lag_s = 0
+
+    def examine(self, inventory, node, pages):
+        collector = "primetime_collector_events_total 0\n"
+        shipper = f'primetime_shipper_lag_seconds{{sink="redis"}} {self.lag_s}\n'
+        answers = dict.fromkeys((vote_flow.BEFORE, vote_flow.AFTER), collector)
+        answers |= {vote_flow.SHIPPER: shipper, firing_alerts.PAGE: self._alerts_page()}
+        return Health(node, faults=self.faults.get(node.name, ()), pages=answers)
+
+    def _alerts_page(self):
+        alerts = [
+            {"state": "firing", "labels": {"severity": severity, "alertname": name, "node": node}, "annotations": {}}
+            for severity, name, node in self.alerts
+        ]
+        return json.dumps({"data": {"alerts": alerts}})
+
+    def run(self, *options):
+        code = cli._run(["status", "-t", self.file, *options], Console(as_json="--json" in options))
+        return code, self._capsys.readouterr().out.splitlines()[-1]
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch, capsys, no_local_hosts):
+    file = tmp_path / "check.yml"
+    file.write_text(TOPOLOGY)
+    cluster, topology = Cluster(file, capsys), load(str(file))
+    located = {node.name: HostAccess("127.0.0.9", "", "", "") for node in topology.nodes}
+    inventory = Inventory(topology, located, "", ())
+    monkeypatch.setattr(notices, "_listeners", [])
+    monkeypatch.setattr(status, "examine", cluster.examine)
+    monkeypatch.setattr(status, "with_hosts_behind", lambda result, _: replace(result, lines=cluster.lines))
+    monkeypatch.setattr(maintenance, "windows", lambda _: cluster.windows)
+    monkeypatch.setattr(driver_provider, "live", lambda _: inventory)
+    monkeypatch.setattr(driver_provider, "mark_silent_hosts", lambda inventory, _: inventory)
+    monkeypatch.setattr(driver_provider.hosts, "existing_states", lambda _: dict.fromkeys(located, "running"))
+    return cluster
+
+
+def test_a_cluster_without_a_problem_is_healthy(cluster):
+    assert cluster.run("--check") == (0, "healthy: status has found no problem")
+    assert json.loads(cluster.run("--json")[1])["healthy"] is True
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "problem"),
+    [
+        ("faults", {"cache-1": (STOPPED_EXPORTER,)}, "cache-1: primetime-base-exporter is failed"),
+        ("faults", {"edge-1": (STOPPED_COLLECTOR,)}, "votes accepted: partly"),
+        ("lag_s", 60, "votes counted: late"),
+        ("alerts", [("none", "Watchdog", ""), ("ticket", "DiskNearlyFull", "cache-1")], "DiskNearlyFull is firing"),
+        ("alerts", [], "the alerts are unknown"),
+        ("lines", ["warning: quiz will lack 3 collectors"], "quiz will lack 3 collectors"),
+    ],
+)
+def test_each_problem_fails_the_check_but_not_plain_status(cluster, name, value, problem):
+    setattr(cluster, name, value)
+    code, verdict = cluster.run("--check")
+    assert code == 3 and verdict.startswith("not healthy: ") and problem in verdict
+    code, result = cluster.run("--json")
+    assert (code, json.loads(result)["healthy"]) == (0, False)
+
+
+def test_maintenance_excuses_only_its_own_host(cluster):
+    cluster.windows = {"edge-1": maintenance.Window(time.time() + 3600)}
+    cluster.faults = {"edge-1": (STOPPED_COLLECTOR,)}
+    cluster.alerts.append(("page", "TargetDown", "edge-1"))
+    assert cluster.run("--check")[0] == 0
+    cluster.faults["edge-2"] = (STOPPED_COLLECTOR,)
+    assert cluster.run("--check") == (3, "not healthy: votes accepted: no; edge-2: primetime-collector is inactive")
+
+
+def test_a_cluster_without_hosts_is_not_healthy(cluster, monkeypatch):
+    monkeypatch.setattr(driver_provider.hosts, "existing_states", lambda _: {})
+    assert cluster.run("--check") == (3, "not healthy: not all hosts are up")
