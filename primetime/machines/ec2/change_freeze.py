@@ -10,6 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
@@ -37,6 +38,7 @@ from primetime.machines.ec2.resources.make_sizes import (
     read_group,
     record_scaled,
     schedule_all,
+    when_time_is_free,
 )
 from primetime.topology import Topology, cloud_of, ec2_names, ec2_schedule
 from primetime.topology.ec2_cluster import Cloud
@@ -133,7 +135,8 @@ def _rewrite(
     for batch in filter(None, [*([action] for action in changing if action not in distant), distant]):
         try:
             delete_actions(scaling, group.name, [action.name for action in batch])
-            schedule_all(scaling, group.name, [change(action) for action in batch])
+            changed = [change(action) for action in batch]
+            when_time_is_free(partial(schedule_all, scaling, group.name, changed))
         except BaseException:
             lacking = change(batch[0]).name + (" and later ones" if batch[1:] else "")
             notices.send(f"warning: group {group.name} may now lack the action {lacking}, which `up` creates again")

@@ -134,6 +134,13 @@ def test_a_call_that_sets_a_state_is_retried(action: dict[str, str], safe: bool)
         ),
         (400, "PendingVerification", "", errors.AccountUnverified, "wait for AWS's email"),
         (400, "Blocked", "", errors.AccountBlocked, "AWS Support"),
+        (
+            400,
+            "OperationNotPermitted",
+            "It does not support creating load balancers.",
+            errors.AccountBlocked,
+            "Support",
+        ),
         (400, "InvalidParameterCombination", "The type is not eligible for Free Tier.", errors.FreePlan, "paid plan"),
         (400, "VcpuLimitExceeded", "", errors.LimitReached, "Service Quotas"),
         (400, "VpcLimitExceeded", "", errors.LimitReached, "Service Quotas"),

@@ -10,9 +10,10 @@ from typing import Any
 
 import pytest
 
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
-from primetime.drivers.aws.errors import InUse, NotFound
+from primetime.drivers.aws.errors import InUse, NoCapacity, NotFound, refused
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import ExistingResource
 from primetime.inventory.model import Inventory
@@ -184,6 +185,20 @@ def test_a_running_node_is_resized_when_it_has_stopped_and_only_between_two_heal
         *("ModifyInstanceAttribute", "ModifyInstanceAttribute", "StartInstances"),
         *("health", "health", "return regions"),
     ]
+
+
+def test_a_resized_node_is_started_again_until_ec2_knows_its_new_type(cluster: Cluster) -> None:
+    too_early = refusal("InvalidParameterValue", "LaunchPlan instance type does not match attribute value m6i.xlarge")
+    resize_running_node(cluster, {}, {}, refused(too_early))
+    assert cluster.calls[-4:] == ["StartInstances", "StartInstances", "health", "return regions"]
+
+
+def test_a_failed_resize_says_that_the_node_is_stopped(cluster: Cluster) -> None:
+    sent: list[str] = []
+    notices.listen(sent.append)
+    with pytest.raises(NoCapacity):
+        resize_running_node(cluster, {}, {}, refused(refusal("InsufficientInstanceCapacity")))
+    assert sent == [f"cache-1 is stopped: {EVENING.command('up', '--yes')} starts it"]
 
 
 @pytest.mark.parametrize(("healthy_looks", "state"), [(0, "was not resized"), (1, "is now m6i.xlarge")])

@@ -42,7 +42,7 @@ def test_a_node_exists_until_it_shuts_down_and_down_waits_until_it_is_terminated
     aws, node = instance_in(state), ExistingResource("node", "cache-1", "i-1")
     assert [thing.is_stopped_node for thing in resources._find_machines(aws.ec2, "evening")] == is_stopped
     with nullcontext() if state == "terminated" else pytest.raises(PrimetimeError, match="i-1 still exist"):
-        Remover(aws, len, 10).all({node.key: node})
+        Remover(aws, len).all({node.key: node})
 
 
 def roll_of(aws, group):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
 
@@ -56,6 +57,14 @@ def test_a_removal_creates_nothing(kind: str, call: str, arguments: tuple[str, .
     driver = SimpleNamespace(**{call: (delete := Answers(None))})
     take(services(scaling=driver, alarms=driver), Step("remove", Resource(kind, "collector/old")))
     assert delete.calls == [(*arguments, {})]
+
+
+def test_a_changed_action_waits_until_aws_has_freed_its_time() -> None:
+    put = Answers(AlreadyExists(refusal("AlreadyExists")), None)
+    scaling = SimpleNamespace(ex_delete_scheduled_action=Answers(None), ex_put_scheduled_action=put)
+    values = {"min": 4, "desired": None, "start": datetime.now(UTC) + timedelta(days=1)}
+    take(services(scaling=scaling), Step("change", Resource("action", "collector/show", values)))
+    assert len(put.calls) == 2
 
 
 def test_the_record_of_tag_keys_is_replaced_after_a_lost_answer() -> None:

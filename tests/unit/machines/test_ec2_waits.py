@@ -21,7 +21,7 @@ from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources import apply, step_context
 from primetime.machines.ec2.resources.deletion import delete_unless_gone
 from primetime.machines.ec2.resources.desired_state import Resource, desired_resources
-from primetime.machines.ec2.resources.destroy import Remover
+from primetime.machines.ec2.resources.destroy import DEADLINE_S, Remover
 from primetime.machines.ec2.user_data import parse_settings
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import NOW, topology, world
@@ -50,6 +50,14 @@ def test_down_stops_at_its_deadline_and_names_what_is_in_use(pauses: list[float]
     with pytest.raises(PrimetimeError, match="after its deadline: network evening is still in use"):
         Remover(services(Answers(IN_USE)), len).remove(NETWORK)
     assert pauses
+
+
+def test_each_removal_has_its_own_deadline(pauses: list[float]) -> None:
+    slow_removal = [*[IN_USE] * 200, {}]
+    remover = Remover(services(Answers(*slow_removal, *slow_removal)), len)
+    remover.remove(NETWORK)
+    remover.remove(NETWORK)
+    assert sum(pauses) > DEADLINE_S
 
 
 def test_down_removes_the_network_only_after_its_groups_and_instances_are_gone() -> None:

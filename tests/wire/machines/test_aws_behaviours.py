@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.inventory.ec2.resources import Aws, find
@@ -18,7 +19,7 @@ from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources.apply import Builder
 from primetime.machines.ec2.resources.desired_state import Resource, owner_tags
 from primetime.topology import parse
-from tests.support.aws.behaviours import behaving, names
+from tests.support.aws.behaviours import Behaviours, Rule, behaving, names
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.proxy import Proxy
 from tests.support.aws.realistic import RARE
@@ -47,6 +48,23 @@ def test_up_and_down_tolerate_every_delay_and_leave_nothing_behind(aws: Proxy, m
         assert up_down.remaining(services(), EVENING.name)[0] == []
     assert all_resources(moto.url) == empty
     assert aws.behaviours.met == chosen - {"token-of-terminated"}
+
+
+def test_an_account_that_may_not_create_balancers_starts_no_host(aws: Proxy, moto: Moto) -> None:
+    message = "This AWS account currently does not support creating load balancers."
+    aws.behaviours = Behaviours([Rule("new account", ("CreateLoadBalancer",), "OperationNotPermitted", message)])
+    with pytest.raises(PrimetimeError, match="open a case with AWS Support to have load balancers allowed"):
+        up()
+    assert all_resources(moto.url)["instances"] == 0
+
+
+def test_a_failed_first_up_says_that_its_hosts_cost_money(aws: Proxy) -> None:
+    aws.behaviours = Behaviours([Rule("quota", ("CreateLoadBalancer",), "TooManyLoadBalancers")])
+    sent: list[str] = []
+    notices.listen(sent.append)
+    with pytest.raises(PrimetimeError, match="Service Quotas"):
+        up()
+    assert sent[-1].startswith("the hosts that were started cost money")
 
 
 def test_a_lost_node_is_replaced_although_ec2_still_knows_its_client_token(aws: Proxy) -> None:

@@ -43,6 +43,7 @@ MAKERS: dict[Kind, Make] = {
     **company_tags.MAKERS,
 }
 _OF_EVERY_CALL = (Unanswered, NotAws, Throttled, InvalidCredsError, NoCredentials)  # later steps would fail too
+_HOSTS: tuple[Kind, ...] = ("node", "group")
 NAME_FREE_S = 600.0  # S3 frees the name of a deleted bucket within minutes, rarely up to an hour
 
 
@@ -53,6 +54,21 @@ class Builder(step_context.StepContext):
 
     def take_all(self, steps: Iterable[Step]) -> None:
         """Carry out each step that depends on no failed one. Then raises the first error, and announces the others."""
+        try:
+            self._take_independent(steps)
+        except PrimetimeError as error:
+            if not isinstance(error, Unanswered):  # otherwise `up` starts over
+                self._announce_first_hosts()
+            raise
+
+    def _announce_first_hosts(self) -> None:
+        """A new cluster may stay unfinished for days, as during a case with AWS Support."""
+        had_hosts = any(kind in _HOSTS for kind, _ in self.found)
+        has_hosts = any(kind in _HOSTS for kind, _ in self.ids)
+        if has_hosts and not had_hosts:
+            notices.send("the hosts that were started cost money until `down`, although the cluster is unfinished")
+
+    def _take_independent(self, steps: Iterable[Step]) -> None:
         errors: list[tuple[Step, PrimetimeError]] = []
         undone: list[Step] = []
         for batch in make_sizes.batches(steps):

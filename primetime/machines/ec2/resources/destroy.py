@@ -27,16 +27,16 @@ ORDER = (
     *("rules", "security-group", "routes", "gateway", "subnet", "network"),
     *("role", "bucket"),
 )
-DEADLINE_S = 600.0  # terminating an instance takes a minute or two, releasing a balancer's addresses several
+# For each resource. Terminating an instance takes a minute or two, releasing a balancer's addresses several.
+DEADLINE_S = 600.0
 _WITH_GROUP: tuple[Kind, ...] = ("action", "hook", "policy", "metrics")  # deleted with their group
 
 
 class Remover:
     """Removes resources. Every call can be repeated."""
 
-    def __init__(self, services: Aws, progress: Progress, deadline_s: float = DEADLINE_S) -> None:
+    def __init__(self, services: Aws, progress: Progress) -> None:
         self.aws, self.progress = services, progress
-        self.until = time.monotonic() + deadline_s
         self.by_kind: dict[Kind, Callable[[ExistingResource], None]] = {
             "alarm": self._alarm,
             "group": self._group,
@@ -76,21 +76,23 @@ class Remover:
     def remove(self, thing: ExistingResource) -> None:
         """Remove one resource; wait while something else uses it."""
         remove = self.by_kind[original(thing.kind)]
+        until = time.monotonic() + DEADLINE_S
         while True:
             try:
                 delete_unless_gone(self.aws.ec2, thing.id, partial(remove, thing))
                 return
             except InUse as error:
-                self._wait(f"{thing.kind} {thing.name} is still in use ({error.refusal.message})")
+                self._wait(f"{thing.kind} {thing.name} is still in use ({error.refusal.message})", until)
 
     def _await_termination(self, nodes: Iterable[ExistingResource], existing: Mapping[Key, ExistingResource]) -> None:
         """Wait until groups and instances are gone: their interfaces block the following steps.
 
         In a borrowed network, other instances stay.
         """
+        until = time.monotonic() + DEADLINE_S
         groups = [thing.id for thing in existing.values() if thing.kind == "group"]
         while groups and (left := self.aws.scaling.list_auto_scale_groups(groups)):
-            self._wait(f"groups {', '.join(group.name for group in left)} still exist")
+            self._wait(f"groups {', '.join(group.name for group in left)} still exist", until)
         networks = [thing.id for thing in existing.values() if thing.kind == "network"]
         states = ["pending", "running", "shutting-down", "stopping", "stopped"]
         ours = [thing.id for thing in existing.values() if original(thing.kind) in ("node", "baking")]
@@ -98,10 +100,10 @@ class Remover:
         filters = [which, {"Name": "instance-state-name", "Value": states}]
         while which["Value"] and (answer := self._invoke("DescribeInstances", Filter=filters).get("reservationSet")):
             ids = [instance["instanceId"] for one in answer for instance in one["instancesSet"]]
-            self._wait(f"instances {', '.join(ids)} still exist")
+            self._wait(f"instances {', '.join(ids)} still exist", until)
 
-    def _wait(self, why: str) -> None:
-        if time.monotonic() > self.until:
+    def _wait(self, why: str, until: float) -> None:
+        if time.monotonic() > until:
             raise PrimetimeError(
                 f"down stopped after its deadline: {why}", hint="see the AWS console, then run the command again"
             )

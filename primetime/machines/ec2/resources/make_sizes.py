@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from itertools import groupby
 
 from primetime.core.errors import NotAsDeclared
 from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, AutoScalingDriver, ScheduledAction
-from primetime.drivers.aws.errors import NotFound, PermissionMissing, StartPassed
+from primetime.drivers.aws.errors import AlreadyExists, NotFound, PermissionMissing, StartPassed
 from primetime.drivers.aws.tags import SCALED, is_held
 from primetime.inventory.ec2.kinds import Kind
 from primetime.machines.ec2.group_sizes import find_target, scaled_tag, size_by_hand
 from primetime.machines.ec2.plan import Step
-from primetime.machines.ec2.resources.step_context import Make, StepContext, retry_until_visible
+from primetime.machines.ec2.resources.step_context import UNSEEN_S, Make, StepContext, T, retry_until_visible
 from primetime.topology.ec2_schedule import DUE_DAYS, TOLERANCE
 
 AHEAD = timedelta(seconds=30)  # AWS refuses a start time in the past
@@ -82,9 +83,16 @@ def apply_action(context: StepContext, step: Step) -> None:
             apply_size(context, step)
     if step.verb == "remove":
         return
-    if not schedule(scaling, context.resource_name(group), _action_of(step)):
+    put = partial(schedule, scaling, context.resource_name(group), _action_of(step))
+    is_scheduled = put() if step.verb == "make" else when_time_is_free(put)
+    if not is_scheduled:
         members = plural(values["min"], "member")
         context.progress(f"group {group}: {members} now, because the time of action {name} has come")
+
+
+def when_time_is_free(put: Callable[[], T]) -> T:
+    """Create actions in place of deleted ones. AWS allows one for each time, and may not free that at once."""
+    return retry_until_visible(put, lambda _: None, "action", lambda error: isinstance(error, AlreadyExists), UNSEEN_S)
 
 
 def _action_of(step: Step) -> ScheduledAction:
@@ -111,7 +119,8 @@ def batches(steps: Iterable[Step]) -> Iterator[list[Step]]:
 def apply_batch(context: StepContext, steps: Sequence[Step]) -> None:
     scaling, group = context.aws.scaling, context.resource_name(steps[0].resource.name.partition("/")[0])
     delete_actions(scaling, group, [_action_of(step).name for step in steps if step.verb != "make"])
-    schedule_all(scaling, group, [_action_of(step) for step in steps if step.verb != "remove"])
+    actions = [_action_of(step) for step in steps if step.verb != "remove"]
+    when_time_is_free(partial(schedule_all, scaling, group, actions))
 
 
 def delete_actions(scaling: AutoScalingDriver, group: str, names: Sequence[str]) -> None:

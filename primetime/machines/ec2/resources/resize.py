@@ -13,6 +13,7 @@ from primetime.drivers.aws.errors import InUse
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import Aws
 from primetime.inventory.model import Inventory
+from primetime.machines.ec2.emptying import stating_on_failure
 from primetime.machines.ec2.resources.step_context import StepContext, retry_until_visible
 from primetime.machines.maintenance import handover, health
 from primetime.topology import Topology
@@ -30,8 +31,9 @@ def resize(context: StepContext, name: str, size: str) -> None:
         hint = f"repair that, or stop {instance} yourself if it is the cause; then run the command again"
         handover.hand_over(await_health(services, topology, context.progress, f"{name} was not resized", hint), node)
         context.invoke("StopInstances", InstanceId=[instance])
-    when_stopped(context, name, "ModifyInstanceAttribute", InstanceId=instance, InstanceType={"Value": size})
-    when_stopped(context, name, "StartInstances", InstanceId=[instance])
+    with stating_on_failure(lambda: f"{name} is stopped: {topology.command('up', '--yes')} starts it"):
+        when_stopped(context, name, "ModifyInstanceAttribute", InstanceId=instance, InstanceType={"Value": size})
+        when_stopped(context, name, "StartInstances", InstanceId=[instance])
     if was_running:
         hint = "repair that, then run the command again for the other nodes"
         handover.return_regions(await_health(services, topology, context.progress, f"{name} is now {size}", hint), node)
@@ -39,7 +41,7 @@ def resize(context: StepContext, name: str, size: str) -> None:
 
 
 def when_stopped(context: StepContext, name: str, action: str, **values: object) -> None:
-    """Make a call that EC2 refuses while the node is still stopping."""
+    """Make a call that EC2 refuses while the node is still stopping, or its new type is not known everywhere."""
     retry_until_visible(
         lambda: context.invoke(action, **values),
         context.progress,
