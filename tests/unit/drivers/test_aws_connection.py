@@ -138,7 +138,7 @@ def test_a_call_that_sets_a_state_is_retried(action: dict[str, str], safe: bool)
             400,
             "OperationNotPermitted",
             "It does not support creating load balancers.",
-            errors.AccountBlocked,
+            errors.BalancersBlocked,
             "Support",
         ),
         (400, "InvalidParameterCombination", "The type is not eligible for Free Tier.", errors.FreePlan, "paid plan"),
