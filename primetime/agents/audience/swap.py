@@ -52,9 +52,23 @@ def finish(postgres: psycopg.Connection[Any], readers: Iterable[str], timeout_s:
     postgres.execute(f"GRANT SELECT ON ALL TABLES IN SCHEMA {STAGING_SCHEMA} TO {', '.join(readers)}")
     _lock(postgres, timeout_s)
     for table in TABLES:
-        postgres.execute(f"DROP TABLE public.{table}")
-        postgres.execute(f"ALTER TABLE {STAGING_SCHEMA}.{table} SET SCHEMA public")
+        _replace(postgres, table)
     postgres.execute(f"DROP SCHEMA {STAGING_SCHEMA}")
+
+
+def _replace(postgres: psycopg.Connection[Any], table: str) -> None:
+    """Put a new table in the place of the old one. If a team's view reads the old one, that gets the new rows."""
+    new = f"{STAGING_SCHEMA}.{table}"
+    try:
+        with postgres.transaction():
+            postgres.execute(f"DROP TABLE public.{table}")
+    except psycopg.errors.DependentObjectsStillExist:
+        postgres.execute(f"TRUNCATE public.{table}")
+        postgres.execute(f"INSERT INTO public.{table} SELECT * FROM {new}")
+        postgres.execute(f"ANALYZE public.{table}")
+        postgres.execute(f"DROP TABLE {new}")
+    else:
+        postgres.execute(f"ALTER TABLE {new} SET SCHEMA public")
 
 
 def _lock(postgres: psycopg.Connection[Any], timeout_s: float) -> None:

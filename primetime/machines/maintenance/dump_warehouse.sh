@@ -4,7 +4,7 @@
 set -eu
 umask 077
 cd "$1"
-version=$(printf '%s\n' * | grep -x '[0-9][0-9]*' | sort -n | tail -n 1)
+version=$(printf '%s\n' * | grep -x '[0-9][0-9]\?' | sort -n | tail -n 1)
 bin=$2/$version/bin dump=$version/dump.sql.gz socket=$(mktemp -d)
 stop() { [ ! -e "$socket/started" ] || "$bin/pg_ctl" -s -D "$version" -t 3600 stop; rm -rf "$socket"; }
 trap 'rm -f "$dump.new"; stop' EXIT

@@ -47,6 +47,10 @@ def test_the_version_that_has_the_data_starts(
     assert start(tmp_path, servers, data).stdout.split() == [started, started]
 
 
+def test_a_team_s_folder_with_a_date_is_no_version(tmp_path: Path) -> None:
+    assert start(tmp_path, ["15"], ["15", "20261128"]).stdout.split() == ["15", "15"]
+
+
 def test_no_empty_database_is_created_beside_the_data_of_another_version(tmp_path: Path) -> None:
     done = start(tmp_path, ["17"], ["15"])
     assert (done.returncode, done.stdout) == (78, "")
