@@ -18,6 +18,7 @@ from typing import Any
 
 STATE = Path("/var/lib/primetime-updates.json")  # since when each security update waits, and the check fails
 LOG = Path("/var/log/primetime-patch.log")  # of the last installation
+LOGIN_FILE = Path("/etc/environment")
 LOCK_S = 120
 NAMED = 5  # packages in the metric's label
 # needrestart must not restart services in the middle of an upgrade: the reboot comes after it.
@@ -33,6 +34,24 @@ class Failed(Exception):
     def __init__(self, message: str, output: str = "") -> None:
         super().__init__(message)
         self.output = output
+
+
+def add_login_variables(file: Path = LOGIN_FILE) -> None:
+    """Give apt the variables that pam_env gives to a login, among which its proxy may be.
+
+    systemd's EnvironmentFile= would skip a line with `export`, and log it with its password.
+    """
+    try:
+        text = file.read_text(errors="surrogateescape")
+    except OSError:
+        return
+    variables = {}
+    for line in text.replace("\\\n", "").splitlines():
+        assignment = re.match(r"\s*(?:export )?(\w+)=([^#]*)", line)
+        if assignment:
+            variables[assignment[1]] = assignment[2].strip().strip("\"'")
+    for name, value in variables.items():
+        ENVIRONMENT.setdefault(name, value)
 
 
 def run(*words: str) -> str:
@@ -174,6 +193,7 @@ def export(path: str, with_refresh: bool, state_file: Path = STATE) -> None:
 
 def main(action: str, *words: str) -> None:
     os.umask(0o022)
+    add_login_variables()
     only_security = "--security" in words
     if action == "list":
         print(json.dumps(listing(only_security)))

@@ -122,3 +122,13 @@ def test_only_backports_may_vanish(program: SimpleNamespace, repository: Reposit
     sources.write_text(f"{sources.read_text()}deb file:{repository.folder} old-security main\n")
     with pytest.raises(program.Failed):
         program.refresh()
+
+
+@pytest.mark.parametrize("line", ["http_proxy=URL", "export http_proxy=URL", ' export http_proxy="URL" # ours'])
+def test_apt_gets_the_proxy_of_a_login(program: SimpleNamespace, tmp_path: Path, line: str) -> None:
+    url = "http://tv:sesame@127.0.0.1:9"
+    file = tmp_path / "environment"
+    file.write_text(f"# http_proxy=old\n{line.replace('URL', url)}\nLC_ALL=de_DE\n")
+    program.ENVIRONMENT.pop("http_proxy", None)
+    program.add_login_variables(file)
+    assert program.run("printenv", "http_proxy", "LC_ALL").split() == [url, "C"]
