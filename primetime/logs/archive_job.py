@@ -8,14 +8,14 @@ from __future__ import annotations
 import os
 import sys
 import time
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import groupby
 from pathlib import Path
+from typing import BinaryIO
 
 import msgspec
-import orjson
 
-from primetime.archive import hadoop, logs
+from primetime.archive import hadoop, log_lines, logs
 from primetime.archive.places import BucketAccess, Destination, open_destination, read_keys
 from primetime.core import journal
 from primetime.core.errors import PrimetimeError
@@ -24,9 +24,12 @@ from primetime.core.plurals import plural
 from primetime.logs import by_sender
 
 SUCCESS = "primetime_logs_archived_timestamp_seconds"
-ARCHIVED = "archived"  # for the sweep: the time of each file that is archived whole, as `find -printf %T@` prints it
+POSITIONS = "positions.json"  # templates/logs/room.py reads it too
+# For a project's copy of the sweep of version 0.9.0: the time of each archived file, as `find -printf %T@` prints it.
+ARCHIVED = "archived"
+JOURNALS = "remote-*.journal*"
 JOURNALCTL = ("journalctl", "--quiet", "--all", "--output=json")
-MAX_PACKED_BYTES = 32 << 20  # of lines that wait in memory
+SAVE_BYTES = 16 << 20  # with more lines waiting, progress is saved after a file instead of after its sender
 
 
 class Config(msgspec.Struct, frozen=True):
@@ -39,44 +42,95 @@ class Config(msgspec.Struct, frozen=True):
     hadoop: tuple[str, ...] = ()  # the command of Hadoop's shell
 
 
+class Progress:
+    """The last archived entry of each journal file. The sweep deletes by it, and senders wait for it."""
+
+    def __init__(self, state: Path, place: list[str]) -> None:
+        self._state = state
+        self._place = place
+        saved = read_json(state / POSITIONS) or {}
+        self.positions: dict[str, int] = saved["files"] if saved.get("place") == place else {}
+        self._times: dict[str, str] = {}
+        self._earlier_times: list[str] = []
+        if self.positions and (state / ARCHIVED).exists():
+            self._earlier_times = (state / ARCHIVED).read_text().split()
+
+    def advance(self, header: by_sender.Header, changed_ns: int) -> None:
+        self.positions[header.id] = header.last
+        self._times[header.id] = f"{changed_ns // 10**9}.{changed_ns % 10**9:09d}0"
+
+    def keep_only(self, file_ids: set[str]) -> None:
+        self.positions = {file_id: last for file_id, last in self.positions.items() if file_id in file_ids}
+        self._earlier_times = []
+
+    def save(self, hours: logs.Hours) -> None:
+        """Write the waiting lines, and only then the positions behind them."""
+        hours.write()
+        write_json(self._state / POSITIONS, {"format": 1, "place": self._place, "files": self.positions})
+        times = [*self._earlier_times, *self._times.values()]
+        write_text(self._state / ARCHIVED, "".join(f"{each}\n" for each in times))
+
+
 def run(folder: Path, state: Path) -> int:
     config = msgspec.json.decode((folder / "config.json").read_bytes(), type=Config)
-    saved, place = read_json(state / "positions.json") or {}, [config.to, config.endpoint]
-    positions: dict[str, int] = saved["files"] if saved.get("place") == place else {}
-    hours, names = logs.Hours(_open_place(config, folder)), by_sender.read_names(by_sender.HOSTS.read_text())
-    earlier = (state / ARCHIVED).read_text().split() if positions and (state / ARCHIVED).exists() else []
-    times, failures, lines = dict[str, str](), list[str](), 0
-
-    def save() -> None:
-        hours.write()
-        write_json(state / "positions.json", {"format": 1, "place": place, "files": positions})
-        write_text(state / ARCHIVED, "".join(f"{each}\n" for each in (*earlier, *times.values())), mode=0o644)
-
-    for _, paths in groupby(sorted(Path(config.store).glob("remote-*.journal*")), by_sender.address_of):
-        for path in paths:
-            with suppress(FileNotFoundError), path.open("rb") as file:  # the next run finds a renamed one
-                changed_ns = os.fstat(file.fileno()).st_mtime_ns
-                header = by_sender.read_header(file)
-                try:
-                    for entry in by_sender.read_after(file, header, positions.get(header.id, 0), JOURNALCTL, names):
-                        if line := logs.entry(orjson.dumps(entry)):
-                            hours.add(entry["_HOSTNAME"].partition(".")[0], line)
-                            lines += 1
-                except ChildProcessError as error:  # one damaged file must not stop the others
-                    failures.append(str(error))
-                else:
-                    positions[header.id] = header.last
-                    times[header.id] = f"{changed_ns // 10**9}.{changed_ns % 10**9:09d}0"
-            if hours.packed_bytes > MAX_PACKED_BYTES:
-                save()
-        save()
-    positions, earlier = {name: last for name, last in positions.items() if name in times}, []
-    save()
+    store = Path(config.store)
+    hours = logs.Hours(_open_place(config, folder))
+    progress = Progress(state, [config.to, config.endpoint])
+    failures = []
+    lines = 0
+    for paths in _list_by_sender(store):
+        for file in _open_each(paths):
+            try:
+                lines += _read_new_lines(file, progress, hours)
+            except ChildProcessError as error:  # one damaged file must not stop the others
+                failures.append(str(error))
+            if hours.waiting_bytes > SAVE_BYTES:
+                progress.save(hours)
+        progress.save(hours)
+    progress.keep_only({by_sender.read_header(file).id for file in _open_each(store.glob(JOURNALS))})
+    progress.save(hours)
     if failures:
         raise PrimetimeError("\n".join(failures), hint="if `journalctl --verify --file` fails too, move that file away")
     write_text(state / "metrics.prom", f"{SUCCESS} {int(time.time())}\n")
     journal.write(f"{plural(lines, 'line')} archived to {config.to}")
     return 0
+
+
+def _list_by_sender(store: Path) -> list[list[Path]]:
+    """Return the files of each sender, the oldest first, so that lines are added at the end of an hour."""
+    changed_ns = {}
+    for path in store.glob(JOURNALS):
+        with suppress(FileNotFoundError):
+            changed_ns[path] = path.stat().st_mtime_ns
+    by_address: dict[str, list[Path]] = {}
+    for path in sorted(changed_ns, key=changed_ns.__getitem__):
+        by_address.setdefault(by_sender.address_of(path), []).append(path)
+    return list(by_address.values())
+
+
+def _open_each(paths: Iterable[Path]) -> Iterator[BinaryIO]:
+    for path in paths:
+        try:
+            file = path.open("rb")
+        except FileNotFoundError:  # the next run finds a renamed one
+            continue
+        with file:
+            yield file
+
+
+def _read_new_lines(file: BinaryIO, progress: Progress, hours: logs.Hours) -> int:
+    """Add a file's new lines to `hours`, and return their number. ChildProcessError if they cannot be read."""
+    changed_ns = os.fstat(file.fileno()).st_mtime_ns
+    header = by_sender.read_header(file)
+    names = by_sender.read_names(by_sender.HOSTS.read_text())
+    position = progress.positions.get(header.id, 0)
+    lines = 0
+    for fields in by_sender.read_after(file, header, position, JOURNALCTL, names):
+        if line := log_lines.from_fields(fields):
+            hours.add(fields["_HOSTNAME"].partition(".")[0], line)
+            lines += 1
+    progress.advance(header, changed_ns)
+    return lines
 
 
 def _open_place(config: Config, folder: Path) -> Destination:

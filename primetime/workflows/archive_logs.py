@@ -6,7 +6,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from primetime.archive import logs
+from primetime.archive import log_lines, logs
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Destination
 from primetime.core import ssh
@@ -55,7 +55,7 @@ def archive_logs(inventory: Inventory, start: str | None, to: Destination, repor
             query = Query(since=since, of_hosts=of_hosts, whole=True)
             with closing(Journals({node: inventory.located[node].ssh_config}, query)) as journals:
                 for text in journals.texts(node):
-                    if entry := logs.entry(text, is_original=of_hosts is None):
+                    if entry := log_lines.from_journal(text, is_original=of_hosts is None):
                         hours.add(host.partition(".")[0], entry)
             for kept in hours.write():
                 files, new, lines = files + 1, new + kept.is_new, lines + kept.lines

@@ -1,5 +1,6 @@
 """Log files through the real sender, receiver and journalctl, to the query of `logs` and to the archive."""
 
+import base64
 import json
 import os
 import random
@@ -45,8 +46,13 @@ def log_to_journal(programs, at_s, *entries):
 
 
 def messages(lines):
-    texts = (json.loads(line)["MESSAGE"] for line in lines)
-    return [text.encode() if isinstance(text, str) else bytes(text) for text in texts]
+    return [message(json.loads(line)) for line in lines]
+
+
+def message(fields):
+    if "MESSAGE_BASE64" in fields:
+        return base64.b64decode(fields["MESSAGE_BASE64"])
+    return fields["MESSAGE"].encode() if isinstance(fields["MESSAGE"], str) else bytes(fields["MESSAGE"])
 
 
 def printed(**options):

@@ -1,0 +1,70 @@
+"""Stand-ins for the files of the log store, and for the journalctl that reads them.
+
+A file has the header of systemd's "Journal File Format". Unlike a real one, it has its entries as lines of JSON.
+tests/wire/logs/ runs the same programs on real files.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import struct
+from collections.abc import Iterable, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from primetime.archive import logs
+from primetime.archive.log_lines import Entry
+from primetime.archive.places import Destination
+from primetime.core.files import write_text
+
+HEADER_BYTES = 256
+DAMAGED = "DAMAGED"
+HOUR = datetime(2026, 11, 28, 20, tzinfo=UTC)
+HOUR_US = int(HOUR.timestamp()) * 1_000_000
+JOURNALCTL = f"""#!/bin/sh
+entries=$(tail -c +{HEADER_BYTES + 1} /dev/stdin | tr -d '\\0')
+case $entries in *{DAMAGED}*) exit 1;; esac
+printf '%s\\n' "$entries"
+"""
+
+
+def file_id(name: str) -> str:
+    return hashlib.sha256(name.encode()).hexdigest()[:32]
+
+
+def write_journal(path: Path, messages: Sequence[str], size: int = 0, first: int = 1) -> None:
+    """Write a file whose entries have the numbers from `first` on, and fill `size` bytes."""
+    text = ""
+    for number, message in enumerate(messages, first):
+        fields = {
+            "__CURSOR": f"s=0;i={number:x}",
+            "__REALTIME_TIMESTAMP": str(HOUR_US + number),
+            "_HOSTNAME": "web-1",
+            "MESSAGE": message,
+        }
+        text += json.dumps(fields) + "\n"
+    size = max(size, HEADER_BYTES + len(text))
+    header = bytearray(HEADER_BYTES)
+    header[24:40] = bytes.fromhex(file_id(path.name))
+    struct.pack_into("<5Q", header, 104, HEADER_BYTES, 0, HEADER_BYTES, 0, size)
+    struct.pack_into("<3Q", header, 152, len(messages), first + len(messages) - 1, first)
+    path.write_bytes((header + text.encode()).ljust(size, b"\0"))
+
+
+def write_positions(path: Path, last_by_name: dict[str, int]) -> None:
+    """Write the archive job's record."""
+    files = {file_id(name): last for name, last in last_by_name.items()}
+    path.write_text(json.dumps({"format": 1, "place": ["/srv/archive", ""], "files": files}))
+
+
+def install_journalctl(folder: Path) -> None:
+    """It prints all entries of the file on its input, and fails if a message is DAMAGED."""
+    write_text(folder / "journalctl", JOURNALCTL, mode=0o755)
+
+
+def archive_lines(entries: Iterable[Entry], to: Destination, host: str = "store-1") -> list[logs.ArchivedPart]:
+    hours = logs.Hours(to)
+    for entry in entries:
+        hours.add(host, entry)
+    return hours.write()
