@@ -25,6 +25,7 @@ CLUSTER_WIDE = (
     *(f"collector_{name}" for name in ("port", "https_port", "public_port", "plain", "names", "tls_1_2", "renewal")),
     *("collector_acme_*", "collector_certificate*", "hbase_*_port", "hdfs_*_port", "hdfs_*replication"),
     *("redis_sentinel_*", "zookeeper_client_port", "zookeeper_peer_port", "zookeeper_election_port"),
+    "logs_archive_room_port",
     "base_proxy",  # it decides whether the topology has a secret
 )
 ROLES_WITH_ONE_TEMPLATE = ("hbase", "hdfs")  # the file of each service has the settings of the others too

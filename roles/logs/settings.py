@@ -62,6 +62,7 @@ class LogsArchive(RoleSettings):
     group: ClassVar[str] = "logs_archive"
     watches: ClassVar[str] = "logs_store"
     watched_for: ClassVar[str] = "logs/archive"
+    services: ClassVar[tuple[str, ...]] = ("primetime-logs-room",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("python3.11",)}
     needed_for_votes: ClassVar[bool] = False
@@ -82,6 +83,10 @@ class LogsArchive(RoleSettings):
     kms_key: str = field(default="", metadata=_KMS_KEY)  # ARN of the objects' KMS key; empty for the bucket's default
     # AWS credentials. "role": those of the EC2 machine's role; elsewhere "given": the secret logs_archive_aws_keys
     keys: Literal["role", "given"] = "role"
+    room_port: int = 19533  # port on which senders ask whether the log store has room for log files
+
+    def exposes(self) -> list[Endpoint]:
+        return [Endpoint("room", self.room_port, open_to=["logs_sender"])]
 
     @property
     def keys_are_given(self) -> bool:

@@ -4,6 +4,7 @@ from tests.checks.breaking import CONVERGED, Break, changed, outage
 
 PROGRAM = "/opt/primetime/logs-sender/sender"
 SWEEP = "/etc/primetime/logs/sweep"
+ROOM = "/opt/primetime/logs-room/room"
 RESTART = "systemctl restart primetime-logs-sender"
 ALSO = (
     f"logs/sender: {CONVERGED}Install the log sender",
@@ -34,6 +35,12 @@ ARCHIVE = {
         "systemctl disable primetime-logs-archive.timer",
         "systemctl enable primetime-logs-archive.timer",
         (f"logs/archive: {CONVERGED}Keep the logs-archive job scheduled",),
+    ),
+    "matches the declaration": changed(
+        ROOM,
+        "$ a # by hand",
+        f"logs/archive: {CONVERGED}Install the log store's room check",
+        f"logs/archive: {CONVERGED}Restart the log store's room check on its new program or unit",
     ),
 }
 
