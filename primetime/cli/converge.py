@@ -17,7 +17,7 @@ from primetime.cli.reports import print_changes
 from primetime.core.console import Console
 from primetime.inventory import phones
 from primetime.machines.local import changes
-from primetime.topology import advice, app_entrance, load, unapplied_settings
+from primetime.topology import advice, app_entrance, idle_settings, load, unapplied_settings
 from primetime.topology.shared_hosts import app_warnings
 from primetime.workflows.converge import converge
 
@@ -64,6 +64,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print_wrapped(phones.NO_HTTPS)
     for message in (*app_warnings(topology), *app_entrance.warnings(topology), *unapplied_settings.on_hosts(topology)):
         console.print(message)
+    for message in idle_settings.warnings(topology):
+        console.print_wrapped(message)
     if arguments.save and not report.errors:
         limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
         limited += ["--hotfix"] if arguments.hotfix else []

@@ -20,9 +20,10 @@ from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.show_schedule import showtimes
 from primetime.rolespec import heap, project_variables
-from primetime.rolespec.group_data import group_data, own_names
+from primetime.rolespec.group_data import group_data, own_names, underscored
+from primetime.rolespec.project_variables import GROUP_FILE
 from primetime.rolespec.settings import problems
-from primetime.topology import NodeSpec, Topology, app, load, membership, series
+from primetime.topology import NodeSpec, Topology, app, host_groups, load, membership, series
 from primetime.topology.abilities import Ability
 from primetime.topology.secrets import topology as secrets
 
@@ -36,7 +37,7 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
     """Data of one host for roles and checks (without the project's own variables in group_data)."""
     where, release = inventory.located[node.name], inventory.release_of(node.name)
     return {
-        **inventory.topology.settings_of(node.groups),
+        **inventory.topology.settings_on(node),
         "ssh_hostname": where.reached_at or where.address,
         "ssh_user": "root",
         "ssh_key": where.ssh_key,
@@ -46,6 +47,7 @@ def host_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
         "topology": inventory.topology.file,
         "topology_name": inventory.topology.name,
         "node_name": node.name,
+        GROUP_FILE: host_groups.group_with_file(inventory.topology, node),
         "address": where.address,
         "image_root": where.image_root,
         "spool_volume": where.spool_volume,
@@ -136,7 +138,11 @@ def _plain_groups(name: str) -> dict[str, Sequence[Any]]:
     if membership.is_staged(steps):
         raise UsageError(f"plain pyinfra cannot take this step: {step}", hint=f"run {topology.command('converge')}")
     groups = groups_of(member_record.at_step(observed(inventory), step))
-    return {**groups, "all": [(node, plain_pyinfra.with_proxy(node, data)) for node, data in groups["all"]]}
+    hosts = []
+    for node, data in groups["all"]:
+        arguments = underscored(data[GROUP_FILE])
+        hosts.append((node, {**arguments, **plain_pyinfra.with_proxy(node, data)}))
+    return {**groups, "all": hosts}
 
 
 def groups_of(inventory: Inventory, here: str = "") -> dict[str, Sequence[Any]]:
@@ -148,16 +154,19 @@ def groups_of(inventory: Inventory, here: str = "") -> dict[str, Sequence[Any]]:
     if not here:
         secrets.check(inventory.topology)
     nodes = [node for node in inventory.topology.nodes if here in ("", node.name)]
-    everyone = [
-        (node.name, project_variables.for_project(host_data(inventory, node), inventory.settings(node)))
-        for node in nodes
-    ]
+    everyone = [(node.name, _data_for_project(inventory, node)) for node in nodes]
     groups: dict[str, Sequence[Any]] = {
         group: [node.name for node in nodes if group in node.groups]
         for group in inventory.topology.all_groups()
         if any(group in node.groups for node in nodes)
     }
     return {"all": everyone, **groups}
+
+
+def _data_for_project(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
+    """A topology's group is no group of pyinfra, since its name may be a role's. So each host has its variables."""
+    data = {**host_groups.variables_of(inventory.topology, node), **host_data(inventory, node)}
+    return project_variables.for_project(data, inventory.settings(node))
 
 
 def check_host_data(data: Mapping[str, Any], host: str, groups: Iterable[str] = ()) -> None:

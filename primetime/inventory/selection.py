@@ -53,7 +53,7 @@ def hosts_by_group(topology: Topology) -> dict[str, list[str]]:
     """Each group of the topology's file → its hosts."""
     groups: dict[str, list[str]] = {}
     for node in topology.nodes:
-        groups.setdefault(_group_name(topology, node), []).append(node.name)
+        groups.setdefault(topology.group_of(node), []).append(node.name)
     return groups
 
 
@@ -76,10 +76,3 @@ def _match_hosts(topology: Topology, word: str) -> list[str]:
     if not names:
         topology.require_nodes([word])
     return names
-
-
-def _group_name(topology: Topology, node: NodeSpec) -> str:
-    """A host's name is that of its group with a number, or with an instance id in a scaling group."""
-    group = node.name.rpartition("-")[0]
-    scaling = [each.name for each in topology.scaling_groups]
-    return next((name for name in scaling if group == f"{name}-i"), group)

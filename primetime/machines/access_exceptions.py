@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes, value
-from primetime.topology import Topology, inventory_groups
+from primetime.topology import Topology, host_groups
 
 
 def text_lines(topology: Topology) -> list[str]:
@@ -15,9 +15,9 @@ def text_lines(topology: Topology) -> list[str]:
 
 
 def _find(topology: Topology) -> Iterator[str]:
-    scaling = [inventory_groups(list(group.roles)) for group in topology.scaling_groups]
-    for groups in dict.fromkeys([*(node.groups for node in topology.nodes), *scaling]):
-        settings = topology.settings_of(groups)
+    for node in host_groups.nodes_and_models(topology):
+        groups = node.groups
+        settings = topology.settings_on(node)
         for group, cls in settings_classes().items():
             if group in groups and cls.reaches_as:
                 yield f"reaches_as of {label(group)} gives every account of its hosts the access of {cls.reaches_as}"

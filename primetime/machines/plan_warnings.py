@@ -6,7 +6,15 @@ from primetime.artifacts import jar_pins
 from primetime.core.paths import page
 from primetime.inventory import needed_collectors, phones
 from primetime.machines import access_exceptions, notifications
-from primetime.topology import Topology, app_entrance, evening, store_limits, unapplied_settings, web_hosts
+from primetime.topology import (
+    Topology,
+    app_entrance,
+    evening,
+    idle_settings,
+    store_limits,
+    unapplied_settings,
+    web_hosts,
+)
 from primetime.topology.shared_hosts import app_warnings
 from primetime.topology.weak_spots import warning
 
@@ -18,7 +26,7 @@ def plan_warnings(topology: Topology) -> list[str]:
         *app_warnings(topology),
         *app_entrance.warnings(topology),
         *unapplied_settings.on_hosts(topology),
-        *topology.file_settings.notes,
+        *idle_settings.warnings(topology),
         *jar_pins.warnings(),
         *access_exceptions.text_lines(topology),
     ]

@@ -1,4 +1,4 @@
-"""Resolves the settings in `all.py` and the roles' files of group_data/ for the hosts of one cluster."""
+"""Resolves the settings in `all.py` and the files of roles and groups in group_data/ for the hosts of one cluster."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from itertools import combinations
 from pathlib import PurePath
 from typing import Any
 
-from primetime.rolespec import role_folders
+from primetime.rolespec import group_files, role_folders
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.group_data import ALWAYS_RUNS, group_data
 from primetime.rolespec.settings import settings_classes
 
-Groups = tuple[str, ...]  # the inventory groups of a host
+Groups = tuple[str, ...]  # the inventory groups of a host, and then its group in the topology if that has a file
 Sources = dict[str, str]  # setting → the group whose file gives its value
 
 # Settings that other hosts must agree on. Any other may differ between the hosts of its role.
@@ -28,6 +28,8 @@ CLUSTER_WIDE = (
     "logs_archive_room_port",
     "base_proxy",  # it decides whether the topology has a secret
 )
+# Commands read one value of these. Released projects may vary them by role, so only a group's file spreads them.
+_WIDE_FROM_GROUPS = ("base_ssh_port", "base_aws_endpoints", "collector_spool_path", "collector_tokens")
 ROLES_WITH_ONE_TEMPLATE = ("hbase", "hdfs")  # the file of each service has the settings of the others too
 
 
@@ -38,11 +40,32 @@ class FileSettings:
     cluster: Mapping[str, Any] = field(default_factory=dict)
     hosts: Mapping[Groups, Mapping[str, Any]] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
+    groups: Mapping[str, Groups] = field(default_factory=dict)  # each group with a file → its key in `hosts`
+    sources: Mapping[Groups, Sources] = field(default_factory=dict)  # of the values in `hosts`
 
-    def for_host(self, groups: Iterable[str], settings: Mapping[str, Any]) -> dict[str, Any]:
+    def for_host(self, groups: Iterable[str], settings: Mapping[str, Any], group: str = "") -> dict[str, Any]:
         """The settings of a host, given those of its topology, which may include `cluster`."""
         own = {key: value for key, value in settings.items() if key not in self.cluster or self.cluster[key] != value}
-        return {**self.hosts.get(tuple(groups), self.cluster), **own}
+        return {**self.hosts.get(self.kind_of(groups, group), self.cluster), **own}
+
+    def kind_of(self, groups: Iterable[str], group: str = "") -> Groups:
+        """The key in `hosts`. Without the topology's `group`, it is that of a group with these inventory groups."""
+        plain = tuple(groups)
+        if group or plain in self.hosts:
+            return self.groups.get(group, plain)
+        return next((kind for kind in self.groups.values() if kind[:-1] == plain), plain)
+
+
+def with_group(groups: Groups, group: str) -> Groups:
+    """The kind of a group's hosts, for `resolve`."""
+    return (*groups, group) if group_files.has_file(group) else groups
+
+
+def needs_one_value(key: str, is_in_group_file: bool) -> bool:
+    """Whether a setting of a built-in role has the same value on all hosts."""
+    if is_in_group_file and key in _WIDE_FROM_GROUPS:
+        return True
+    return any(fnmatchcase(key, pattern) for pattern in CLUSTER_WIDE)
 
 
 def resolve(hosts: Iterable[Groups], overridden: Collection[str] = ()) -> FileSettings:
@@ -51,8 +74,8 @@ def resolve(hosts: Iterable[Groups], overridden: Collection[str] = ()) -> FileSe
     resolved: dict[Groups, Sources] = {groups: {} for groups in own_files}
     cluster, notes = Sources(), list[str]()
     for key, owner in _given_settings(own_files, overridden):
-        is_wide = not role_folders.is_own(role(owner)) and any(fnmatchcase(key, each) for each in CLUSTER_WIDE)
         given = {groups: sources.get(key, "") for groups, sources in own_files.items()}
+        is_wide = not _is_of_project(owner) and needs_one_value(key, any(map(_is_of_group, given.values())))
         cluster[key] = _source_for_cluster(key, owner, given, is_wide)
         for groups, source in given.items():
             if is_wide:  # a project's role may mean another Redis
@@ -64,15 +87,20 @@ def resolve(hosts: Iterable[Groups], overridden: Collection[str] = ()) -> FileSe
         if not is_wide:
             readers = [groups for groups in given if role(owner) in groups and role(owner) in ROLES_WITH_ONE_TEMPLATE]
             pairs = {groups: pairs[groups] for groups in readers if given[groups] != resolved[groups][key]}
+        if _is_of_group(cluster[key]):  # a host without the role is expected to follow those that have it
+            pairs = {groups: pair for groups, pair in pairs.items() if owner in groups or pair[0] not in ("", "all")}
         notes += _notes(key, cluster[key], set(pairs.values()))
     notes += [clash for groups in own_files for clash in _clashes(groups, overridden)]
     values = {groups: _values(sources) for groups, sources in resolved.items()}
-    return FileSettings(_values(cluster), values, tuple(dict.fromkeys(notes)))
+    with_files = {groups[-1]: groups for groups in own_files if _is_of_group(groups[-1])}
+    return FileSettings(_values(cluster), values, tuple(dict.fromkeys(notes)), with_files, resolved)
 
 
 def _clashes(groups: Groups, overridden: Collection[str]) -> Iterator[str]:
     """A warning for each name to which the files of two roles of a host give different values."""
     files = {group: group_data().get(group, {}) for group in groups if group != "base"}  # every role may override base
+    if _is_of_group(groups[-1]):
+        overridden = {*overridden, *files.pop(groups[-1])}
     for first, last in combinations(files, 2):
         for name in sorted(files[first].keys() & files[last].keys() - {ALWAYS_RUNS, *overridden}):
             is_data = isinstance(files[last][name], str | int | float | list | tuple | set | dict | PurePath | None)
@@ -114,6 +142,11 @@ def _notes(key: str, of_cluster: str, sources: set[tuple[str, str]]) -> Iterator
             yield f"warning: {key} in {_file(own)} applies only to that role's hosts: move it to {_file('all')}"
         elif own not in ("", "all"):
             yield f"warning: {key} in {_file(own)} has no effect: all hosts get the value in {_file(of_cluster)}"
+        elif _is_of_group(of_cluster):
+            yield (
+                f"warning: {key} in {_file(of_cluster)} also applies to the other groups, because all hosts need the "
+                f"same value: move it to {_file('all')}"
+            )
         else:
             yield (
                 f"note: {key} in {_file(of_cluster)} applies to all hosts, and before version 0.8.0 only to that "
@@ -135,6 +168,11 @@ def _value(key: str, source: str) -> Any:
 
 def _is_of_project(group: str) -> bool:
     return bool(group) and role_folders.is_own(role(group))
+
+
+def _is_of_group(source: str) -> bool:
+    """Whether a source is a group of the topology."""
+    return bool(source) and source not in group_files.role_names()
 
 
 def _file(group: str) -> str:

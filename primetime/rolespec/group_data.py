@@ -25,8 +25,8 @@ _LIKE = "write lines like redis_maxmemory_mb = 64"
 def group_data() -> Mapping[str, Mapping[str, Any]]:
     """Group → its overrides in group_data/<group>.py. The project's files override primetime's.
 
-    A group is a role, one of its services (`hdfs_namenode`), a topology, or `all`. Raises UsageError for an invalid
-    file.
+    A group is a role, one of its services (`hdfs_namenode`), a topology, one of its groups, or `all`. Raises
+    UsageError for an invalid file.
     """
     return _group_data(search_path())
 

@@ -14,6 +14,7 @@ from primetime.core.paths import REPO, project
 from primetime.rolespec import project_packages
 
 OWN_DATA = "primetime_data"  # has primetime's values of SHARED
+GROUP_FILE = "primetime_group_file"  # has the host's group in the topology, if that has a file in group_data/
 # Host data for which a project's code gets the project's value, if there is one. primetime reads it with `own`.
 SHARED = frozenset(
     {"address", "app_release", "artifacts", "aws_account", "checks", "cluster", "controllers", "discovery"}
@@ -25,7 +26,7 @@ RESERVED = frozenset(
     {"ssh_config", "ssh_hostname", "ssh_key", "ssh_known_hosts_file", "ssh_proxy_command", "ssh_user"}
     | {"ssh_strict_host_key_checking", "accepted_shows", "flows_in", "flows_out", "revoked_keys", "shared_key"}
     | {"is_guest", "is_hardened", "is_member", "is_network_shared", "is_on_ec2", "is_vagrant_vm"}
-    | {"host_zones", "topology", "topology_name", "primetime_members", OWN_DATA}
+    | {"host_zones", "topology", "topology_name", "primetime_members", GROUP_FILE, OWN_DATA}
 )
 _READ = re.compile(r"""data(?:(?:\.get\(|\[|,)\s*["']|\.)(\w+)""")
 
@@ -50,6 +51,11 @@ def collisions(variables: Mapping[str, Any]) -> Iterator[str]:
     """A sentence for each variable that has the name of primetime's host data."""
     for name in sorted(SHARED & variables.keys()):
         yield f"{name} is also host data of primetime: your code gets your value, and this_host gives primetime's"
+    yield from reserved(variables)
+
+
+def reserved(variables: Mapping[str, Any]) -> Iterator[str]:
+    """A sentence for each of those that has no effect."""
     for name in sorted(RESERVED & variables.keys()):
         yield f"{name} has no effect, because primetime sets host.data.{name} from the topology: rename or delete it"
 

@@ -126,14 +126,28 @@ class Topology:
     keep_days: int = 0  # age beyond which `show delete --old` deletes a show; 0: undeclared
     arrivals: Arrivals = field(default_factory=Arrivals)  # new phones a second at the app's page
     is_strict: bool = False  # `hardened: strict`: only operators and the roles that need them reach store and alerts
-    file_settings: FileSettings = field(default_factory=FileSettings, repr=False)  # those of the roles' group_data
+    file_settings: FileSettings = field(
+        default_factory=FileSettings, repr=False
+    )  # those of roles and groups in group_data
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "settings", {**self.file_settings.cluster, **self.settings})
 
-    def settings_of(self, groups: Iterable[str]) -> dict[str, Any]:
-        """The settings of a host with these inventory groups. Some may differ from the cluster's `settings`."""
-        return self.file_settings.for_host(groups, self.settings)
+    def settings_of(self, groups: Iterable[str], group: str = "") -> dict[str, Any]:
+        """The settings of a host with these inventory groups, in this `group` of the topology's file."""
+        return self.file_settings.for_host(groups, self.settings, group)
+
+    def settings_on(self, node: NodeSpec) -> dict[str, Any]:
+        """The settings of a host. Some may differ from the cluster's `settings`."""
+        return self.settings_of(node.groups, self.group_of(node))
+
+    def group_of(self, node: NodeSpec) -> str:
+        """A host's group in the topology's file. Its name adds a number, or an instance id in a scaling group."""
+        prefix = node.name.rpartition("-")[0]
+        for group in self.scaling_groups:
+            if node.name == group.name or prefix == f"{group.name}-i":
+                return group.name
+        return prefix
 
     def can(self, ability: Ability) -> bool:
         """Whether the topology's provider has an ability."""
@@ -368,16 +382,18 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         **group_data().get(data["name"], {}),
         **(data.get("settings") or {}),
     }
-    implied = flows.ends(data) | backups.roles(data) | notify.roles(data) | job_hosts.roles(data["provider"], settings)
-    implied |= logs.roles(settings)
-    settings |= logs.defaults(data, settings)
+    implied = flows.ends(data) | backups.roles(data) | notify.roles(data)
+    implied |= job_hosts.roles(data["provider"], validate_cluster.with_group_files(groups, "hbase/master", settings))
+    of_log_store = validate_cluster.with_group_files(groups, logs.STORE, settings)
+    implied |= logs.roles(of_log_store)
+    settings |= logs.defaults(data, of_log_store)
     if "keep_days" in data and any("hbase/thrift" in group.roles for group in groups):
         implied.add("monitoring/ages")
     roles = validate_cluster.with_implied_roles(groups, implied, settings)
-    deciding = {**resolve(map(inventory_groups, roles.values())).cluster, **settings}
+    deciding = {**resolve(validate_cluster.host_kinds(roles)).cluster, **settings}
     for group in groups:
         group.roles = app.roles_of(roles[group.name], data, deciding)
-    file_settings = resolve((inventory_groups(group.roles) for group in groups), settings)
+    file_settings = resolve(validate_cluster.host_kinds({group.name: group.roles for group in groups}), settings)
     settings = {**file_settings.cluster, **settings}
     nodes = tuple(_nodes(groups))
     return Topology(

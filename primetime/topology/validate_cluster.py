@@ -13,7 +13,7 @@ from typing import Any
 from primetime.core import program
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.plurals import plural
-from primetime.rolespec import file_settings, heap
+from primetime.rolespec import file_settings, group_files, heap
 from primetime.rolespec.dependencies import label, missing
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.group_data import group_data
@@ -41,22 +41,36 @@ def inventory_groups(roles: list[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(groups))
 
 
+def host_kinds(roles: Mapping[str, list[str]]) -> list[file_settings.Groups]:
+    """The argument of `file_settings.resolve` for groups with these roles."""
+    return [file_settings.with_group(inventory_groups(each), group) for group, each in roles.items()]
+
+
+def with_group_files(groups: list[DeclaredGroup], role: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+    """The topology's settings, above the files of the groups with a role. They decide which services it implies."""
+    merged: dict[str, Any] = {}
+    for group in groups:
+        if role in group.roles and group_files.has_file(group.name):
+            merged.update(group_data()[group.name])
+    return {**merged, **settings}
+
+
 def with_implied_roles(
     groups: list[DeclaredGroup], ends: set[str], settings: Mapping[str, Any]
 ) -> dict[str, list[str]]:
     """Group → its roles, including daemons that follow from other roles of the topology (mostly for monitoring), from
     the sinks of its flows or from a setting."""
     every = ends | {role for group in groups for role in group.roles}
-    of_files = file_settings.resolve(inventory_groups(group.roles) for group in groups)
+    of_files = file_settings.resolve(host_kinds({group.name: group.roles for group in groups}))
     return {
-        group.name: [*group.roles, *_watching(group.roles, every | _text_settings(group.roles, of_files, settings))]
+        group.name: [*group.roles, *_watching(group.roles, every | _text_settings(group, of_files, settings))]
         for group in groups
     }
 
 
-def _text_settings(roles: list[str], of_files: file_settings.FileSettings, settings: Mapping[str, Any]) -> set[str]:
+def _text_settings(group: DeclaredGroup, of_files: file_settings.FileSettings, settings: Mapping[str, Any]) -> set[str]:
     """Text settings of a host in the form of `watched_for`."""
-    mine = {**of_files.hosts[inventory_groups(roles)], **settings}
+    mine = {**of_files.hosts[of_files.kind_of(inventory_groups(group.roles), group.name)], **settings}
     return {f"{key}: {value}" for key, value in mine.items() if isinstance(value, str)}
 
 
@@ -80,7 +94,7 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
     }
     sound = {**app.settings(groups, source.data), **group_data().get(str(source.data.get("name")), {}), **sound}
     roles = with_implied_roles(groups, flows.ends(source.data), sound)
-    of_files = file_settings.resolve(map(inventory_groups, roles.values()), sound)
+    of_files = file_settings.resolve(host_kinds(roles), sound)
     resolved = {**of_files.cluster, **sound}
     yield from _numbers_of_hosts(source, groups)
     if source.data.get("partial") is not True and not _unknown_roles(source, groups):
@@ -90,12 +104,11 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from app_names.fits(source, groups, resolved)
         yield from flows.fits(source, groups)
         yield from backups.fits(source, groups)
-        yield from logs.fits(source, groups, sound)
+        yield from logs.fits(source, groups, with_group_files(groups, logs.STORE, sound))
         yield from notify.fits(source, groups)
     for group in groups:
-        yield from _ports(
-            source, group, roles[group.name], of_files.for_host(inventory_groups(roles[group.name]), sound)
-        )
+        of_hosts = of_files.for_host(inventory_groups(roles[group.name]), sound, group.name)
+        yield from _ports(source, group, roles[group.name], of_hosts)
         yield from _sizes(source, group, roles[group.name])
     yield from _renewal(source, groups, resolved)
     yield from _public_port(source, resolved)

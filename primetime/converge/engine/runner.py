@@ -67,6 +67,7 @@ from primetime.inventory.locator import locator_of  # noqa: E402
 from primetime.inventory.model import Inventory  # noqa: E402
 from primetime.rolespec import project_packages  # noqa: E402
 from primetime.rolespec.group_data import group_data, underscored  # noqa: E402
+from primetime.rolespec.project_variables import GROUP_FILE  # noqa: E402
 from primetime.topology import Topology, handover  # noqa: E402
 from primetime.topology.secrets import topology as secrets  # noqa: E402
 
@@ -138,7 +139,8 @@ def _state(inventory: Inventory, limit: list[str], here: str, *, use_cache: bool
     os.chdir(state.cwd)  # templates import files relative to the current folder
     ctx_state.set(state)
     named = {name: (hosts, _data_of(name)) for name, hosts in groups.items() if name != "all"}
-    hosts = Hosts((groups["all"], _data_of("all")), **named)  # type: ignore[no-untyped-call]
+    everyone = [(name, {**_data_of(data[GROUP_FILE]), **data}) for name, data in groups["all"]]
+    hosts = Hosts((everyone, _data_of("all")), **named)  # type: ignore[no-untyped-call]
     over_ssh = fast_ssh.FastSSH if use_cache else UncachedSSH
     if locator_of(inventory.topology).needs_openssh(bool(here)):
         over_ssh = ServerSSH if use_cache else UncachedServerSSH

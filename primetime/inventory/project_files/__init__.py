@@ -45,7 +45,7 @@ class ProjectFiles:
         self._python = distributions.python(topology.image)
         roles = [*more_roles, *(role for group in topology.instance_groups for role in group.roles)]
         self._words = {role.partition("/")[0] for role in roles}
-        self._others = other_topologies.OtherTopologies(topology.name, self._words)
+        self._others = other_topologies.OtherTopologies(topology.name, self._words, topology.file_settings.groups)
         self._modules: set[tuple[str, str]] = set()  # (folder, module) that may be imported
         self._withheld: set[str] = set()  # files of other topologies, until this one's code turns out to use them
         self._reached: set[str] = set()

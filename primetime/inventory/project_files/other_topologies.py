@@ -19,13 +19,13 @@ ALWAYS_READ = frozenset({"app", "balancer", "base", "collector", "monitoring", "
 class OtherTopologies:
     """`roles` are those that only other topologies list. These are not loaded, since that runs their group_data/."""
 
-    def __init__(self, own_name: str, own_roles: Collection[str]) -> None:
+    def __init__(self, own_name: str, own_roles: Collection[str], own_groups: Collection[str] = ()) -> None:
         files = [file for file in project().glob("inventories/**/*.y*ml") if file.is_file()]
         text = re.sub("#.*", "", "\n".join(file.read_text(errors="replace") for file in files))
         known = set(map(role, settings_classes()))
         self._name = own_name
         self._names = set(re.findall(r"""(?m)^name: *['"]?([a-z][a-z0-9-]*)""", text)) - {own_name}
-        self._groups = {"all", own_name, *known, *settings_classes()}
+        self._groups = {"all", own_name, *own_groups, *known, *settings_classes()}
         watchers = {role(group) for group, cls in settings_classes().items() if cls.watches}  # no topology lists them
         self.roles = known.intersection(re.findall(r"\w+", text)) - {*own_roles, *watchers, *ALWAYS_READ}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 import socket
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import fields
 from ipaddress import IPv4Network
 from itertools import chain
@@ -12,7 +12,7 @@ from itertools import chain
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import Topology
+from primetime.topology import NodeSpec, Topology
 
 SPARE_PORTS = range(20_000, 21_000)  # below those that the kernel gives to clients
 
@@ -30,8 +30,7 @@ def allocate(topology: Topology, driver: ProcessDriver) -> ClusterRecord:
             raise PrimetimeError(f"{network} has no address left for {node.name}", hint="declare fewer nodes")
         if driver.node(node.name).is_running:
             continue
-        groups = [*node.groups, *(["zookeeper"] if "hbase" in node.groups else [])]  # HBase runs its own
-        for key, port in _ports(topology, [group for group in groups if group != "base"]):
+        for key, port in _ports(topology, node):
             candidates = chain([ports.get(key, port)], (spare for spare in SPARE_PORTS if spare not in ports.values()))
             usable = next((candidate for candidate in candidates if can_listen(address, candidate)), None)
             if usable is None:
@@ -42,10 +41,13 @@ def allocate(topology: Topology, driver: ProcessDriver) -> ClusterRecord:
     return ClusterRecord(network, addresses, ports, replaced)
 
 
-def _ports(topology: Topology, groups: Sequence[str]) -> Iterator[tuple[str, int]]:
+def _ports(topology: Topology, node: NodeSpec) -> Iterator[tuple[str, int]]:
     """Yield the key and value of each setting for a port on which a node listens."""
+    groups = [group for group in node.groups if group != "base"]
+    if "hbase" in groups:
+        groups.append("zookeeper")  # HBase runs its own
     for group in groups:
-        settings = from_data(settings_classes()[group], topology.settings_of(groups))
+        settings = from_data(settings_classes()[group], topology.settings_on(node))
         for setting in fields(settings):
             if setting.name.rpartition("_")[2] == "port" and setting.name != "public_port":
                 yield f"{group}_{setting.name}", getattr(settings, setting.name)

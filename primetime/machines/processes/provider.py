@@ -25,7 +25,7 @@ from primetime.machines.provider import (
     PlanOptions,
     UpOptions,
 )
-from primetime.topology import evening, optional_groups, unapplied_settings
+from primetime.topology import evening, idle_settings, optional_groups, unapplied_settings
 from primetime.topology.processes import PROVIDER, limits
 
 
@@ -38,7 +38,7 @@ class ProcessesProvider(ThisMachineProvider):
 
     def plan(self, options: PlanOptions) -> Plan:
         steps = process_nodes.plan(self.topology)
-        notes = [*self._warnings(), *self.topology.file_settings.notes, *evening.plan_lines(self.topology)]
+        notes = [*self._warnings(), *idle_settings.warnings(self.topology), *evening.plan_lines(self.topology)]
         return Plan(steps=steps, undeclared=self.list_undeclared(), lines=[*(steps or ["no changes"]), *notes])
 
     def require_own_name(self, verb: str, take_over: bool) -> None:
@@ -63,7 +63,8 @@ class ProcessesProvider(ThisMachineProvider):
                 return Created()
             changed = process_nodes.up(topology, reporter.progress, yes=options.yes)
         summary = f"{topology.name}: {plural(len(topology.nodes), 'node')} up as processes, {changed} started"
-        return Created(changed=changed, lines=[summary, *limits(), *self._warnings()])
+        warnings = [*self._warnings(), *idle_settings.warnings(topology)]
+        return Created(changed=changed, lines=[summary, *limits(), *warnings])
 
     def plan_down(self, nodes: Sequence[str] | None, options: DownOptions) -> DeletionPlan:
         if nodes is not None:

@@ -30,7 +30,7 @@ class Subject:
 
     @cached_property
     def overrides(self) -> dict[str, Any]:
-        return self.topology.settings_of(self.node.groups)
+        return self.topology.settings_on(self.node)
 
     def setting(self, name: str) -> Any:
         """A setting of base."""
@@ -84,7 +84,7 @@ class Subject:
 
 def read(topology: Topology, node: NodeSpec, server: ReachedServer, peers: list[str], is_doctor: bool) -> Subject:
     """Ask the server. Only `doctor` tries the mirror if no package is missing. Raises PrimetimeError."""
-    data, asked_s = topology.settings_of(node.groups), time.time()
+    data, asked_s = topology.settings_on(node), time.time()
     spools = [value("collector", "spool_path", data)] if "collector" in node.groups else []
     gathered = server.call(
         facts,

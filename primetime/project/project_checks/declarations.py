@@ -20,14 +20,14 @@ from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
-from primetime.project.project_checks import role_checks, unread_settings
+from primetime.project.project_checks import role_checks
 from primetime.project.role_matrix import hosts
-from primetime.rolespec import alerts, project_packages, project_variables, role_folders
+from primetime.rolespec import alerts, group_files, project_packages, project_variables, role_folders, unread_settings
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import from_data, problems, settings_classes
-from primetime.topology import Topology, load, logs, name_in, names, path_of
+from primetime.topology import Topology, idle_settings, load, logs, names, path_of
 from primetime.verify import check_files, collect, drift
 
 _CONTEXT = re.compile(r"\b(host|inventory|state|config)\.")  # of pyinfra
@@ -41,6 +41,7 @@ class Findings:
     providers: dict[str, str] = field(default_factory=dict)
     roles: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
+    hosts: set[str] = field(default_factory=set)  # of all valid topologies
 
     @contextmanager
     def collecting(self, file: Path) -> Iterator[None]:
@@ -201,10 +202,10 @@ def _topologies(findings: Findings) -> None:
                 alerts.of((), changed)
             warnings = (note.partition("warning: ")[2] for note in topology.file_settings.notes)
             findings.warnings += [text for text in warnings if text and text not in findings.warnings]
+            findings.warnings += map(str, idle_settings.in_topology(topology))
+            findings.hosts.update(node.name for node in topology.nodes)
             unsent = {
-                name
-                for node in topology.nodes
-                for name in logs.files_of(node.groups, topology.settings_of(node.groups))
+                name for node in topology.nodes for name in logs.files_of(node.groups, topology.settings_on(node))
             }
             if unsent and not topology.in_group("logs_store"):
                 findings.warnings.append(
@@ -217,26 +218,16 @@ def _topologies(findings: Findings) -> None:
 
 def _jenkins_warnings(topology: Topology) -> Iterator[Problem]:
     for node in topology.in_group("jenkins"):
-        settings = from_data(settings_classes()["jenkins"], topology.settings_of(node.groups))
+        settings = from_data(settings_classes()["jenkins"], topology.settings_on(node))
         release = distributions.release(topology.image)
         yield from importlib.import_module("roles.jenkins.requirements").warnings(settings, release)
 
 
 def _group_data(findings: Findings) -> None:
-    """Other commands ignore a file with a misspelt name, since it may be for a topology in another folder."""
-    known = {"all", *settings_classes(), *map(role, settings_classes())}
-    for file in (*_topology_files(REPO), *_topology_files(project())):
-        try:
-            known.add(name_in(str(file)))
-        except UsageError:  # reported with the topology
-            known.add(file.stem)
+    """Other commands only warn of a file with a misspelt name, since it may be for a topology in another folder."""
+    known = group_files.role_names() | group_files.topology_names() | group_files.group_names()
     findings.warnings += map(str, unread_settings.in_other_files(known))
-    for file in source_files(project(), "group_data/*.py"):
-        if file.stem not in known:
-            hint = suggestion(file.stem, sorted(known)) or "rename or delete it"
-            findings.problems.append(
-                str(Problem(f"{file}: no role or topology has this name, so no host reads it", hint))
-            )
+    findings.problems += map(str, unread_settings.under_unknown_names(hosts=findings.hosts))
 
 
 def _instead(word: str, known: list[str]) -> str:

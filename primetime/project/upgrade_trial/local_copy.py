@@ -17,7 +17,7 @@ from primetime.core.errors import UsageError
 from primetime.core.files import source_files
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.project.role_matrix.hosts import OWN_MB, host_of
-from primetime.rolespec import heap
+from primetime.rolespec import group_files, heap
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.group_data import values_in
@@ -77,7 +77,9 @@ class Copy:
 
     def settings_of(self, role: str) -> dict[str, Any]:
         """The overrides that hosts of a role get."""
-        files = [self.group_data.get(group, {}) for group in ("all", *inventory_groups([role]))]
+        groups = [name for name, group in self.data["groups"].items() if role in group["roles"]]
+        names = ["all", *inventory_groups([role]), *filter(group_files.has_file, groups[:1])]
+        files = [self.group_data.get(name, {}) for name in names]
         return {key: value for values in (*files, self.data["settings"]) for key, value in values.items()}
 
 
@@ -134,7 +136,8 @@ def _is_local(original: Original) -> bool:
 
 def _replaced_settings(original: Original) -> dict[str, Any]:
     """Only settings that are set, since an earlier primetime may not know the others."""
-    places = [{**original.group_data.get(group, {}), **original.settings} for group in ("all", *settings_classes())]
+    names = ("all", *settings_classes(), *original.data["groups"])
+    places = [{**original.group_data.get(name, {}), **original.settings} for name in names]
     return {key: new for key, new in REPLACED.items() if any(place.get(key) and place[key] != new for place in places)}
 
 

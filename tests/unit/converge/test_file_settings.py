@@ -5,22 +5,21 @@ from dataclasses import fields, replace
 
 import pyinfra
 import pytest
-import yaml
 from pyinfra.api.operations import run_ops
 from pyinfra.api.state import StateStage
 
 from primetime import artifacts
 from primetime.converge.pyinfra_patches import full_name
 from primetime.core.paths import REPO
-from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
 from primetime.rolespec import group_data
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
+from tests.support import settings_files
 from tests.support.hosts.noted_hosts import Recorded, RecordingConnector, prepare
+from tests.support.settings_files import inventory_of
 
 APART = (
     *("collector shipper", "balancer", "redis", "warehouse", "monitoring", "logs/store", "collectd/receiver", "nagios"),
@@ -39,14 +38,8 @@ VALUES = {
 def declare(project, hosts, files, settings=None):
     for file in project.folder.glob("group_data/*.py"):
         file.unlink()
-    for name, values in files.items():
-        project.write(f"group_data/{name}.py", "".join(f"{key} = {value!r}\n" for key, value in values.items()))
-    group_data._group_data.cache_clear()
-    group_data._variables.cache_clear()
-    groups = {f"g{n}": {"roles": roles.split(), "count": 1, "memory_mb": 2048} for n, roles in enumerate(hosts)}
-    head = {"name": "tv", "provider": "nspawn", "shows": ["a"], "partial": True, "image": "bookworm"}
-    project.write("inventories/tv.yml", yaml.safe_dump(head | {"groups": groups, "settings": settings or {}}))
-    return load(str(project.folder / "inventories/tv.yml"))
+    groups = {f"g{number}": roles for number, roles in enumerate(hosts)}
+    return settings_files.declare(project, groups, files, settings=settings or {})
 
 
 def with_every_setting(project, place=None):
@@ -60,11 +53,6 @@ def with_every_setting(project, place=None):
                 files[PLACES[place](group) if place else ""][key] = list(value) if type(value) is tuple else value
     settings = files.pop("", None)
     return declare(project, APART, files, settings)
-
-
-def inventory_of(topology):
-    located = {node.name: HostAccess(f"10.0.0.{n}", "", "", "") for n, node in enumerate(topology.nodes, 10)}
-    return Inventory(topology, located, "10.0.0.0/24", ("10.0.0.1",))
 
 
 @pytest.mark.parametrize("place", PLACES)

@@ -14,8 +14,15 @@ from primetime.converge.project_code import mistakes
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO
 from primetime.inventory.host_data import check_host_data
-from primetime.project.project_checks import declarations, unread_settings
-from primetime.rolespec import group_data, local_packages, project_packages, project_variables, settings
+from primetime.project.project_checks import declarations
+from primetime.rolespec import (
+    group_data,
+    local_packages,
+    project_packages,
+    project_variables,
+    settings,
+    unread_settings,
+)
 from tests.support.projects import Project
 
 WHEEL = "vendor/house-1-py3-none-any.whl"

@@ -52,7 +52,9 @@ def comments(cls: type) -> dict[str, str]:
             while lines[start - 1].lstrip().startswith("#"):
                 start -= 1
             above = _comment_text(lines[start : node.lineno - 1])
-            beside = _comment_text(lines[node.lineno - 1 : node.end_lineno])
+            item_lines = {item.lineno for item in getattr(node.value, "elts", ())}
+            end = node.lineno if len(item_lines) > 1 else node.end_lineno  # those comments are about single items
+            beside = _comment_text(lines[node.lineno - 1 : end])
             by_name[ast.unparse(node.target)] = "; ".join(filter(None, [above, beside]))
     return by_name
 

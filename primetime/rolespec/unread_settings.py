@@ -10,14 +10,34 @@ from primetime.core.errors import Problem
 from primetime.core.files import source_files
 from primetime.core.paths import project
 from primetime.core.suggestions import suggestion
-from primetime.rolespec import project_variables
+from primetime.rolespec import group_files, project_variables
 from primetime.rolespec.group_data import group_data, own_names
 from primetime.rolespec.settings import setting_names
 
-_FOLDERS = ("group_data", "group_vars", "inventories/group_data", "inventories/group_vars")
+_FOLDERS = (
+    *("group_data", "group_vars", "host_data", "host_vars"),
+    *("inventories/group_data", "inventories/group_vars", "inventories/host_vars"),
+)
 _SUFFIXES = ("", ".py", ".yml", ".yaml", ".json", ".toml", ".ini", ".cfg", ".conf", ".env", ".txt")
 _OF_CLASS = ("needed_for_votes", "log_files")  # a role works without them, so nothing else shows a misplaced one
 _MOVE_TO_CLASS = "move it into the class in the role's settings.py"
+
+
+def under_unknown_names(known: Collection[str] = (), hosts: Collection[str] = ()) -> Iterator[Problem]:
+    """Files that belong to no role, topology or group. `known` adds names from outside of inventories/."""
+    names = {*known, *group_files.role_names()}
+    files = [file for file in source_files(project(), "group_data/*.py") if file.stem not in names]
+    if files:  # reading all topologies takes time
+        names |= group_files.topology_names() | group_files.group_names()
+    for file in files:
+        if file.stem in names:
+            continue
+        group = file.stem.rpartition("-")[0]
+        if file.stem in hosts:
+            hint = f"a host has no file, so write group_data/{group}.py for its group"
+        else:
+            hint = suggestion(file.stem, sorted(names)) or "rename or delete it"
+        yield Problem(f"{file}: no role, topology or group has this name, so no host reads it", hint)
 
 
 def in_other_files(groups: Collection[str]) -> Iterator[Problem]:

@@ -1,0 +1,104 @@
+"""Finds the files and settings of a project that have no effect on one topology, for `plan` and `converge`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import fields
+
+from primetime.core.errors import Problem
+from primetime.core.files import source_files
+from primetime.core.paths import project
+from primetime.rolespec import file_settings, group_files, project_variables, role_folders, unread_settings
+from primetime.rolespec.dependencies import label, role
+from primetime.rolespec.group_data import group_data
+from primetime.rolespec.settings import settings_classes
+from primetime.topology import NodeSpec, Topology, host_groups
+
+
+def warnings(topology: Topology) -> list[str]:
+    """All such warnings, and the notes about settings that need one value. No other topology's file is run."""
+    hosts = [node.name for node in topology.nodes]
+    known = {topology.name, *host_groups.names(topology)}
+    problems = [
+        *unread_settings.under_unknown_names(known, hosts),
+        *unread_settings.in_other_files(known | group_files.role_names()),
+        *_in_applied_files(topology),
+        *unread_settings.outside_of_classes(),
+        *in_topology(topology),
+    ]
+    lines = [f"warning: {problem}".replace(f"{project()}/", "") for problem in problems]
+    return [*topology.file_settings.notes, *lines]
+
+
+def in_topology(topology: Topology) -> Iterator[Problem]:
+    """The problems that depend on the topology's groups."""
+    for name, hosts in _hosts_by_file(topology).items():
+        if name in topology.file_settings.groups:
+            yield from _overridden(topology, name)
+        if name != "base" and not role_folders.is_own(role(name)):  # a project's role may mean its own Redis
+            yield from _for_other_roles(topology, name, hosts)
+    yield from _taken_names(topology)
+
+
+def _hosts_by_file(topology: Topology) -> dict[str, list[NodeSpec]]:
+    hosts: dict[str, list[NodeSpec]] = {}
+    for node in host_groups.nodes_and_models(topology):
+        for name in filter(group_files.exists, host_groups.files_of(topology, node)):
+            hosts.setdefault(name, []).append(node)
+    return hosts
+
+
+def _in_applied_files(topology: Topology) -> Iterator[Problem]:
+    applied = {"all", topology.name, *_hosts_by_file(topology)}
+    for file in source_files(project() / "group_data", "*.py"):
+        if file.stem in applied:
+            yield from unread_settings.under_other_names(file)
+            for text in project_variables.reserved(group_data()[file.stem]):
+                yield Problem(f"{file}: {text}")
+
+
+def _overridden(topology: Topology, group: str) -> Iterator[Problem]:
+    """A user of Ansible expects a group's value to win over that of the whole topology."""
+    for key, value in group_data()[group].items():
+        is_of_topology = key in topology.settings and key not in topology.file_settings.cluster
+        if is_of_topology and topology.settings[key] != value:
+            yield Problem(
+                f"{key} in group_data/{group}.py has no effect, because the topology {topology.name} sets it",
+                "move the topology's value to group_data/all.py",
+            )
+
+
+def _for_other_roles(topology: Topology, name: str, hosts: list[NodeSpec]) -> Iterator[Problem]:
+    """Settings in a file whose hosts lack their role. A role's file may also serve topologies that have it."""
+    is_of_group = name in topology.file_settings.groups
+    reached = {group for node in hosts for group in node.groups}
+    present = {group for node in host_groups.nodes_and_models(topology) for group in node.groups}
+    for owner, cls in settings_classes().items():
+        if owner in reached or role(owner) == role(name):
+            continue
+        if owner not in present and not is_of_group:
+            continue
+        keys = {f"{owner}_{each.name}" for each in fields(cls)}
+        for key in sorted(keys & group_data()[name].keys()):
+            is_spread = owner in present and file_settings.needs_one_value(key, is_of_group)
+            if not (is_spread or project_variables.is_read(key)):
+                yield Problem(
+                    f"{key} in group_data/{name}.py reaches no host of {topology.name} with the role {label(owner)}",
+                    f"move it to group_data/{role(owner)}.py",
+                )
+
+
+def _taken_names(topology: Topology) -> Iterator[Problem]:
+    """Groups that do not get the file of their name."""
+    lacking = set()
+    for node in host_groups.nodes_and_models(topology):
+        group = topology.group_of(node)
+        if group not in ("all", topology.name, *host_groups.files_of(topology, node)):
+            lacking.add(group)
+    for group in sorted(filter(group_files.exists, lacking)):
+        owner = "role" if group in group_files.role_names() else "topology"
+        yield Problem(
+            f"group_data/{group}.py belongs to the {owner} {group}, so the group {group} of {topology.name} does not "
+            "get it",
+            "if that group needs a file, give it another name",
+        )
