@@ -29,7 +29,8 @@ class ProgressTracker(BaseStateCallback):
         self._expected = 0
         self._done = 0
         self._estimator = eta.Estimator(eta.load_durations())
-        self._running: list[str] = []
+        self._running: list[str] = []  # the oldest first
+        self._shown = ""
         self.failures: list[dict[str, str]] = []
         self._failing: list[tuple[Host, str]] = []
         self._last_errors = LastErrors()
@@ -51,6 +52,7 @@ class ProgressTracker(BaseStateCallback):
         self._print_step(name)
 
     def _print_step(self, name: str) -> None:
+        self._shown = name
         seconds = self._estimator.remaining_s()
         left = f", about {seconds:.0f} s left" if seconds is not None and seconds >= 1 else ""
         self._report({"progress": f"[{self._done + 1}/{self._expected}{left}] {name}"})
@@ -73,7 +75,7 @@ class ProgressTracker(BaseStateCallback):
         self._estimator.end(name)
         self._done += 1
         self._running.remove(name)
-        if self._running and self._done + len(self._running) == self._expected:  # no other begins
+        if self._running and self._shown not in self._running:  # the next ones may have to wait for it
             self._print_step(self._running[0])
 
     def collect_failures(self, state: State, ended: str = "") -> None:
