@@ -16,6 +16,7 @@ from primetime.workflows.history_entry import PendingEntry
 
 HIDDEN = "..."
 _OPTION = re.compile(r"--[a-z][a-z-]*|-[a-z]")
+_HOST = re.compile(r"[a-z][a-z0-9-]*-\d{1,3}")
 # Quantities, names of snapshots and backups, and ids of AWS.
 _HARMLESS = re.compile(r"\d[\d.e]{,3}[a-z]?|[\d-]{8,10}T\d{6}Z|(i|vol)-[0-9a-f]{17}")
 
@@ -48,22 +49,25 @@ class Recorder:
             self._entry.queue(name_in(self._arguments.topology), self._arguments.verb, exit_code)
             raise
         with pinned(topology):
-            line = command_line(topology, self._arguments, self._words)
+            line = command_line(topology, self._arguments, self._words, has_succeeded=not exit_code)
             self._entry.store(topology, f"{line}  # {note}" if note else line, exit_code)
 
 
-def command_line(topology: Topology, arguments: argparse.Namespace, words: Sequence[str]) -> str:
+def command_line(
+    topology: Topology, arguments: argparse.Namespace, words: Sequence[str], *, has_succeeded: bool = False
+) -> str:
     """The words of a command without `-t`. Any word that may be a secret or a person's name becomes `...`."""
     if arguments.verb == "forget":
         return "forget ... --yes"
     known = {arguments.verb, *(str(getattr(arguments, name, "")) for name in ("action", "what")), *_names(topology)}
     known |= {word for word in words if series.declared_show(topology, word)}
+    known |= _selection_words(arguments, has_succeeded)
     shown, rest = list[str](), iter(words)
     for word in rest:
         option, equals, value = word.partition("=") if word.startswith("--") else (word, "", "")
         if word == "--":
             return " ".join([*shown, word, HIDDEN])
-        if option in ("-t", "--topology"):
+        if option in ("-t", "--topology", "-i", "--inventory"):
             if not equals:
                 next(rest, "")
         elif _OPTION.fullmatch(option):
@@ -71,6 +75,13 @@ def command_line(topology: Topology, arguments: argparse.Namespace, words: Seque
         else:
             shown.append(_value(word, known))
     return " ".join(shown)
+
+
+def _selection_words(arguments: argparse.Namespace, has_succeeded: bool) -> set[str]:
+    """Patterns, roles and hosts that are no longer declared. After a success, each has matched a host."""
+    given = [getattr(arguments, name, None) or "" for name in ("node", "role", "excepted")]
+    parts = {part for text in given for part in text.split(",")}
+    return {part for part in parts if has_succeeded or _HOST.fullmatch(part)}
 
 
 def _value(word: str, known: set[str]) -> str:

@@ -68,6 +68,8 @@ def record(topology: Topology, exit_code: int = 0, has_worked: bool = True) -> N
         ("maintain cache-2 --reason '--key hunter2'", "maintain cache-2 --reason ..."),
         ("maintain cache-2 --reason 314159", "maintain cache-2 --reason ..."),
         ("restore --from s3://id:key@safe --at 2026-11-21T230000Z", "restore --from ... --at 2026-11-21T230000Z"),
+        ("down --node old-3,hunter2", "down --node ..."),
+        ("down --node old-3,cache-3", "down --node old-3,cache-3"),
         ("show delete quiz --yes", "show delete quiz --yes"),
         ("app deploy -- --hunter", "app deploy -- ..."),
         ("forget 17 --yes", "forget ... --yes"),
@@ -76,6 +78,11 @@ def record(topology: Topology, exit_code: int = 0, has_worked: bool = True) -> N
 def test_only_harmless_words_of_a_command_are_kept(topology: Topology, typed: str, kept: str) -> None:
     words = shlex.split(typed)
     assert command_line(topology, _parser(words).parse_args(words), words) == kept
+
+
+def test_a_selection_that_has_matched_is_kept(topology: Topology) -> None:
+    words = ["converge", "-l", "cache-*", "--role", "redis/exporter", "--except", "old"]
+    assert command_line(topology, _parser(words).parse_args(words), words, has_succeeded=True) == " ".join(words)
 
 
 def test_history_lists_who_ran_what_from_which_revision(topology: Topology, capsys: pytest.CaptureFixture[str]) -> None:
