@@ -5,19 +5,21 @@ from __future__ import annotations
 import argparse
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_allow_behind, add_during_show, overrides_of
+from primetime.cli.host_options import add_allow_behind, add_dry_run, add_during_show, overrides_of
+from primetime.cli.reports import print_changes
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
-from primetime.workflows.roll import roll
+from primetime.workflows.roll import preview, roll
 
 
 def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("group", nargs="?", help="only hosts of this group (default on EC2: all groups that scale)")
     add_topology(parser)
     parser.add_argument("--yes", action="store_true", help="confirm; nothing is changed without it")
+    add_dry_run(parser, "the hosts that would be rolled, and their changes")
     parser.add_argument("--resume", action="store_true", help="continue after the host at which the last roll stopped")
     parser.add_argument(
         "--back", action="store_true", help="restore the earlier software and settings, but not keys or shows"
@@ -30,12 +32,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.resume and arguments.back:
         raise UsageError("--resume and --back exclude each other", hint="choose one")
-    if not arguments.yes:
-        raise UsageError(
-            "roll changes hosts one at a time", hint=f"review {topology.command('status')}, then add --yes"
-        )
+    if not (arguments.yes or arguments.dry):
+        raise UsageError("roll changes hosts one at a time", hint="review it with --dry-run, then add --yes")
     if provider_for(topology).replaces_members(arguments.group):
         return _replace(topology, arguments, console)
+    if arguments.dry:
+        return _preview(topology, arguments, console)
     done = roll(
         topology,
         arguments.group,
@@ -51,12 +53,36 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     return 0
 
 
+def _preview(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
+    names, report = preview(
+        topology,
+        arguments.group,
+        resume=arguments.resume,
+        back=arguments.back,
+        overrides=overrides_of(arguments),
+        reporter=console,
+    )
+    if report:
+        print_changes(console, report, dry=True)
+    verb = "roll back" if arguments.back else "roll"
+    console.print(f"would {verb}, one at a time: {', '.join(names)}" if names else "no host is left to roll")
+    changes = [{"node": node, "operation": operation} for node, operation in report.changes] if report else []
+    console.result({"topology": topology.name, "would_roll": names, "changes": changes})
+    return 1 if report and report.errors else 0
+
+
 def _replace(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     """Replace hosts of groups that scale, using the present launch templates."""
     from primetime.machines.ec2.provider import Ec2Provider  # imported late: other topologies need nothing of AWS
-    from primetime.workflows.scaling_groups import replace_members
+    from primetime.workflows.scaling_groups import preview_replacement, replace_members
 
     provider = Ec2Provider(topology)
+    if arguments.dry:
+        steps = preview_replacement(provider, arguments.group, resume=arguments.resume, back=arguments.back)
+        for step in steps:
+            console.print_wrapped(step)
+        console.result({"topology": topology.name, "steps": steps})
+        return 0
     members = replace_members(
         provider,
         arguments.group,

@@ -46,3 +46,10 @@ def replace_members(
         return roll.roll(
             provider.services, provider.topology, reporter.progress, resume, back, group or "", before_move
         )
+
+
+def preview_replacement(provider: Ec2Provider, group: str | None, *, resume: bool, back: bool) -> list[str]:
+    """A sentence for each group about what `replace_members` would do."""
+    with changing(provider, "roll", dry=True, checks_commit=False):
+        provider.require_awake()
+        return roll.describe(provider.services, provider.topology, resume, back, group or "")

@@ -79,6 +79,19 @@ def roll(
     PrimetimeError if a new member fails, or from `before_move`, which runs before every step. The roll can then be
     resumed or undone. NotAsDeclared if an earlier roll stopped and neither `resume` nor `back` is set.
     """
+    joined = []
+    for group_roll in _prepare(services, topology, progress, resume, back, only):
+        joined += group_roll.run(back, before_move)
+    return joined
+
+
+def describe(services: Aws, topology: Topology, resume: bool = False, back: bool = False, only: str = "") -> list[str]:
+    """A sentence for each group about what `roll` would do, or the error with which it would refuse."""
+    rolls = _prepare(services, topology, lambda _: None, resume, back, only)
+    return [f"group {group_roll.name}: {group_roll.describe(back)}" for group_roll in rolls]
+
+
+def _prepare(services: Aws, topology: Topology, progress: Progress, resume: bool, back: bool, only: str) -> list[Roll]:
     existing = find(services, topology.name)
     groups = [thing for thing in existing.values() if thing.kind == "group" and only in ("", thing.name)]
     if not groups:
@@ -88,10 +101,7 @@ def roll(
     _require_chosen(rolls, resume, back)
     if not (resume or back):
         _require_applied(services, topology)
-    joined = []
-    for group_roll in rolls:
-        joined += group_roll.run(back, before_move)
-    return joined
+    return rolls
 
 
 def _require_chosen(rolls: Sequence[Roll], resume: bool, back: bool) -> None:
@@ -137,6 +147,15 @@ class Roll:
         self._contents: dict[str, Any] = {}
         self._good_since: dict[str, float] = {}
         self._newcomers: set[str] = set()
+
+    def describe(self, back: bool) -> str:
+        """What `run` would do."""
+        if back and not self.record:
+            return "it has no earlier roll to undo"
+        if back and self.record:
+            return f"would restore version {self.record.version} of its launch template, and replace other members"
+        old = sorted(each.id for each in self._observe().members if not self._is_current(each.version))
+        return f"would replace {', '.join(old)}" if old else "every member matches its launch template"
 
     def run(self, back: bool, go_on: Callable[[], None]) -> list[str]:
         """Replace members until all match the template; returns the new members."""

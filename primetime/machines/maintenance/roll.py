@@ -43,20 +43,10 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     PrimetimeError at the first host after which the cluster does not recover. NotAsDeclared if an earlier roll stopped
     and neither `resume` nor `back` is set.
     """
-    inventory, record = live(topology), _read(topology)
-    if record and record.stopped and not (resume or back):
-        resume_command, back_command = topology.command("roll", "--resume"), topology.command("roll", "--back")
-        raise NotAsDeclared(
-            f"the last roll stopped at {record.stopped}",
-            hint=f"find and repair the cause, then {resume_command}; or restore the previous state with {back_command}",
-        )
-    if (resume or back) and not (record and (record.done or record.stopped)):
-        raise UsageError("there is no earlier roll to resume or to undo")
+    inventory = live(topology)
+    record = _choose_record(inventory, group, resume, back)
     if back:
-        assert record
         return _back(inventory, record, progress)
-    if not (resume and record):
-        record = Record([node.name for node in _fixed_hosts(inventory, group)])
     _require_serving(inventory, progress, "before the first host")
     lowered_limits.confirm(topology, record.nodes, yes=True)  # a refusal must come before a host has handed over
     began = len(record.done)
@@ -68,6 +58,36 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     record.stopped = ""
     _write(topology, record)
     return record.done[began:]
+
+
+def list_hosts(topology: Topology, group: str, *, resume: bool = False, back: bool = False) -> list[str]:
+    """The hosts that `roll` would take, or its error about an earlier roll. Their order depends on who leads then."""
+    record = _choose_record(live(topology), group, resume, back)
+    if back:
+        return _rolled_last_first(record)
+    return [node.name for node in topology.nodes if node.name in record.nodes and node.name not in record.done]
+
+
+def _choose_record(inventory: Inventory, group: str, resume: bool, back: bool) -> Record:
+    """The record of the earlier roll if it is resumed or undone, and otherwise a new one."""
+    topology = inventory.topology
+    record = _read(topology)
+    if resume or back:
+        if not (record and (record.done or record.stopped)):
+            raise UsageError("there is no earlier roll to resume or to undo")
+        return record
+    if record and record.stopped:
+        resume_command = topology.command("roll", "--resume")
+        back_command = topology.command("roll", "--back")
+        raise NotAsDeclared(
+            f"the last roll stopped at {record.stopped}",
+            hint=f"find and repair the cause, then {resume_command}; or restore the previous state with {back_command}",
+        )
+    return Record([node.name for node in _fixed_hosts(inventory, group)])
+
+
+def _rolled_last_first(record: Record) -> list[str]:
+    return [*([record.stopped] if record.stopped else []), *reversed(record.done)]
 
 
 def _fixed_hosts(inventory: Inventory, group: str) -> Sequence[NodeSpec]:
@@ -104,7 +124,7 @@ def _back(inventory: Inventory, record: Record, progress: Progress) -> list[str]
     """Restore the hosts, the last rolled one first, including a host at which the roll stopped."""
     restored = []
     nodes = {node.name: node for node in inventory.topology.nodes}
-    for name in [*([record.stopped] if record.stopped else []), *reversed(record.done)]:
+    for name in _rolled_last_first(record):
         progress(f"{name}: restoring its previous files")
         handover.hand_over(inventory, nodes[name])
         handover.bring_back_files(inventory, nodes[name])

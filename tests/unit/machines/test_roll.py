@@ -111,6 +111,17 @@ def test_a_roll_is_reverted_in_reverse_order(hosts: Hosts) -> None:
         roll(back=True)
 
 
+def test_a_dry_run_lists_the_hosts_of_the_next_roll(hosts: Hosts) -> None:
+    assert roll_fixed.list_hosts(HA, "store") == ["store-1", "store-2"] and not hosts.changed()
+    hosts.ill = "store-1"
+    with pytest.raises(PrimetimeError):
+        roll()
+    with pytest.raises(NotAsDeclared, match="stopped at store-1"):
+        roll_fixed.list_hosts(HA, "store")
+    assert roll_fixed.list_hosts(HA, "", resume=True) == ["store-1"]
+    assert roll_fixed.list_hosts(HA, "", back=True) == roll(back=True)
+
+
 def test_an_unknown_group_is_refused(hosts: Hosts) -> None:
     with pytest.raises(UsageError, match="it has collector, store, third, redis"):
         roll(group="sotre")

@@ -47,7 +47,9 @@ def world(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> It
 
 def test_every_member_is_replaced_without_reducing_their_number(world: SimulatedGroup) -> None:
     before = set(world.serving())
+    assert roll.describe(world.services, NEWER) == [f"group collector: would replace {', '.join(sorted(before))}"]
     came = world.roll()
+    assert "would restore version 1 " in roll.describe(world.services, NEWER, back=True)[0]
     assert (set(came), set(world.serving().values())) == (set(world.serving()), {"2"})
     assert not before & set(came) and (world.least, world.desired()) == (2, 2)
     assert up_down.make_plan(world.services, NEWER).clear  # what it keeps in the group is no drift
