@@ -11,6 +11,7 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, NoReturn
 
@@ -59,8 +60,11 @@ def main() -> NoReturn:
     environment.normalise()
     program.remember_name()
     words = in_order(sys.argv[1:])
-    own = words[: words.index("--")] if "--" in words else words
-    console = Console("--json" in own, quiet="-q" in own or "--quiet" in own, verbose="-v" in own or "--verbose" in own)
+    own = _own_words(words)
+    letters = "".join(word for word in own if re.fullmatch("-[qv]+", word))  # as in -vvv
+    is_quiet = "q" in letters or "--quiet" in own
+    is_verbose = "v" in letters or "--verbose" in own
+    console = Console("--json" in own, quiet=is_quiet, verbose=is_verbose)
     at_end: list[_Step] = []
     try:
         interrupts.install(console.acknowledge_interrupt)
@@ -86,22 +90,22 @@ def _complete() -> None:
 def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) -> int:
     """Run one command line and return its exit code. Errors become one sentence, and an object with --json."""
     cleanup = ExitStack()
+    loaded: list[Topology] = []
     try:
         if not words:
             sys.stderr.write(_parser(words).format_first_steps())
             return 2
-        arguments = _parser(words).parse_args(words)
         notices.listen(lambda text: console.print_error(f"primetime: {text}"))
         confirmation.ask_with(console.ask if console.can_ask() else None)
+        arguments = _parser(words).parse_args(words)
         policy = POLICIES[action_of(arguments)]
         _require_selected(policy, arguments, words)
         cleanup.enter_context(knowledge_for(action_of(arguments)))
-        loaded: list[Topology] = []
         if hasattr(arguments, "topology"):
             program.select_topology(arguments.topology)
             if is_empty_variable(TOPOLOGY_VARIABLE):
                 _object_to_default_topology(policy, arguments, words)
-            loaded = _read_once(arguments.topology, cleanup)
+            loaded = _read_once(arguments.topology, cleanup, partial(_name_other_clusters, arguments, words))
         if action_of(arguments) in NEEDS_HOSTS:
             _require_hosts(arguments)
         trace = _trace_of(policy, arguments)
@@ -129,6 +133,8 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         full_disk = "" if isinstance(error, UsageError) else disk_space.hint(str(error))
         if full_disk not in str(error):  # then it is the cause, and the better next step
             message, hint = str(error), full_disk
+        elif loaded and _lacks_service(error, words[0]):
+            hint = _hint_for_unconverged(loaded[0]) or hint
         return console.fail(message, hint, error.exit_code, error.code if isinstance(error, Refusal) else "")
     except KeyboardInterrupt as interrupt:
         again = ["run the same command again to continue"] if console.log else []
@@ -150,8 +156,37 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         cleanup.close()
 
 
+def _own_words(words: list[str]) -> list[str]:
+    return words[: words.index("--")] if "--" in words else words
+
+
 def _names_topology(words: list[str]) -> bool:
-    return any(re.match(r"-[qv]*t|--top", word) for word in words)
+    return any(re.match(r"-[qv]*t|--top|-i$|--inventory", word) for word in _own_words(words))
+
+
+def _name_other_clusters(arguments: argparse.Namespace, words: list[str], topology: Topology) -> None:
+    if not _names_topology(words) and arguments.topology == default_topology():
+        from primetime.cli import other_clusters  # imported here to keep `--help` fast
+
+        action = action_of(arguments)
+        other_clusters.announce(topology, action, POLICIES[action], words)
+
+
+def _lacks_service(error: PrimetimeError, verb: str) -> bool:
+    """Whether a port was closed for a command that uses the services, and does not install them."""
+    is_refused = error.exit_code == 1 and os.strerror(errno.ECONNREFUSED) in error.message
+    return is_refused and not any(policy.applies_checkout for policy in COMMANDS[verb].actions.values())
+
+
+def _hint_for_unconverged(topology: Topology) -> str:
+    """The next step if a service is missing because its host was never converged."""
+    from primetime.inventory import unconverged  # imported here to keep `--help` fast
+
+    try:
+        names = unconverged.find(topology)
+    except KeyboardInterrupt:  # the error is still worth printing
+        return ""
+    return f"{unconverged.describe(names)}: run {topology.command('converge')}" if names else ""
 
 
 def _object_to_default_topology(policy: Policy, arguments: argparse.Namespace, words: list[str]) -> None:
@@ -167,8 +202,8 @@ def _object_to_default_topology(policy: Policy, arguments: argparse.Namespace, w
         )
 
 
-def _read_once(given: str, cleanup: ExitStack) -> list[Topology]:
-    """Keep the command's topology from its first `load` on. The returned list gets it then."""
+def _read_once(given: str, cleanup: ExitStack, on_load: Callable[[Topology], None]) -> list[Topology]:
+    """Keep the command's topology from its first `load` on. The returned list and `on_load` get it then."""
     from primetime.topology.handover import EXPECTED_CLUSTER, reading_once  # imported here to keep `--help` fast
 
     loaded: list[Topology] = []
@@ -180,6 +215,7 @@ def _read_once(given: str, cleanup: ExitStack) -> list[Topology]:
 
             ClusterIdentity.decode(expected).require(topology)
         loaded.append(topology)
+        on_load(topology)
 
     cleanup.enter_context(reading_once(given, keep))
     return loaded
@@ -245,7 +281,7 @@ def _parser(words: list[str]) -> Main:
 def add_topology(parser: argparse.ArgumentParser, *, of_action: bool = False) -> None:
     """-t/--topology and --json. With `of_action`, an option that the command already has keeps its value."""
     topology, as_json = (argparse.SUPPRESS, argparse.SUPPRESS) if of_action else (default_topology(), False)
-    otherwise = "" if of_action else " (default: %(default)s)"
+    otherwise = "" if of_action else f" (default: %(default)s; {TOPOLOGY_VARIABLE} or primetime.toml sets it)"
     parser.add_argument(
         "-t", "--topology", default=topology, help=f"name in inventories/, or path of a topology file{otherwise}"
     )

@@ -15,14 +15,21 @@ from primetime.rolespec import role_folders
 
 
 def add(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "-t",
+        "--topology",
+        dest="named",
+        metavar="TOPOLOGY",
+        help="also check this topology, which may be outside of inventories/; the whole project is always checked",
+    )
     parser.add_argument("--json", action="store_true", help="print the result as one JSON object on the last line")
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     role_folders.require_sizes()
-    if INSTALLED and project() == REPO:  # a pass would say nothing about the user's files
+    if INSTALLED and project() == REPO and not arguments.named:  # a pass would say nothing about the user's files
         raise UsageError("this folder is not in a project", hint=f"change to one, or run {command('init', 'my-show')}")
-    findings = declarations.read()
+    findings = declarations.read(arguments.named)
     problems = list(dict.fromkeys([*findings.problems, *templates.problems(), *drills.problems()]))
     warnings = (
         ()

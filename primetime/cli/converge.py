@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from primetime.cli import add_topology, markdown
+from primetime.cli import add_topology, markdown, next_steps
 from primetime.cli.host_options import (
     add_allow_behind,
     add_during_show,
@@ -14,7 +14,9 @@ from primetime.cli.host_options import (
     selection_of,
 )
 from primetime.cli.reports import print_changes
+from primetime.core import confirmation
 from primetime.core.console import Console
+from primetime.core.errors import UsageError
 from primetime.inventory import phones
 from primetime.machines.local import changes
 from primetime.topology import advice, app_entrance, idle_settings, load, unapplied_settings
@@ -26,6 +28,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
     markdown.add(parser)
     parser.add_argument("--dry-run", "--dry", dest="dry", action="store_true", help="only show what would change")
+    parser.add_argument("--diff", "-D", action="store_true", help=argparse.SUPPRESS)  # Ansible's --check --diff
+    parser.add_argument("--yes", action="store_true", help="ask nothing, and only warn, as without a terminal")
     parser.add_argument("--save", metavar="FILE", help="with --dry-run: save the plan for `converge --plan FILE`")
     parser.add_argument("--plan", metavar="FILE", help="apply a saved plan, or fail if it is out of date")
     add_selection(parser)
@@ -37,6 +41,10 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 @markdown.reported
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    if arguments.diff and not arguments.dry:
+        raise UsageError("only a dry run shows the differences of files", hint="add --dry-run, or remove --diff")
+    if arguments.yes:
+        confirmation.ask_with(None)
     topology = load(arguments.topology)
     selection = selection_of(arguments)
     converged = converge(
@@ -66,9 +74,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print(message)
     for message in idle_settings.warnings(topology):
         console.print_wrapped(message)
-    if arguments.save and not report.errors:
-        limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
-        limited += ["--hotfix"] if arguments.hotfix else []
+    limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
+    limited += ["--hotfix"] if arguments.hotfix else []
+    if not arguments.save:
+        console.print_next_step(next_steps.after_converge(topology, converged, limited, dry=arguments.dry))
+    elif not report.errors:
         console.print(f"plan saved; apply it with {topology.command('converge', *limited, '--plan', arguments.save)}")
     declared = [{"node": node, "operation": operation} for node, operation in report.always_runs]
     console.result(

@@ -7,7 +7,7 @@ import sys
 
 from primetime.cli import add_take_over, add_topology
 from primetime.cli.host_options import add_dry_run, add_during_show, overrides_of
-from primetime.cli.reports import print_other_clusters, print_result
+from primetime.cli.reports import print_result
 from primetime.core.console import Console
 from primetime.core.verdict import Verdict
 from primetime.machines.provider import DownOptions
@@ -45,7 +45,6 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         take_over=arguments.take_over,
         ask=input if sys.stdin and sys.stdin.isatty() and sys.stdout.isatty() else None,
     )
-    print_other_clusters(console, topology, "down", "--dry-run")
     if arguments.dry:
         planned = cluster.plan_down(topology, nodes, options)
         if not planned.lines:

@@ -12,10 +12,12 @@ from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.quantities import count
-from primetime.topology import load
+from primetime.inventory.selection import Selection
+from primetime.topology import Topology, load
 from primetime.workflows.remote_command import Outcome, run_on_hosts
 
 PARALLEL = 32
+NOT_FOUND = 127  # the shell's exit code
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -38,11 +40,24 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     failed = [name for outcome, hosts in hosts_of.items() if outcome.code for name in hosts]
     if failed:
         console.print_error(f"primetime: failed on {plural(len(failed), 'host')}: {', '.join(failed)}")
+    if hosts_of and all(outcome.code == NOT_FOUND for outcome in hosts_of):
+        _suggest_selection(topology, words, console)
     if down:
         console.print_error(f"primetime: not run on {', '.join(down)}")
     results = [{"nodes": hosts, **outcome._asdict()} for outcome, hosts in hosts_of.items()]
     console.result({"topology": topology.name, "results": results, "down": down})
     return 1 if failed else 3 if down else 0
+
+
+def _suggest_selection(topology: Topology, words: list[str], console: Console) -> None:
+    """Ansible takes the hosts as its first word."""
+    hosts, *command = words
+    try:
+        Selection((hosts,)).names(topology)
+    except UsageError:
+        return
+    if command:
+        console.print_error(f"primetime: did you mean {topology.command('exec', '--node', hosts, '--', *command)}?")
 
 
 def _print_outcome(outcome: Outcome, hosts: list[str], console: Console) -> None:

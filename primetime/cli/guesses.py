@@ -5,32 +5,48 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Collection, Mapping, Sequence
+from itertools import pairwise
 
-from primetime.core.paths import search_path
+from primetime.core.paths import page, role_files, search_path
 from primetime.core.suggestions import suggestion
 from primetime.workflows.policy import Command
 
+TASKS_PAGE = "run/everyday.md"
 _DOWN = "down, which deletes the cluster and its data"
 # command → words of other tools and of everyday speech that may follow it → their meaning here
 _SYNONYMS = {
     "": {
-        "start create launch run": "demo, or up for your own topology",
-        "stop halt shutdown destroy teardown clean": _DOWN,
+        "start create launch resume": "demo, or up for your own topology",
+        "run command adhoc": "exec -- COMMAND, or converge to apply the roles",
+        "stop halt shutdown suspend pause": "down --keep-data, which stops a local cluster until the next up",
+        "destroy teardown clean": _DOWN,
         "delete remove rm": "show delete for a show, forget for a viewer, or down for the cluster",
-        "apply provision configure": "converge",
+        "apply provision configure play playbook reload": "converge",
+        "deploy": "converge for the roles, or app deploy for your application",
+        "undo revert": "git revert and then converge",
+        "rollback": "app rollback, or for a converge git revert and then converge",
         "install setup new": "init for a project folder, or doctor for this machine",
-        "restart reboot update upgrade": "converge for changed roles, patch for packages, or roll",
-        "list ls ps info hosts nodes health": "status",
+        "restart service systemctl": "ssh HOST -- systemctl restart primetime-ROLE",
+        "reboot": "ssh HOST -- systemctl reboot",
+        "update upgrade": "patch for packages, or converge for changed roles",
+        "list ls ps info hosts nodes groups state output": "status",
+        "ping health": "status --check",
+        "facts": "exec -- COMMAND for a host's state, or export settings HOST for its settings",
+        "settings setting vars config": "export settings HOST",
+        "inventory ansible": "export ansible",
+        "scp rsync copy cp fetch ssh-config": "export ssh-config, whose file works with scp -F and rsync",
+        "vault secrets password": "secret list, secret set NAME or secret rotate",
+        "drift refresh": "verify --drift",
         "vote votes voting": "poll, or stage for the voting page",
         "results winner count": "poll result",
         "dashboard ui web serve live": "stage",
         "load burst send simulate": "rehearse",
         "shell login": "ssh",
-        "diff preview": "plan, or converge --dry-run",
+        "diff preview": "converge --dry-run, or plan for the hosts",
         "query": "warehouse sql",
         "cert tls ssl https": "certificate",
         "erase": "forget",
-        "lint": "check",
+        "lint fmt": "check",
     },
     "demo": {
         "stop down destroy delete remove": f"{_DOWN}, or demo end on EC2",
@@ -47,10 +63,24 @@ _SYNONYMS = {
     "show": {"list": "show calendar", "status check": "show ready", "events": "events", "result": "poll result"},
     "backup": {"create take run now": "backup without an action", "restore": "restore", "verify": "backup check"},
     "snapshot": {"create save": "snapshot take"},
-    "secret": {"get show": "secret list, which prints no values", "add create": "secret set"},
+    "secret": {"get show": "secret list, which prints no values", "add create edit": "secret set"},
     "ledger": {"check status": "ledger without an action"},
     "warehouse": {"query": "warehouse sql"},
 }
+_ALL_ROLES = "converge applies all roles of a host, because they share its firewall and monitoring"
+# options of Ansible and Terraform that primetime does not offer → the reason, or the way
+_NOT_OFFERED = {
+    "--tags --skip-tags --start-at-task --step": f"{_ALL_ROLES}: --role ROLE selects the hosts that have a role",
+    "-e --extra-vars --var": "the next converge would undo such a value: write it under settings: in the topology",
+    "-b --become -K --ask-become-pass": "commands always run as root on the hosts: remove it",
+    "--forks --serial -parallelism": "all hosts converge at once: roll converges one at a time",
+    "--list-hosts": "status lists the hosts, and plan the missing ones",
+    "--list-tasks": "converge --dry-run -v lists every operation",
+    "--syntax-check": "check finds mistakes in the project's files, without any host",
+    "-m --module-name -a --args": "exec -- COMMAND runs a command, and export ansible writes an inventory for modules",
+    "--target": "--limit HOST selects hosts",
+}
+_LIKE_ANSIBLE = ("converge", "verify", "exec")  # the commands that get these answers
 # option → the look of a value that was probably meant for it
 _VALUES = {
     "-t": r".*\.ya?ml",
@@ -64,7 +94,15 @@ _VALUES = {
 def guess_command(word: str, commands: Mapping[str, Command]) -> str:
     owners = [f"{name} {word}" for name, command in commands.items() if word and word in command.actions]
     as_action = f"did you mean {' or '.join(owners)}?" if owners else ""
-    return _synonym("", word) or as_action or suggestion(word.lower(), [*commands, "help"], 0.7)
+    return _synonym("", word) or as_action or _as_role(word) or suggestion(word.lower(), [*commands, "help"], 0.7)
+
+
+def _as_role(word: str) -> str:
+    if word in ("role", "roles", "galaxy", "doc"):
+        return f"{page('roles.md')} lists the roles, and init --role NAME starts your own"
+    if word in role_files("settings.py"):
+        return f"{word} is a role: {page('settings.md')} lists its settings, and --role {word} selects its hosts"
+    return ""
 
 
 def guess_action(command: str, word: str, actions: Collection[str], options: Collection[str]) -> str:
@@ -78,7 +116,20 @@ def guess_argument(command: str, word: str, options: Collection[str], positional
     name = option.lstrip("-")
     if name in positionals:
         return f"write the {name} without {option}"
-    return _synonym(command, option) or suggestion(f"--{name}", options, 0.8)
+    return _synonym(command, option) or _not_offered(command, option) or suggestion(f"--{name}", options, 0.8)
+
+
+def guess_missing_dashes(words: Sequence[str], value: str, options: Collection[str]) -> str:
+    """For `init role motd`, in which the name of an option was taken for an argument."""
+    for name, following in pairwise(words):
+        if following == value and f"--{name}" in options:
+            return f"did you mean --{name} {shlex.quote(value)}?"
+    return ""
+
+
+def _not_offered(command: str, option: str) -> str:
+    answers = (answer for options, answer in _NOT_OFFERED.items() if option in options.split())
+    return next(answers, "") if command in _LIKE_ANSIBLE else ""
 
 
 def _synonym(command: str, word: str) -> str:
@@ -91,4 +142,6 @@ def _missing_option(word: str, options: Collection[str]) -> str:
         return f"did you mean --{word}?"
     is_topology = any(file.stem == word for folder in search_path() for file in folder.glob("inventories/*.y*ml"))
     fitting = ["-t"] if is_topology else [option for option, look in _VALUES.items() if re.fullmatch(look, word)]
+    if word.partition("/")[0] in role_files("settings.py") and "--limit" in options:
+        fitting.append("--role")
     return next((f"did you mean {option} {shlex.quote(word)}?" for option in fitting if option in options), "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 
 from primetime.core import notices
 from primetime.inventory.selection import Selection
@@ -46,12 +47,15 @@ def selection_of(arguments: argparse.Namespace, *, empty_is_all: bool = False) -
     """The selection of a command line. An empty option is an error unless `empty_is_all`: its variable may be unset."""
 
     def words(text: str | None) -> tuple[str, ...]:
-        given = tuple(filter(None, (word.strip() for word in (text or "").split(","))))
+        given = tuple(filter(None, (word.strip() for word in re.split("[,:]", text or ""))))
         return given or (() if text is None or empty_is_all else (text,))
 
     if arguments.excepted == "":
         notices.send("warning: --except is empty, so no host is left out")
-    return Selection(words(arguments.node), words(arguments.role), words(arguments.excepted or None))
+    negated = [word for word in words(arguments.node) if re.match("!.", word)]  # as in Ansible's `all:!store-1`
+    hosts = tuple(word for word in words(arguments.node) if word not in negated)
+    excepted = (*words(arguments.excepted or None), *(word.removeprefix("!") for word in negated))
+    return Selection(hosts, words(arguments.role), excepted)
 
 
 def as_options(selection: Selection) -> list[str]:

@@ -16,10 +16,11 @@ from importlib import import_module
 from itertools import groupby, takewhile
 from typing import Any, NoReturn, TypeVar
 
-from primetime.cli import guesses
+from primetime.cli import guesses, habits, wrapped_command
 from primetime.core import program, version
 from primetime.core.colours import painted
 from primetime.core.errors import UsageError, prefixed
+from primetime.core.paths import page
 from primetime.workflows.policy import Command
 
 T = TypeVar("T")
@@ -31,14 +32,15 @@ NEWER_OPTIONS = {
     "events": {"--follow": 4, "--viewer": 8},
     "rehearse": {"--direct": 4},
     "restore": {"--during-show": 4},
-    "roll": {"--hotfix": 7},
+    "roll": {"--hotfix": 7, "--dry-run": 10},
     "show": {"--during-show": 9},
     "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5, "--lint": 6},
     "up": {"--hotfix": 7},
     "verify": {"--junit": 5},
 }
-FIRST_COMMANDS = ("demo", "init", "doctor", "up", "converge", "verify", "status", "down")
-_GLOBAL_OPTIONS = ("-t", "--topology", "--json")
+FIRST_COMMANDS = ("demo", "init", "doctor", "check", "plan", "up", "converge", "verify", "status", "down")
+_GLOBAL_OPTIONS = ("-t", "--topology", "-i", "--inventory", "--json")
+_WRAPPERS = ("exec", "app run")  # ssh, test and bench leave all words after the first to the wrapped program
 
 
 class Parser(argparse.ArgumentParser):
@@ -59,6 +61,26 @@ class Parser(argparse.ArgumentParser):
         oldest = min((newer.get(match[1], 0) for match in matches), default=0)
         return [match for match in matches if newer.get(match[1], 0) == oldest]
 
+    def _parse_optional(self, arg_string: str) -> Any:
+        return super()._parse_optional(self.translate_habit(arg_string))
+
+    def translate_habit(self, word: str) -> str:
+        """Our option for that of another tool. A word that is or abbreviates one of our options stays as it is."""
+        habit, equals, value = word.partition("=")
+        option = habits.meaning(self.command, habit, self._option_string_actions)
+        return f"{option}{equals}{value}" if option and not self._get_option_tuples(word) else word
+
+    def is_option(self, word: str) -> bool:
+        """Whether argparse takes the word for an option, even an unknown one."""
+        return self._parse_optional(word) is not None
+
+    def find_option(self, word: str) -> argparse.Action | None:
+        """The option that a word names or abbreviates. The word may include a value."""
+        if action := self._option_string_actions.get(word.partition("=")[0]):
+            return action
+        matches = self._get_option_tuples(word) if word.startswith("-") and word.strip("-") else []
+        return matches[0][0] if len(matches) == 1 else None
+
     def _get_value(self, action: argparse.Action, arg_string: str) -> Any:
         """Keep the hint of a value's reader, which argparse would join to the message."""
         try:
@@ -72,6 +94,10 @@ class Parser(argparse.ArgumentParser):
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         """Refuse unknown words here, where the options are known. argparse would leave them to the outermost parser."""
         self._words = list(args or ())
+        if self.command in _WRAPPERS:
+            wrapped_command.check(self, self._words)
+        if "--until" in self._option_string_actions and "--to" not in self._option_string_actions:
+            args = habits.with_until(self._words)
         parsed, unknown = super().parse_known_args(args, namespace)
         if unknown:
             self._refuse_arguments(unknown)
@@ -81,32 +107,33 @@ class Parser(argparse.ArgumentParser):
         if action.option_strings or not action.choices or not isinstance(value, str) or value in action.choices:
             return super()._check_value(action, value)
         for word in takewhile(lambda word: word != value, self._words):  # the value may be that of an unknown option
-            if word.startswith("--") and not self._get_option_tuples(word):
+            if word.startswith("--") and not self._get_option_tuples(self.translate_habit(word)):
                 self._refuse_arguments([word])
         self._refuse_choice(value, list(action.choices))
 
     def _refuse_choice(self, word: str, choices: list[str]) -> NoReturn:
-        guess = guesses.guess_action(self._command, word, choices, self._option_string_actions)
-        raise UsageError(f"unknown command {self._command} {word}", guess or f"choose from {', '.join(choices)}")
+        guess = guesses.guess_action(self.command, word, choices, self._option_string_actions)
+        raise UsageError(f"unknown command {self.command} {word}", guess or f"choose from {', '.join(choices)}")
 
     def _refuse_arguments(self, words: list[str]) -> NoReturn:
         positionals = [action.dest for action in self._get_positional_actions()]
-        guess = guesses.guess_argument(self._command, words[0], self._option_string_actions, positionals)
+        guess = guesses.guess_argument(self.command, words[0], self._option_string_actions, positionals)
+        guess = guess or guesses.guess_missing_dashes(self._words, words[0], self._option_string_actions)
         raise UsageError(f"unrecognized arguments: {' '.join(words)}", guess or self._see_help())
 
     def error(self, message: str) -> NoReturn:
         for action in self._get_positional_actions():
-            if self._command and action.choices and message.endswith(f"required: {action.metavar or action.dest}"):
-                raise UsageError(f"{self._command} is incomplete", f"add one of {', '.join(action.choices)}")
+            if self.command and action.choices and message.endswith(f"required: {action.metavar or action.dest}"):
+                raise UsageError(f"{self.command} is incomplete", f"add one of {', '.join(action.choices)}")
         raise UsageError(message, hint=self._see_help())
 
     @property
-    def _command(self) -> str:
+    def command(self) -> str:
         """For example `show report`; empty for the parser of the whole line."""
         return self.prog.partition(" ")[2]
 
     def _see_help(self) -> str:
-        return f"see {program.command_line([*self._command.split(), '--help'])}"
+        return f"see {program.command_line([*self.command.split(), '--help'])}"
 
 
 class Version(argparse.Action):
@@ -142,11 +169,12 @@ class Main(Parser):
         """The first commands, on one screen."""
         lines = [f"usage: {program.name()} COMMAND [OPTION ...]", "", ABOUT, ""]
         for verb in FIRST_COMMANDS:
-            lines += self._line(verb, has_example=False)
-        return "\n".join([*lines, "", f"{program.name()} --help lists all {len(self._commands)} commands.", ""])
+            lines += self._line(verb)
+        lines += ["", _tasks_line(), f"{program.name()} --help lists all {len(self._commands)} commands."]
+        return "\n".join(lines) + "\n"
 
     def format_help(self) -> str:
-        """All commands in groups, each with an example."""
+        """All commands in groups, each on one line."""
         lines = [f"usage: {program.name()} COMMAND [OPTION ...]", "", ABOUT]
         for heading, verbs in groupby(self._commands, lambda verb: self._commands[verb].group):
             lines += ["", painted(heading, "bold", sys.stdout)]
@@ -154,22 +182,25 @@ class Main(Parser):
                 lines += self._line(verb)
         lines += [
             "",
-            f"{program.name()} COMMAND --help shows the options of a command, and more examples.",
+            f"{program.name()} COMMAND --help shows the options of a command, with examples.",
             "Most commands take -t TOPOLOGY, --json, -q (no progress) and -v (one line for each step).",
+            _tasks_line(),
         ]
         return "\n".join(lines) + "\n"
 
-    def _line(self, verb: str, *, has_example: bool = True) -> list[str]:
-        """A command, its description and an example, wrapped to the terminal's width."""
+    def _line(self, verb: str) -> list[str]:
+        """A command and its description, wrapped on a narrow terminal."""
         width = max(map(len, self._commands)) + 4
-        examples = self._commands[verb].examples
-        example = next((line for line in examples if line != verb), next(iter(examples), ""))
-        text = self._commands[verb].summary + (f" ({example})" if example and has_example else "")
+        text = self._commands[verb].summary
         first, *more = textwrap.wrap(text, max(40, shutil.get_terminal_size((120, 24)).columns - width))
         return [
             f"  {painted(verb.ljust(width - 2), 'cyan', sys.stdout)}{first}",
             *(" " * width + line for line in more),
         ]
+
+
+def _tasks_line() -> str:
+    return f"Everyday tasks: {page(guesses.TASKS_PAGE)}"
 
 
 def _examples(command: Command) -> str:

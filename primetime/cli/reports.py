@@ -10,13 +10,11 @@ from dataclasses import replace
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from primetime.core import disk_space, program
+from primetime.core import disk_space
 from primetime.core.console import Console, table
 from primetime.core.plurals import plural
-from primetime.core.project_file import default_topology
-from primetime.inventory.providers import remembered
 from primetime.inventory.service_health import RUNNING
-from primetime.machines.local import expiry, ownership
+from primetime.machines.local import expiry
 from primetime.machines.provider import Plan, Result
 from primetime.rolespec.dependencies import label, role
 from primetime.topology import NodeSpec, Topology
@@ -126,16 +124,3 @@ def print_hosts(
     console.print(table(rows, ("host", "address", *(["services"] if health else []), "roles"), colours=colours))
     if not console.verbose:
         console.print(f"ports: {inventory.topology.command('status', '-v')}")
-
-
-def print_other_clusters(console: Console, topology: Topology, *words: str) -> None:
-    """If the default topology has no hosts, `-t` was probably forgotten: print the command for each local cluster."""
-    if topology.given != default_topology() or not topology.can(Ability.RUN_HERE) or remembered(topology.name):
-        return
-    for name, file in ownership.local_clusters().items():
-        if file:
-            console.print(f"{name} is on this machine: {program.command(*words, topology=file)}")
-        else:
-            console.print(
-                f"{name} is on this machine, without its file: {program.command('down', '--dry-run', topology=name)}"
-            )

@@ -9,7 +9,7 @@ from contextlib import suppress
 from datetime import datetime
 
 from primetime.cli import add_topology
-from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_other_clusters, print_result
+from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_result
 from primetime.core import run_log, ssh, urgency
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
@@ -72,8 +72,6 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         print_expiry(console, topology.name)
     problems += status_problems.of_cluster(cluster)
     print_result(console, topology, cluster, healthy=not problems)
-    if not cluster.inventory:
-        print_other_clusters(console, topology, "status")
     if arguments.check:
         return _print_health(console, problems)
     return 0 if cluster.is_complete else 3

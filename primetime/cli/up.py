@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from primetime.cli import add_provider, add_take_over, add_topology
+from primetime.cli import add_provider, add_take_over, add_topology, next_steps
 from primetime.cli.host_options import add_allow_behind, add_during_show, overrides_of
 from primetime.cli.reports import print_plan, print_result
 from primetime.core.console import Console
@@ -72,4 +72,5 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     )
     created = cluster.up(topology, options, overrides=overrides_of(arguments), reporter=console)
     print_result(console, topology, created, **({} if arguments.prepare else {"changed": created.changed}))
+    console.print_next_step(next_steps.after_up(topology, options, created))
     return 0

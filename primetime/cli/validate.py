@@ -82,8 +82,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if "upgrade_from" in arguments:
         return _upgrade(arguments, console)
     given = [name for name in OF_UPGRADES if name in arguments]
-    if given := given or (["topology"] if arguments.topology != default_topology() else []):
+    if given:
         raise UsageError(f"--{given[0].replace('_', '-')} needs --upgrade-from", hint="add it, or remove the option")
+    if arguments.topology != default_topology():
+        hint = f"add it to test a change on hosts, or find mistakes in the file with {program.command('check')}"
+        raise UsageError("--topology needs --upgrade-from", hint)
     report = None if arguments.list else junit_file(arguments.junit, "validate")
     cases = validation.choose(arguments.role, arguments.on, arguments.changed_since, arguments.removal, arguments.name)
     if arguments.list:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 
-from primetime.cli import add_topology
+from primetime.cli import add_topology, next_steps
 from primetime.cli.host_options import add_selection, selection_of
 from primetime.cli.report_file import junit_file
 from primetime.cli.reports import print_checks
@@ -13,11 +13,12 @@ from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.masking import masked
 from primetime.core.plurals import plural
+from primetime.inventory import unconverged
 from primetime.inventory.selection import Selection
 from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load
-from primetime.verify import Finding
+from primetime.verify import Finding, VerifyReport
 from primetime.verify.drift import exceptions_file, notes
 from primetime.workflows.verify import find_drift, verify
 
@@ -51,6 +52,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     print_checks(console, report)
     if undeclared := provider_for(topology).list_undeclared():
         console.print(changes.undeclared_sentence(topology, undeclared))
+    _print_next_step(topology, report, console)
     console.result(
         {
             "checked": report.checked,
@@ -62,6 +64,15 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         }
     )
     return report.verdict.exit_code()
+
+
+def _print_next_step(topology: Topology, report: VerifyReport, console: Console) -> None:
+    failing = {finding.node for finding in report.failed}
+    new = unconverged.find(topology, failing) if failing else []
+    if new:
+        console.print_error(f"primetime: {unconverged.describe(new)}")
+    has_passed = not report.verdict.exit_code()
+    console.print_next_step(next_steps.after_verify(topology, has_passed=has_passed, has_unconverged_hosts=bool(new)))
 
 
 def _drift(topology: Topology, selection: Selection, console: Console) -> int:

@@ -137,6 +137,13 @@ class Console:
             ours = painted("primetime:", "red", sys.stderr) + " " if mark and not ours else ours + mark
             print(f"{ours}{rest}", file=sys.stderr, flush=True)
 
+    def print_next_step(self, step: str) -> None:
+        """Name the usual next step, if there is one. Like progress, it goes to standard error and is for people."""
+        if step and not (self.quiet or self.as_json or self._is_structured):
+            with self._one_at_a_time:
+                self._wipe()
+                print(f"next: {_escaped(step)}", file=sys.stderr, flush=True)
+
     def can_ask(self) -> bool:
         """Whether a person sees a question and can answer it: this is a terminal's foreground job, without --json."""
         try:

@@ -329,7 +329,7 @@ COMMANDS = {
     "roll": Command(
         OPERATE,
         "update or replace hosts one at a time, while the others serve",
-        ("roll -t production --yes",),
+        ("roll -t production --dry-run", "roll -t production --yes"),
         {"": _APPLY._replace(selectors=("group",))},
     ),
     "maintain": Command(
@@ -357,7 +357,7 @@ COMMANDS = {
     ),
     "export": Command(
         OPERATE,
-        "write a CloudFormation template, an IAM policy, or a load plan for k6, tsung, JMeter or wrk",
+        "write settings, an inventory, ssh's configuration, files for AWS, or a load plan",
         ("export cloudformation -t production",),
         dict.fromkeys(("cloudformation", "iam-policy", "k6", "tsung", "jmeter", "wrk"), READ),
     ),

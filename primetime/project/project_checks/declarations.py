@@ -61,8 +61,11 @@ class Findings:
             self.problems.append(str(Problem(f"{place}: {type(error).__name__}: {error}", import_hint(error))))
 
 
-def read() -> Findings:
-    """Everything depends on the roles' settings and group_data, so an error in them ends the check."""
+def read(named: str | None = None) -> Findings:
+    """Everything depends on the roles' settings and group_data, so an error in them ends the check.
+
+    `named` is the name or path of a topology that is read even if it is not the project's.
+    """
     for file in filter(Path.is_file, (project() / "deploy.py", project() / "config.py")):
         inputs.require_size(file.stat().st_size, str(file), "a Python file")
     findings = Findings()
@@ -81,7 +84,7 @@ def read() -> Findings:
     _roles(findings)
     findings.problems += role_checks.problems()
     _deploy(findings)
-    _topologies(findings)
+    _topologies(findings, named)
     _group_data(findings)
     return findings
 
@@ -193,8 +196,12 @@ def _topology_files(folder: Path) -> list[Path]:
     return [file for file in files if file.suffix in (".yml", ".yaml") and not file.stem.endswith(".exceptions")]
 
 
-def _topologies(findings: Findings) -> None:
-    for file in _topology_files(project()):
+def _topologies(findings: Findings, named: str | None) -> None:
+    files = _topology_files(project())
+    if named and path_of(named).absolute() not in files:
+        with findings.collecting(Path(named)):
+            files.append(Path(load(named).file))
+    for file in files:
         with findings.collecting(file):
             topology = load(str(file))
             drift.read(drift.exceptions_file(topology.file))

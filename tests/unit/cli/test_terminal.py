@@ -34,7 +34,8 @@ def test_the_bare_command_fits_one_screen(run):
     code, output = run()
     lines = output.splitlines()
     assert code == 2 and len(lines) < 24 and max(map(len, lines)) <= 80
-    assert "\n  demo " in output and "--help lists all" in lines[-1]
+    assert "\n  demo " in output and "\n  plan " in output and "\n  check " in output
+    assert "--help lists all" in lines[-1]
 
 
 @pytest.mark.parametrize("is_terminal", [True, False])
@@ -50,16 +51,31 @@ def test_a_sentence_is_wrapped_at_spaces_but_no_command_or_diff(is_terminal, mon
     assert too_long == ([f"    {command}", diff] if is_terminal else text.splitlines())
 
 
-@pytest.mark.parametrize("words", [["status"], ["down", "--dry-run"]])
-def test_without_the_default_cluster_the_others_are_named(run, tmp_path, monkeypatch, words):
+@pytest.mark.parametrize(
+    ("line", "suggested"),
+    [
+        ("status", "status -t {}"),
+        ("plan", "plan -t {}"),
+        ("converge --role redis", "converge -t {} --role redis"),
+        ("verify", "verify -t {}"),
+        ("exec -- ls -t", "exec -t {} -- ls -t"),
+        ("ssh cache-1 ls -l", "ssh -t {} cache-1 ls -l"),
+        ("secret list", "secret -t {} list"),
+        ("down --dry-run", "down -t {} --dry-run"),
+        ("forget u-17 --yes", "forget -t {} u-17 --yes --dry-run"),
+    ],
+)
+def test_without_the_default_cluster_the_others_are_named(run, tmp_path, monkeypatch, line, suggested):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     (tmp_path / "mine.yml").touch()
     for name in ("mine", "lost"):
         process_folder(name).mkdir(parents=True)
         files.write_json(process_folder(name) / "made-from.json", {"file": f"{tmp_path}/{name}.yml"})
-    output = run(*words)[1]
-    assert f"{words[0]} -t {tmp_path}/mine.yml" in output and "down -t lost --dry-run" in output
-    assert "mine.yml" not in run(*words, "-t", "ha")[1]
+    verb, *rest = line.split()
+    output = run(verb, *rest)[1]
+    assert f"but mine is on this machine: bin/primetime {suggested.format(tmp_path / 'mine.yml')}\n" in output
+    assert "down -t lost --dry-run" in output
+    assert "mine.yml" not in run(verb, "-t", "demo", *rest)[1]
 
 
 def test_status_begins_with_the_votes_and_names_broken_services(run, monkeypatch):

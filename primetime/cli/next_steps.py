@@ -1,0 +1,51 @@
+"""The usual next step after `up`, `converge` and `verify`. It is empty if the output has already named one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from primetime.core.paths import page
+from primetime.machines.provider import Created, UpOptions
+from primetime.topology import Topology, advice
+from primetime.topology.abilities import Ability
+
+if TYPE_CHECKING:
+    from primetime.workflows.converge import Converged
+
+
+def after_up(topology: Topology, options: UpOptions, created: Created) -> str:
+    if options.prepare or created.details.get("parked"):
+        return ""
+    if created.serving:
+        return topology.command("verify")
+    converges_by_itself = topology.can(Ability.MANAGE_ACCOUNT) or not topology.can(Ability.LOG_IN)
+    if converges_by_itself or advice.on_air_options(topology):  # on air, a converge may restart services
+        return topology.command("status")
+    return topology.command("converge")
+
+
+def after_converge(topology: Topology, converged: Converged, options: Sequence[str], *, dry: bool) -> str:
+    """`options` are those of the command line that decide what a converge changes."""
+    if converged.exit_code or converged.undeclared:
+        return ""
+    if not dry:
+        return topology.command("verify")
+    return topology.command("converge", *options) if converged.report.changed else ""
+
+
+def after_verify(topology: Topology, *, has_passed: bool, has_unconverged_hosts: bool) -> str:
+    if has_unconverged_hosts:
+        return topology.command("converge")
+    if not has_passed:
+        return f"see {page('repair/troubleshooting.md')}#what-is-broken"
+    if _awaits_rehearsal(topology):
+        return topology.command("rehearse", "--updates", "1e4")
+    return topology.command("status")
+
+
+def _awaits_rehearsal(topology: Topology) -> bool:
+    from primetime.rehearsal.record import last_certificate  # imported late: an unchanged converge must be quick
+
+    has_whole_path = all(map(topology.in_group, ("collector", "shipper", "hbase_thrift")))
+    return has_whole_path and not advice.on_air_options(topology) and last_certificate(topology) is None
