@@ -72,6 +72,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.print_wrapped(phones.NO_HTTPS)
     for message in (*app_warnings(topology), *app_entrance.warnings(topology), *unapplied_settings.on_hosts(topology)):
         console.print(message)
+    for role in topology.lone_roles:
+        console.print(role.warning)
     for message in idle_settings.warnings(topology):
         console.print_wrapped(message)
     limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]

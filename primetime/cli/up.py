@@ -70,6 +70,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         newest_image=arguments.newest_image,
         take_over=arguments.take_over,
     )
+    for role in topology.lone_roles:
+        console.print(role.warning)
     created = cluster.up(topology, options, overrides=overrides_of(arguments), reporter=console)
     print_result(console, topology, created, **({} if arguments.prepare else {"changed": created.changed}))
     console.print_next_step(next_steps.after_up(topology, options, created))

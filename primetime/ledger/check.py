@@ -46,11 +46,12 @@ def of_cluster(
 ) -> Report:
     """Check a cluster with its spools and its Redis. See `report`."""
     topology, client, survey = inventory.topology, client_of(inventory), partial(spool_survey.survey, inventory)
+    volumes = spool_survey.awaiting_adoption(inventory)  # a shipper may never have recorded their spools
     checked = report(
         topology.name, hbase, client, survey, runs(topology), most_runs, progress, every_id=every_id, show=show
     )
-    volumes = spool_survey.awaiting_adoption(inventory) if checked.problems else []
-    return replace(checked, notes=[*checked.notes, *(f"{volume.node}: {volume.trouble}" for volume in volumes)])
+    unread = [f"{volume.node}: {volume.trouble}" for volume in volumes]
+    return replace(checked, notes=[*checked.notes, *unread], unknowns=[*checked.unknowns, *unread])
 
 
 def report(

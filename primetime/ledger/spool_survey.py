@@ -18,6 +18,7 @@ from primetime.core.waiting import stretch
 from primetime.drivers.processes.node import SHIPPER_CONFIG
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import HostsDown, Inventory
+from primetime.topology import unshipped
 
 # This module name works with every released shipper (primetime/released_names.py). The unit's environment has the path
 # of the installed bundle. Runs as the shipper's user with low priority.
@@ -80,8 +81,9 @@ class SurveyedSpool:
 
 @on_controller
 def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
-    """Read the spools of all collectors in parallel. `trouble` is set for collectors that cannot be queried.
+    """Read the spools of all collectors in parallel. `trouble` is set for those that cannot be queried.
 
+    That includes each collector without a shipper, because only the shipper's code can read a spool.
     A launching member that cannot be queried is left out. If its spool has a record, the ledger still misses it.
     """
     launching = _launching_members(inventory)
@@ -93,7 +95,16 @@ def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedS
             return SurveyedSpool(node, trouble=str(error))
 
     spools = in_parallel(read_spool, [node.name for node in inventory.topology.in_group("shipper")], AT_ONCE)
+    spools += [
+        SurveyedSpool(node, trouble=str(unshipped.problem(node))) for node in unshipped.hosts(inventory.topology)
+    ]
     return [spool for spool in spools if not (spool.trouble and spool.node in launching)]
+
+
+def survey_shippers(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
+    """Like `survey`, for a comparison of two sinks. Neither has an event of a collector without a shipper."""
+    lone = unshipped.hosts(inventory.topology)
+    return [spool for spool in survey(inventory, positions) if spool.node not in lone]
 
 
 @on_controller

@@ -23,6 +23,7 @@ def plan_warnings(topology: Topology) -> list[str]:
     weak = warning(topology)
     slow = [f"show {show}: {text}" for show, text in needed_collectors.rate_warnings(topology).items()]
     declared = [
+        *(role.warning for role in topology.lone_roles),
         *app_warnings(topology),
         *app_entrance.warnings(topology),
         *unapplied_settings.on_hosts(topology),

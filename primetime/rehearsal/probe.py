@@ -27,7 +27,7 @@ from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.storage.hbase import Hbase, HbaseUnavailable
 from primetime.storage.tables import probe
-from primetime.topology import Topology, cloud_of, inventory_groups
+from primetime.topology import Topology, cloud_of, inventory_groups, unshipped
 
 WITHIN_S = 600.0  # a new load balancer's name needs a few minutes
 RETRY_S, RESPONSE_TIMEOUT_S = 2.0, 15.0
@@ -217,7 +217,8 @@ def shipper_problems(inventory: Inventory) -> list[str]:
 
     with ThreadPoolExecutor(8) as pool:
         found = pool.map(ask, [node.name for node in inventory.topology.in_group("shipper")])
-        return [problem for problems in found for problem in problems]
+        of_shippers = [problem for problems in found for problem in problems]
+    return [*(unshipped.problem(node).message for node in unshipped.hosts(inventory.topology)), *of_shippers]
 
 
 def problems_in(status: str) -> Iterator[str]:

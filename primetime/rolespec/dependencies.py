@@ -5,7 +5,7 @@ An entry names a role (`redis`, with all its services) or a single service (`hba
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from primetime.rolespec import role_folders
 from primetime.rolespec.settings import settings_classes
@@ -80,4 +80,13 @@ def missing(groups: Iterable[str]) -> dict[str, list[str]]:
     lacking = {
         group: [need for need in needs(group) if need not in there] for group in there if group in settings_classes()
     }
+    return {group: names for group, names in lacking.items() if names}
+
+
+def missing_on_host(groups: Collection[str]) -> dict[str, list[str]]:
+    """Like `missing`, for the inventory groups of one host and their `needs_on_host`."""
+    lacking = {}
+    for group in filter(settings_classes().__contains__, groups):
+        needed = [need for name in settings_classes()[group].needs_on_host for need in daemons(name)]
+        lacking[group] = [need for need in needed if need not in groups]
     return {group: names for group, names in lacking.items() if names}

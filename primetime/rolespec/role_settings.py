@@ -34,6 +34,7 @@ class RoleSettings:
     packages: ClassVar[tuple[str, ...]] = ()  # names in Debian 12
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {}  # release → packages, if names differ there
     needs: ClassVar[tuple[str, ...]] = ()  # roles or groups that it depends on
+    needs_on_host: ClassVar[tuple[str, ...]] = ()  # roles or groups that each of its hosts must also have
     secrets: ClassVar[tuple[Secret, ...]] = ()
     sysctls: ClassVar[Mapping[str, int]] = {}  # kernel settings of its hosts
     data_dirs: ClassVar[tuple[str, ...]] = ()  # data folders, which go on the persistent disk if there is one

@@ -15,6 +15,7 @@ from primetime.inventory.service_health import Health, Page
 from primetime.rolespec.settings import settings_classes
 from primetime.shows import poll_gains
 from primetime.shows.poll_gains import PollGain
+from primetime.topology import unshipped
 
 YES, IDLE, LATE, PARTLY, NO, UNKNOWN = "yes", "idle", "late", "partly", "no", "unknown"
 WINDOW_S = 1.5  # between two readings of a collector's counters
@@ -43,8 +44,9 @@ class Step(NamedTuple):
 def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
     """The steps `accepted`, `stored` and `counted`, as far as the `declared` groups have them."""
     steps = {"accepted": _judge_intake(nodes)} if "collector" in declared else {}
+    has_spools = "collector" in declared or "shipper" in declared
     for name, sink in (("stored", "hbase"), ("counted", "redis")):
-        if "shipper" in declared and _NEEDED[sink][-1] in declared:
+        if has_spools and _NEEDED[sink][-1] in declared:
             steps[name] = _judge_sink(nodes, sink)
     polls = open_polls(nodes)
     for name, reasons in (("accepted", REASONS.keys() - FAULTS.keys()), ("counted", FAULTS.keys())):
@@ -91,6 +93,8 @@ def _judge_sink(nodes: Sequence[Health], sink: str) -> Step:
     if outage := _find_outage(nodes, (*_NEEDED[sink], "shipper")):
         return outage
     steps = [_judge_shipper(node, sink) for node in _having(nodes, "shipper")]
+    lone = [health.node.name for health in nodes if unshipped.lacks_shipper(health.node.groups)]
+    steps += [Step(NO, f"{name} has a collector without a shipper") for name in lone]
     states = {step.state for step in steps}
     if states & {NO, UNKNOWN} or not steps:
         state = PARTLY if states - {NO, UNKNOWN} else NO if NO in states else UNKNOWN

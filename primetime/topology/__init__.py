@@ -41,6 +41,7 @@ from primetime.topology import (
     job_hosts,
     keys,
     logs,
+    lone_roles,
     notify,
     optional_groups,
     polls,
@@ -56,6 +57,7 @@ from primetime.topology.arrivals import Arrivals
 from primetime.topology.capacity_data import Sizing
 from primetime.topology.ec2_cluster import Cloud, CloudGroup
 from primetime.topology.flows import Flow
+from primetime.topology.lone_roles import LoneRole
 from primetime.topology.servers import Servers
 from primetime.topology.shows import Show
 from primetime.topology.validate_cluster import inventory_groups
@@ -129,6 +131,8 @@ class Topology:
     file_settings: FileSettings = field(
         default_factory=FileSettings, repr=False
     )  # those of roles and groups in group_data
+    is_partial: bool = field(default=False, compare=False)  # roles may lack the roles that they need
+    lone_roles: tuple[LoneRole, ...] = field(default=(), compare=False, repr=False)  # none in a partial topology
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "settings", {**self.file_settings.cluster, **self.settings})
@@ -369,9 +373,9 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         raise UsageError(joined(sorted(problems, key=lambda problem: _position(problem.message, where))))
     optional = [group.name for group in groups if group.optional]
     optional_groups.require_declared(source.data["name"], optional, with_groups)
-    if optional:
-        chosen = [*optional_groups.chosen(source.data["name"]), *with_groups]
-        groups = [group for group in groups if not group.optional or group.name in chosen]
+    chosen = [*optional_groups.chosen(source.data["name"]), *with_groups] if optional else []
+    lone = tuple(lone_roles.find(source, groups, chosen))
+    groups = [group for group in groups if not group.optional or group.name in chosen]
     data = source.data
     settings = {
         **app.settings(groups, data),
@@ -411,6 +415,8 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
         file=where,
         arrivals=arrivals.read(data),
         is_strict=data.get("hardened") == keys.STRICT,
+        is_partial=bool(data.get("partial")),
+        lone_roles=lone,
         shows=tuple(shows.declared_names(source)),
         timed=shows.timed_shows(data.get("shows", []), "acm_certificate" in data),
         cloud=ec2_cluster.read(data, groups, Sizing.from_settings(settings)) if on_ec2 else None,

@@ -28,7 +28,7 @@ from primetime.shows import erasure_records, forget_viewer
 from primetime.shows.forget_counts import LiveCounts, find_ballots
 from primetime.storage.tables import digests, erasures, forgotten
 from primetime.storage.tables.forgotten import ForgottenViewers
-from primetime.topology import Topology
+from primetime.topology import Topology, unshipped
 from primetime.workflows import erasure
 from primetime.workflows.changing import changing
 
@@ -76,7 +76,9 @@ def _announce_and_remove(inventory: Inventory, names: frozenset[str], reporter: 
         with reporter.stage("announce"):
             if stores.redis:
                 stores.redis.ping()  # a second run could not correct the counts
-            spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
+            spools = Collectors(
+                partial(spool_survey.survey_shippers, inventory), partial(spool_survey.pending, inventory)
+            )
             counts = LiveCounts(stores.redis, spools) if stores.redis else None
             erasure_records.create_table(inventory)
             listed = forgotten.add(stores.hbase, inventory.topology.name, *names)
@@ -84,6 +86,7 @@ def _announce_and_remove(inventory: Inventory, names: frozenset[str], reporter: 
             if stores.postgres:
                 forget_viewer.list_in_warehouse(stores.postgres, listed)
             outcome.checks.append(wait_for_shippers(inventory, listed, reporter.progress))
+            outcome.checks.extend(judge_unshipped_spools(inventory.topology))
         with reporter.stage("remove"):
             erased, is_gone = erase(stores, counts, names, listed, reporter.progress)
             outcome.checks.append(is_gone)
@@ -161,6 +164,11 @@ def wait_for_shippers(inventory: Inventory, listed: ForgottenViewers, progress: 
             return Verdict.proved(f"the list of forgotten viewers of {plural(len(nodes), 'shipper')}")
     problem = f"the shipper on {', '.join(lacking)} does not have the new list"
     return Verdict.not_proved(f"{problem}: run this again when it runs and reaches HBase")
+
+
+def judge_unshipped_spools(topology: Topology) -> list[Verdict]:
+    """Only a shipper drops the viewers' events from a spool."""
+    return [Verdict.not_proved(str(unshipped.problem(node))) for node in unshipped.hosts(topology)]
 
 
 def _read_forgotten_list(inventory: Inventory, node: str) -> ForgottenViewers:

@@ -122,7 +122,7 @@ def _reconcile(inventory: Inventory, show: str | None, apply: bool, reporter: Re
             raise UsageError(f"unknown show {show}", hint=f"choose from {', '.join(sorted(known))}")
         if apply:
             create_evidence(inventory, hbase)
-        spools = Collectors(partial(spool_survey.survey, inventory), partial(spool_survey.pending, inventory))
+        spools = Collectors(partial(spool_survey.survey_shippers, inventory), partial(spool_survey.pending, inventory))
         shows = [show] if show else sorted(known)
         erasing = applying_new_erasures(inventory, hbase, reporter.progress) if apply else nullcontext()
         with reporter.stage("reconcile"), erasing:

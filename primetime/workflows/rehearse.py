@@ -27,7 +27,7 @@ from primetime.rehearsal.plan import Plan, undeclared_poll
 from primetime.rehearsal.record import Record, runs
 from primetime.rehearsal.show_names import default_show
 from primetime.rehearsal.worker_pool import Sender
-from primetime.topology import Topology, series
+from primetime.topology import Topology, series, unshipped
 from primetime.topology.abilities import Ability
 from primetime.workflows.changing import changing
 
@@ -50,6 +50,8 @@ def rehearse(
         require_generators_possible(topology, plan, generators)
     series.require_show(topology, plan.show)
     inventory = live(topology)
+    for node in unshipped.hosts(inventory.topology):
+        reporter.print(f"warning: {unshipped.problem(node)}")
     if not is_show_named:
         plan = replace(plan, show=default_show(inventory, datetime.now(UTC)))
     with changing(topology, "rehearse", progress=reporter.progress) as change, reporter.stage("rehearse"):

@@ -16,6 +16,7 @@ from primetime.topology.handover import pinning
 from primetime.verify import VerifyReport
 from primetime.verify import verify as run_checks
 from primetime.verify.drift import Drift, drift, exceptions_file, read
+from primetime.verify.lone_collectors import with_lone_collectors
 from primetime.workflows.changing import changing
 from primetime.workflows.selected_hosts import selected
 
@@ -38,6 +39,8 @@ def verify(topology: Topology, selection: Selection | None = None, *, reporter: 
         where = ", ".join(nodes) or f"no host of {topology.name}"
         problem = f"no checks: {where} has no role {', '.join(roles)}, or the role has no checks"
         raise NotAsDeclared(problem, "choose other hosts or roles, or add a verify.py")
+    if not roles or {"collector", "shipper"} & set(roles):
+        return with_lone_collectors(report, inventory.topology, nodes)
     return report
 
 

@@ -25,6 +25,7 @@ class Collector(RoleSettings):
 
     group: ClassVar[str] = "collector"
     services: ClassVar[tuple[str, ...]] = ("primetime-collector",)
+    needs_on_host: ClassVar[tuple[str, ...]] = ("shipper",)  # nothing else takes events out of its spool
     # libluajit2 is listed because apt might choose another LuaJIT, which does not work with this module
     packages: ClassVar[tuple[str, ...]] = (
         *("nginx", "libnginx-mod-http-lua", "lua-resty-core", "libluajit2-5.1-2"),

@@ -13,6 +13,7 @@ class Guard(RoleSettings):
     group: ClassVar[str] = "guard"
     services: ClassVar[tuple[str, ...]] = ("primetime-guard",)
     needs: ClassVar[tuple[str, ...]] = ("collector", "shipper")
+    needs_on_host: ClassVar[tuple[str, ...]] = ("collector", "shipper")  # it watches their spool
     validated_with: ClassVar[tuple[str, ...]] = ("collector", "shipper")
     validate_memory_mb: ClassVar[int] = 640
 

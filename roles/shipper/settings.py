@@ -18,6 +18,7 @@ class Shipper(RoleSettings):
     # the default is 3.10, without tomllib
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("python3.11",)}
     needs: ClassVar[tuple[str, ...]] = ("hbase",)  # not redis: if it is missing, only its lanes wait
+    needs_on_host: ClassVar[tuple[str, ...]] = ("collector",)  # it reads only the spool of its own host
     validate_memory_mb: ClassVar[int] = 384
 
     hbase_lanes: int = 2  # processes for HBase, which share the collector's workers

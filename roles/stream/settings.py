@@ -16,6 +16,7 @@ class Stream(RoleSettings):
     services: ClassVar[tuple[str, ...]] = ("primetime-stream",)
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     needs: ClassVar[tuple[str, ...]] = ("collector",)
+    needs_on_host: ClassVar[tuple[str, ...]] = ("collector",)  # it posts to the address of its own host
     data_dirs: ClassVar[tuple[str, ...]] = (FOLDER,)
     single: ClassVar[bool] = True  # two would read all events twice
     secrets: ClassVar[tuple[Secret, ...]] = (

@@ -41,6 +41,7 @@ SMALL = {
     "provider": "nspawn",
     "image": "bookworm",
     "shows": ["rehearsal"],
+    "partial": True,
     "groups": {"small": {"roles": ["redis", "collector"], "count": 1, "memory_mb": 512}},
 }
 

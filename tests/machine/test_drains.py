@@ -58,6 +58,9 @@ def test_no_acknowledged_event_is_lost(cluster: Edited, gateway: GatewayServer) 
     with sending(cluster) as acknowledged:
         wait_for(lambda: bool(stored()), "the first event is stored", CLUSTER_S)
         assert cluster.apply([Edit("setting", "collector_spool_path", "/var/spool/primetime-2")])
+        assert cluster.apply([Edit("remove", "side", "shipper")])
+        wait_for(lambda: ".open" in cluster.ssh("side-1", "ls", "/var/spool/primetime-2"), "events wait", CLUSTER_S)
+        assert cluster.apply([Edit("add", "side", "shipper")])  # it stores the events that have waited
         assert cluster.apply([Edit("remove", "side", "collector"), Edit("remove", "side", "shipper")])
         cluster.run("converge", "--purge")
         assert "primetime" not in cluster.ssh("side-1", "ls", "/var/spool")

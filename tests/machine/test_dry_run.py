@@ -20,6 +20,7 @@ provider: nspawn
 image: bookworm
 network: 192.168.252.0/28
 shows: [rehearsal]
+partial: true
 groups:
   both: {roles: [redis, collector], count: 1, memory_mb: 384}
 settings: {redis_maxmemory_mb: 100}

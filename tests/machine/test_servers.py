@@ -200,7 +200,7 @@ def test_a_wrong_controllers_leaves_the_earlier_rules(operator: Operator) -> Non
 
 
 def test_the_sudo_user_reaches_a_port_that_is_closed_to_other_users(operator: Operator) -> None:
-    edge = {**TOPOLOGY["groups"]["edge"], "roles": ["collector", "vault"]}
+    edge = {**TOPOLOGY["groups"]["edge"], "roles": ["collector", "shipper", "vault"]}
     with operator.with_file("roles/vault/settings.py", VAULT):
         operator.declare(groups={**TOPOLOGY["groups"], "edge": edge}).run("converge", "--node", "edge-1")
     operator.company.console(FIRST, f"! runuser -u nobody -- bash -c '</dev/tcp/{PREFIX}.21/10050'")
@@ -250,7 +250,7 @@ def test_a_second_operator_shares_the_lock_and_the_records(
 
 def test_hosts_come_from_a_libcloud_driver(operator: Operator) -> None:
     source = {"libcloud": "nspawn", "names": "rack-1", "options": {"key": operator.company.name}}
-    groups = {**TOPOLOGY["groups"], "edge": {"roles": ["collector"], "memory_mb": 512, "hosts_from": source}}
+    groups = {**TOPOLOGY["groups"], "edge": {"roles": ["collector", "shipper"], "memory_mb": 512, "hosts_from": source}}
     assert operator.declare("listed", groups=groups).json("up")["changed"] == 0
     assert f"{PREFIX}.21" in (operator.shell.folder / "inventories" / "listed.hosts.json").read_text()
 

@@ -36,7 +36,9 @@ class ShowVerdicts:
         self._runs, file = cluster.folder / "runs", cluster.folder / "damaged.yml"
         text = TOPOLOGY.format(show=SHOW, start=datetime.now(UTC) - timedelta(minutes=5))
         self._topology = topology = parse(text, str(file))
-        inventory = SimpleNamespace(topology=topology, fixed=topology.nodes, down={}, running_endpoints=collectors)
+        inventory = SimpleNamespace(
+            topology=topology, fixed=topology.nodes, down={}, running=topology.in_group, endpoints_on=collectors
+        )
         for modules, name, replacement in (
             ((from_outside, collect), "live", lambda _: inventory),
             ((from_outside,), "mark_silent_hosts", lambda *_: inventory),

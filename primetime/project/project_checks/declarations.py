@@ -219,6 +219,8 @@ def _topologies(findings: Findings, named: str | None) -> None:
                     f"{file}: no host stores the log files of {', '.join(sorted(unsent))}: {logs.ADD_STORE}"
                 )
             findings.warnings += [f"{file}: {problem}" for problem in _jenkins_warnings(topology)]
+            for lone in topology.lone_roles:
+                (findings.problems if lone.strands_events else findings.warnings).append(str(lone.problem))
             findings.providers[file.stem] = topology.provider
             topology.require_no_conflicts()
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from primetime.core.errors import UsageError
+from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.poll_spec import most_votes
 from primetime.core.suggestions import suggestion
 from primetime.inventory import needed_collectors, phones
@@ -24,6 +24,7 @@ from primetime.topology import (
     inventory_groups,
     schedule,
     store_limits,
+    unshipped,
 )
 from primetime.topology.abilities import Ability
 from primetime.topology.schedule import Broadcast
@@ -82,6 +83,7 @@ class Declared:
     votes_in_all_polls: int = 1  # of one viewer
     disk_warnings: dict[str, tuple[str, ...]] = field(default_factory=dict)  # by show, for the kept broadcasts
     shares: dict[str, float] = field(default_factory=dict)  # `collectors` before rounding
+    without_shipper: tuple[str, ...] = ()  # hosts and scaling groups with a collector
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,11 @@ class Occasion:
     broadcast: Broadcast | None
     now: datetime
     command: Callable[..., str]
+
+    def require_shippers(self) -> None:
+        """PrimetimeError if a collector has no shipper, or will have none."""
+        if lone := self.declared.without_shipper:
+            raise PrimetimeError(unshipped.problem(lone[0]))
 
     def on_air(self, at: datetime) -> list[Broadcast]:
         """The broadcasts that need their collectors at an instant."""
@@ -159,6 +166,7 @@ def declared_by(topology: Topology) -> Declared:
         collectors=needed_collectors.by_show(topology),
         shares=dict(needed_collectors.shares_by_show(topology)),
         hosts=hosts,
+        without_shipper=tuple(unshipped.hosts_and_groups(topology)),
         scaling=scaling,
         names=tuple(phones.host_names(topology)),
         has_https=phones.has_https(topology),

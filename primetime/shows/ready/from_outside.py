@@ -179,6 +179,7 @@ class _Run:
             raise self._inventory_or_error
         if down := self._inventory_or_error.down:
             raise HostsDown(self.topology, down)
+        self.occasion.require_shippers()
         answering = plural(len(self._inventory_or_error.fixed), "host answers", "hosts answer")
         evidence, broadcast = gauges.hosts() if gauges.prometheus else answering, self.occasion.broadcast
         if outages := provider_for(self.topology).announced_outages(broadcast.until if broadcast else None):
@@ -189,6 +190,7 @@ class _Run:
         return locator_of(self.topology).dns_targets(lambda: self._inventory, lambda: phones.resolve(self._way_in))
 
     def _sender(self) -> probe.Probe:
+        self.occasion.require_shippers()  # or the burst would wait in vain
         hbase = hbase_of(self._needing(HBASE), probe.RESPONSE_TIMEOUT_S)
         shippers = partial(probe.shipper_problems, self._inventory)
         return probe.Probe(

@@ -36,6 +36,7 @@ _MISSED_ONCE = " or ".join(
 )
 NEXT_SCRAPE_S = 20.0  # the default interval of costly targets, and a timeout
 _READY = 'primetime_collector_ready == 1 unless on (node) probe_success{group="collector"} == 0' + UNLESS_UNBALANCED
+_READY_WITH_SHIPPER = f'({_READY}) and on (node) up{{job="shipper"}}'
 
 Sample = tuple[dict[str, str], float]
 
@@ -90,6 +91,7 @@ class Gauges:
         if silent:
             named = (f"{node} ({', '.join(sorted(services))})" for node, services in sorted(silent.items()))
             raise PrimetimeError(f"no answer from {listed(named)}", verify)
+        self.occasion.require_shippers()
         return f"all services answer on {plural(len({labels['node'] for labels, _ in answers}), 'host')}"
 
     def capacity(self) -> str:
@@ -112,7 +114,7 @@ class Gauges:
         if 0 < (declared_servers := declared.hosts.get("hbase_regionserver", 0)) < servers:
             problem = f"{servers} RegionServers are needed for {crowd}, but the topology has {declared_servers}"
             raise PrimetimeError(problem, add_hosts)
-        ready = self.ready_collectors() if self.ready_collectors and not self.prometheus else len(self._samples(_READY))
+        ready = self._count_ready_collectors()
         due = broadcast.begins - timedelta(minutes=declared.thresholds["ShowSoon"])
         is_early = declared.scaling is not None and occasion.now < due
         present = f"{plural(ready, 'is', 'are')} ready"
@@ -124,6 +126,12 @@ class Gauges:
         present += f" now, and the group may grow to {most}" if is_early else ""
         warnings = [declared.rate_warnings.get(broadcast.show.name), *declared.connection_warnings]
         return "; ".join(filter(None, [demand, present, *warnings]))
+
+    def _count_ready_collectors(self) -> int:
+        if self.ready_collectors and not self.prometheus:
+            return self.ready_collectors()
+        has_lone_collectors = bool(self.occasion.declared.without_shipper)
+        return len(self._samples(_READY_WITH_SHIPPER if has_lone_collectors else _READY))
 
     def check_spool_space(self) -> str:
         """Each spool must hold its part of a burst while the store is down."""

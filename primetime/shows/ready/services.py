@@ -92,7 +92,9 @@ def read_redis_memory(inventory: Inventory) -> tuple[float, float]:
 
 
 def count_ready_collectors(inventory: Inventory) -> int:
-    return sum(in_parallel(_is_ready, inventory.running_endpoints("collector", "http")))
+    """A collector without a shipper adds no capacity."""
+    nodes = [node for node in inventory.running("collector") if "shipper" in node.groups]
+    return sum(in_parallel(_is_ready, inventory.endpoints_on(nodes, "collector", "http"))) if nodes else 0
 
 
 def _is_ready(address: tuple[str, int]) -> bool:

@@ -241,6 +241,15 @@ def test_the_scrape_after_a_single_missed_one_decides(tmp_path: Path, series: st
             check(1, 0, 0)
 
 
+def test_a_collector_without_a_shipper_is_a_no_go_and_adds_no_capacity(cluster: ReadyCluster) -> None:
+    with edited("[collector, shipper]", "[collector]")(cluster):
+        code, result = cluster.run()
+    failed = {line["check"]: line["detail"] for line in result["checks"] if line["state"] == FAILED}
+    assert code == 3
+    assert "has a collector without a shipper" in failed["hosts"]
+    assert failed["capacity"].endswith("but 0 are ready")
+
+
 def test_tickets_are_a_warning_and_a_broken_replica_is_a_no_go(cluster: ReadyCluster) -> None:
     cluster.prometheus.write(HEALTHY | {TICKET % ("DiskNearlyFull", number): 1 for number in (1, 2)})
     code, result = cluster.run()

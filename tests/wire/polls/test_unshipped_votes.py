@@ -1,0 +1,54 @@
+"""Votes that no shipper has stored yet prevent "no events are missing" and a final result, until one stores them."""
+
+import pytest
+
+from primetime.topology import load
+from tests.support.poll_studio import Studio
+from tests.support.polls import ballot
+from tests.support.servers.collector_server import collector
+
+pytestmark = pytest.mark.quick
+
+
+@pytest.fixture
+def studio(tmp_path, server, monkeypatch):
+    with Studio(tmp_path, server, monkeypatch) as studio:
+        yield studio
+
+
+def declare_extra(studio, roles):
+    studio.declare("[a, b]")
+    file = studio.folder / "studio.yml"
+    group = f"  extra: {{roles: [{roles}], count: 1, memory_mb: 384}}\n"
+    file.write_text(file.read_text().replace("groups:\n", f"groups:\n{group}"))
+    studio.topology = load(str(file))
+
+
+def test_adding_the_shipper_stores_the_votes_of_a_lone_collector(studio):
+    declare_extra(studio, "collector")
+    studio.poll("open")
+    studio.vote(ann="a")
+    studio.members["extra-1"] = studio.enter_context(collector(tokens="off", shows=(studio.show,)))
+    studio.send([ballot(user, "b", show=studio.show) for user in ("bob", "cyd")], "extra-1")
+    studio.poll("close", "--grace", "0")
+
+    for done in (studio.run("ledger"), studio.poll("result")):
+        assert done.code == 3
+        assert "extra-1 has a collector without a shipper" in done.text
+        assert "no events are missing" not in done.text and "final:" not in done.text.splitlines()[-1]
+
+    declare_extra(studio, "collector, shipper")
+    studio.ship()
+    result = studio.poll("result")
+    assert (result.code, result.data["votes"]) == (0, {"a": 1, "b": 2})
+    assert studio.run("ledger").text.endswith("no events are missing\n")
+
+
+def test_the_volume_of_a_member_that_no_shipper_has_recorded_leaves_the_ledger_unproved(studio):
+    studio.vote(ann="a")
+    studio.members["collector-2"] = studio.enter_context(collector(tokens="off", shows=(studio.show,)))
+    studio.send([ballot("bob", "b", show=studio.show)], "collector-2")
+    studio.terminate("collector-2")
+    assert "not proved: vol-0: the spool of a lost member awaits its adoption" in studio.run("ledger").text
+    studio.adopt()
+    assert studio.run("ledger").text.endswith("no events are missing\n")
