@@ -31,16 +31,21 @@ class JournalFiles:
             raise UsageError(f"--grep {query.pattern}: {error}", hint="write a regular expression") from None
 
     def lines(self) -> Iterator[Line]:
-        last = FOLLOWED if self._query.follow else None
-        while True:
-            yield from heapq.merge(*(deque(filter(self._matches, reader.read()), last) for reader in self._readers))
-            if not self._query.follow:
-                return
-            last = None
+        return self._read_new()
+
+    def follow(self) -> Iterator[Line]:
+        yield from self._read_new(FOLLOWED)
+        while self._readers:
             pause(POLL_S)
+            yield from self._read_new()
 
     def close(self) -> None:
-        self._readers.clear()
+        self._readers = []
+
+    def _read_new(self, last: int | None = None) -> Iterator[Line]:
+        """Yield the lines that were added, by time, and at most the `last` ones of each node."""
+        by_node = [deque(filter(self._matches, reader.read()), last) for reader in self._readers]
+        return heapq.merge(*by_node)
 
     def _matches(self, line: Line) -> bool:
         query = self._query

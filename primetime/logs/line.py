@@ -21,6 +21,7 @@ class Line:
     severity: str
     message: str
     file: str = ""  # the declared log file that it comes from
+    continues: bool = False  # the record was split, and continues in the file's next line
 
     @property
     def at(self) -> datetime:
@@ -40,7 +41,9 @@ def parse(text: bytes, node: str) -> Line | None:
     if "_HOSTNAME" in entry:
         node = _text(entry["_HOSTNAME"]).partition(".")[0]  # the log store has the lines of all hosts
     unit = unit.removesuffix(".service").removeprefix(OURS)
-    return Line(at_us, node, unit, severity, _text(entry.get("MESSAGE")), _text(entry.get("PRIMETIME_FILE")))
+    message = _text(entry.get("MESSAGE"))
+    file = _text(entry.get("PRIMETIME_FILE"))
+    return Line(at_us, node, unit, severity, message, file, "PRIMETIME_CONTINUES" in entry)
 
 
 def _text(value: Any) -> str:

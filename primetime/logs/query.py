@@ -16,7 +16,12 @@ from primetime.core.quantities import seconds
 from primetime.logs.line import OURS, SEVERITIES
 
 ALSO = {"error": "err", "warn": "warning", "critical": "crit", "emergency": "emerg"}
-FIELDS = "MESSAGE,PRIORITY,_SYSTEMD_UNIT,UNIT,SYSLOG_IDENTIFIER,_HOSTNAME,_TRANSPORT,PRIMETIME_SEQNUM,PRIMETIME_FILE"
+FIELDS = (
+    "MESSAGE,PRIORITY,_SYSTEMD_UNIT,UNIT,SYSLOG_IDENTIFIER,_HOSTNAME,_TRANSPORT,"
+    "PRIMETIME_SEQNUM,PRIMETIME_FILE,PRIMETIME_CONTINUES"
+)
+STORE_UNIT = "primetime-logs-store"
+STORE_STATE = "the log store is "  # begins a line of output if the store's service does not run
 STORE_FOLDER = "/var/lib/primetime-logs-store"  # where the role `logs/store` keeps the journals of all hosts
 CURSOR_FOLDER = "/var/lib/primetime-logs-sender"  # where a host's sender keeps its position
 OVERLAP_S = 60  # the sender may move on between the readings of the log store and of its host
@@ -36,6 +41,7 @@ class Query:
     whole: bool = False  # with all fields of each entry
     of_hosts: tuple[str, ...] | None = None  # for the log store only: select these hosts; empty selects all
     only_unsent: bool = False  # leave out lines that the log store has had for OVERLAP_S
+    checks_store: bool = False  # for the log store only: first print STORE_STATE unless its service runs
 
     def command(self) -> str:
         """Return the query as a command for a host's shell."""
@@ -61,7 +67,12 @@ class Query:
                 + (f"[ ${{sent:-0}} -lt {int(self.until.timestamp())} ] || exit 0; " if self.until else "")
                 + f"exec {shlex.join(words)} ${{sent:+--since=@$sent}}"
             )
-        return shlex.join(words) if self.of_hosts is None else in_log_store(self.of_hosts, words)
+        if self.of_hosts is None:
+            return shlex.join(words)
+        reading = in_log_store(self.of_hosts, words)
+        if self.checks_store:
+            return f'state=$(systemctl is-active {STORE_UNIT}) || echo "{STORE_STATE}$state"; exec {reading}'
+        return reading
 
 
 def in_log_store(hosts: Sequence[str], journalctl: Sequence[str]) -> str:

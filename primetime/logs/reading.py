@@ -11,11 +11,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from itertools import repeat
 from queue import SimpleQueue
+from typing import NamedTuple, TypeVar
 
-from primetime.core import ssh
+from primetime.core import notices, ssh
 from primetime.core.subprocesses import dies_with_parent
 from primetime.logs.line import Line, parse
-from primetime.logs.query import Query
+from primetime.logs.query import STORE_STATE, Query
 
 NO_MATCH = 1  # journalctl's exit code when --grep finds nothing
 NO_UNIT = "Failed to add filter for units: No data available"  # with that code, if no unit matches a pattern
@@ -25,6 +26,16 @@ HARMLESS = re.compile(
     r"ssh: error: kex_exchange_identification: (read: Connection reset by peer|Connection closed by remote host)"
     r"|dbus: .* Failed to set fd limit to \d+: Operation not permitted"
 )
+
+Item = TypeVar("Item")
+
+
+class Lost(NamedTuple):
+    """The end of a followed journal, through a failure."""
+
+    node: str
+    reason: str
+    is_store: bool
 
 
 def merge_copies(stored: Iterable[Line], own: Iterable[Line]) -> Iterator[Line]:
@@ -46,14 +57,16 @@ def merge_copies(stored: Iterable[Line], own: Iterable[Line]) -> Iterator[Line]:
             yield line
 
 
-def as_they_come(*streams: Iterable[Line]) -> Iterator[Line]:
-    """Yield the lines of several streams as they arrive."""
-    came: SimpleQueue[Line | None] = SimpleQueue()
+def as_they_come(*streams: Iterable[Item]) -> Iterator[Item]:
+    """Yield the items of several streams as they arrive."""
+    came: SimpleQueue[Item | None] = SimpleQueue()
 
-    def listen(stream: Iterable[Line]) -> None:
-        for line in stream:
-            came.put(line)
-        came.put(None)
+    def listen(stream: Iterable[Item]) -> None:
+        try:
+            for item in stream:
+                came.put(item)
+        finally:
+            came.put(None)
 
     for stream in streams:
         threading.Thread(target=listen, args=(stream,), daemon=True).start()
@@ -67,6 +80,7 @@ class Journals:
     def __init__(self, ssh_configs: Mapping[str, str], query: Query) -> None:
         self.silent: dict[str, str] = {}
         self._query = query
+        self._is_closed = False
         self._processes = {
             node: subprocess.Popen(
                 dies_with_parent(ssh.command(config, node, query.command(), connect_s=ssh.login_limit())),
@@ -78,12 +92,20 @@ class Journals:
         }
 
     def lines(self) -> Iterator[Line]:
-        """Yield the lines of all hosts by time, or as they arrive if the query follows the logs."""
-        streams = map(self._read_node, self._processes)
-        return as_they_come(*streams) if self._query.follow else heapq.merge(*streams)
+        """Yield the lines of all hosts by time."""
+        return heapq.merge(*map(self._read_node, self._processes))
+
+    def follow(self) -> Iterator[Line | Lost]:
+        """Yield the lines of all hosts as they arrive, and each failure after its host's last line.
+
+        Ctrl-C ends the ssh clients too, so `silent` then names healthy hosts. The main thread is interrupted before it
+        can take such a failure from here.
+        """
+        return as_they_come(*map(self._follow_node, self._processes))
 
     def close(self) -> None:
         """Stop all remaining processes."""
+        self._is_closed = True
         for process in self._processes.values():
             process.kill()
             process.wait()
@@ -91,8 +113,20 @@ class Journals:
                 if pipe:
                     pipe.close()
 
+    def _follow_node(self, node: str) -> Iterator[Line | Lost]:
+        try:
+            yield from self._read_node(node)
+        except ValueError:  # another thread has closed the pipe
+            if not self._is_closed:
+                raise
+        if node in self.silent:
+            yield Lost(node, self.silent[node], is_store=self._query.of_hosts is not None)
+
     def _read_node(self, node: str) -> Iterator[Line]:
         for text in self.texts(node):
+            if text.startswith(STORE_STATE.encode()):
+                state = text.decode(errors="replace").strip()
+                notices.send(f"warning: {node}: {state}, so new records of log files are missing until it runs again")
             if not (line := parse(text, node)):
                 continue
             if self._query.of_hosts is None:  # servers and instances have host names of their own

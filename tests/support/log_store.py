@@ -10,6 +10,7 @@ import hashlib
 import json
 import struct
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -17,6 +18,8 @@ from primetime.archive import logs
 from primetime.archive.log_lines import Entry
 from primetime.archive.places import Destination
 from primetime.core.files import write_text
+from primetime.inventory.model import HostAccess, Inventory
+from primetime.topology import NodeSpec, load
 
 HEADER_BYTES = 256
 DAMAGED = "DAMAGED"
@@ -68,3 +71,13 @@ def archive_lines(entries: Iterable[Entry], to: Destination, host: str = "store-
     for entry in entries:
         hours.add(host, entry)
     return hours.write()
+
+
+def inventory(**down: str) -> Inventory:
+    """A log store and another host, which declare the file `shop`."""
+    nodes = NodeSpec("watch-1", ("logs_store",), 256), NodeSpec("redis-1", ("redis",), 256)
+    demo = load("demo")
+    files = {"logs_sender_files": {"shop": {"path": "/var/log/shop.log"}}}
+    topology = replace(demo, nodes=nodes, settings={**demo.settings, **files})
+    located = {node.name: HostAccess("127.0.0.9", "", "", "config") for node in nodes}
+    return Inventory(topology, located, "", (), down=down)

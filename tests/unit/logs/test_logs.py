@@ -135,7 +135,7 @@ def test_while_following_a_quiet_host_does_not_delay_others(hosts: Path) -> None
     journal(hosts, "a", entry(int((NOW + timedelta(seconds=1)).timestamp()), "x"), then="exec sleep 60")
     journal(hosts, "b", then="exec sleep 60")
     journals = Journals({"a": "config", "b": "config"}, Query(NOW, follow=True))
-    assert next(iter(journals.lines())).node == "a"
+    assert next(journals.follow()).node == "a"
     journals.close()
 
 
@@ -152,3 +152,12 @@ def test_only_the_record_of_a_log_file_has_a_file_in_json(capsys) -> None:
     plain, of_file = map(json.loads, capsys.readouterr().out.splitlines())
     assert list(plain) == ["at", "node", "unit", "severity", "message"]
     assert of_file == plain | {"file": "/var/log/a.log"}
+
+
+def test_only_a_split_record_is_marked_in_json(capsys) -> None:
+    assert "PRIMETIME_CONTINUES" in Query(NOW).command()
+    for more in ({"PRIMETIME_CONTINUES": "1"}, {}):
+        _print_line(parse(entry(1, "", PRIMETIME_FILE="/a.log", **more).encode(), "web-1"), UTC, True, Console())
+    first, last = map(json.loads, capsys.readouterr().out.splitlines())
+    assert "continues" not in last
+    assert first == last | {"continues": True}
