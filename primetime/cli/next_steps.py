@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from primetime.core.paths import page
 from primetime.machines.provider import Created, UpOptions
+from primetime.machines.providers import provider_for
 from primetime.topology import Topology, advice
-from primetime.topology.abilities import Ability
 
 if TYPE_CHECKING:
     from primetime.workflows.converge import Converged
@@ -19,10 +19,10 @@ def after_up(topology: Topology, options: UpOptions, created: Created) -> str:
         return ""
     if created.serving:
         return topology.command("verify")
-    converges_by_itself = topology.can(Ability.MANAGE_ACCOUNT) or not topology.can(Ability.LOG_IN)
-    if converges_by_itself or advice.on_air_options(topology):  # on air, a converge may restart services
-        return topology.command("status")
-    return topology.command("converge")
+    is_on_air = bool(advice.on_air_options(topology))  # then a converge is refused, or may restart services
+    if provider_for(topology).needs_first_converge() and not is_on_air:
+        return topology.command("converge")
+    return topology.command("status")
 
 
 def after_converge(topology: Topology, converged: Converged, options: Sequence[str], *, dry: bool) -> str:

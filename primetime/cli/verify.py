@@ -13,8 +13,8 @@ from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.core.masking import masked
 from primetime.core.plurals import plural
-from primetime.inventory import unconverged
 from primetime.inventory.selection import Selection
+from primetime.machines import unconverged
 from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology, load

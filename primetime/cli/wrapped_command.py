@@ -7,17 +7,28 @@ the command.
 
 from __future__ import annotations
 
+import argparse
 import re
 import shlex
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from primetime.core import confirmation, notices, program
 from primetime.core.errors import UsageError
 
-if TYPE_CHECKING:
-    from primetime.cli.parser import Parser
-
 _COMMON_TO_MOST_PROGRAMS = ("quiet", "verbose")
+
+
+class Parser(Protocol):
+    """The wrapper's parser, which knows its options."""
+
+    @property
+    def command(self) -> str: ...
+
+    def translate_habit(self, word: str) -> str: ...
+
+    def is_option(self, word: str) -> bool: ...
+
+    def find_option(self, word: str) -> argparse.Action | None: ...
 
 
 def check(parser: Parser, words: list[str]) -> None:

@@ -186,6 +186,10 @@ class Provider(ABC):
     def down(self, options: DownOptions, reporter: Reporter) -> Deleted:
         """Delete the whole cluster."""
 
+    def needs_first_converge(self) -> bool:
+        """Whether new hosts run no role until the operator converges them."""
+        return self.applied_by == "converge" and not self.converges_on_up
+
     def applying_command(self) -> str:
         """The command that gives the services a changed setting, show or secret."""
         return self.topology.command(self.applied_by)

@@ -12,7 +12,7 @@ from primetime.converge import ConvergeReport
 from primetime.core import notices
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
-from primetime.inventory import unconverged
+from primetime.machines import unconverged
 from primetime.machines.provider import Created, UpOptions
 from primetime.rehearsal import record
 from primetime.topology import advice, load

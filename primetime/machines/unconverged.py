@@ -9,19 +9,16 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.machines.providers import provider_for
 from primetime.topology import Topology
-from primetime.topology.abilities import Ability
 
 AT_ONCE = 64
 _ASK = "test -e /etc/primetime/version || echo never"  # the first file that a converge writes
 
 
 def find(topology: Topology, names: Collection[str] | None = None) -> list[str]:
-    """Ask these hosts, or all. This explains a failure, so it waits only briefly, and raises nothing.
-
-    Processes need no converge, and instances on EC2 converge by themselves.
-    """
-    if not topology.can(Ability.LOG_IN) or topology.can(Ability.MANAGE_ACCOUNT):
+    """Ask these hosts, or all. This explains a failure, so it waits only briefly, and raises nothing."""
+    if not provider_for(topology).needs_first_converge():
         return []
     with urgency.urgent():
         try:
