@@ -12,7 +12,7 @@ from primetime.rolespec import file_settings, group_files, project_variables, ro
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import NodeSpec, Topology, host_groups
+from primetime.topology import NodeSpec, Topology, host_groups, log_declarations
 
 
 def warnings(topology: Topology) -> list[str]:
@@ -27,7 +27,7 @@ def warnings(topology: Topology) -> list[str]:
         *in_topology(topology),
     ]
     lines = [f"warning: {problem}".replace(f"{project()}/", "") for problem in problems]
-    return [*topology.file_settings.notes, *lines]
+    return [*topology.file_settings.notes, *lines, *log_declarations.notes(topology)]
 
 
 def in_topology(topology: Topology) -> Iterator[Problem]:
@@ -38,6 +38,7 @@ def in_topology(topology: Topology) -> Iterator[Problem]:
         if name != "base" and not role_folders.is_own(role(name)):  # a project's role may mean its own Redis
             yield from _for_other_roles(topology, name, hosts)
     yield from _taken_names(topology)
+    yield from log_declarations.problems(topology)
 
 
 def _hosts_by_file(topology: Topology) -> dict[str, list[NodeSpec]]:

@@ -1,0 +1,83 @@
+"""No declaration of log files vanishes behind another one without a word."""
+
+import pytest
+
+from primetime.machines.plan_warnings import plan_warnings
+from primetime.project.project_checks import declarations
+from primetime.topology import idle_settings, log_declarations
+from primetime.topology.logs import FILES, files_of
+from roles.logs.settings import LogsStore
+from roles.redis.settings import Redis
+from tests.support.settings_files import declare
+
+HOSTS = {"watch": "logs/store redis", "edge": "collector"}
+NGINX = {"nginx": {"path": "/var/log/nginx/*.log"}}
+SHOP = {"shop": {"path": "/var/log/shop/*.log"}}
+
+
+def topology_with(project, settings=None, **files):
+    in_files = {name: {FILES: declared} for name, declared in files.items()}
+    return declare(project, HOSTS, in_files, settings={} if settings is None else {FILES: settings})
+
+
+def said(topology):
+    return [line for line in idle_settings.warnings(topology) if "has no effect, because the topology" not in line]
+
+
+def test_check_and_plan_name_a_role_s_files_behind_the_topology_s_and_their_advice_leads_on(project):
+    topology = topology_with(project, NGINX, redis=SHOP)
+    [problem] = log_declarations.problems(topology)
+    assert str(problem).startswith("the log files of shop in group_data/redis.py are not sent where")
+    assert "move the topology's entries to group_data/all.py, and repeat them in group_data/redis.py" in str(problem)
+    assert f"warning: {problem}" in plan_warnings(topology)
+    assert str(problem) in declarations.read().warnings
+
+    topology = topology_with(project, all=NGINX, redis=NGINX | SHOP)
+    sent = {node.name: sorted(files_of(node.groups, topology.settings_on(node))) for node in topology.nodes}
+    assert sent == {"watch-1": ["nginx", "shop"], "edge-1": ["nginx"]}
+    assert said(topology) == []
+
+
+@pytest.mark.parametrize("stronger", ["redis", "watch", "tv"])
+def test_the_files_of_all_hosts_behind_a_stronger_file_are_named(project, stronger):
+    [line] = said(topology_with(project, all=NGINX, **{stronger: SHOP}))
+    assert line.startswith("warning: the log files of nginx in group_data/all.py are not sent")
+    assert f"add nginx to group_data/{stronger}.py" in line
+
+
+def test_an_empty_value_or_another_path_is_meant_and_gives_a_note(project):
+    [off] = said(topology_with(project, all=NGINX, redis={}))
+    assert off.startswith("note: the log files of nginx")
+    [moved] = said(topology_with(project, all=NGINX, redis={"nginx": SHOP["shop"]}))
+    assert moved.startswith("note: nginx in group_data/all.py does not send /var/log/nginx/*.log")
+
+
+def test_two_roles_with_one_name_are_a_warning_until_the_setting_decides(project, monkeypatch):
+    monkeypatch.setattr(Redis, "log_files", SHOP)
+    monkeypatch.setattr(LogsStore, "log_files", {"shop": NGINX["nginx"]})
+    [line] = said(topology_with(project))
+    assert line.startswith("warning: shop in the role ") and "give one of them another name" in line
+    assert [line[:5] for line in said(topology_with(project, SHOP))] == ["note:"]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "start"),
+    [
+        ("a.log", "a.log", "warning: the log files of b (/var/log/a.log) are all sent as a"),
+        ("*.log", "*.log", "warning: the log files of b (/var/log/*.log) are all sent as a"),
+        ("x*.log", "x[0-9].log", "warning: the log files of b (/var/log/x[0-9].log) are all sent as a"),
+        ("*.log", "error.log", "note: /var/log/error.log is sent as b, and not also as a"),
+        ("*/*.log", "shop/x*.log", "note: /var/log/shop/x*.log is sent as b, and not also as a"),
+        ("*.log", "shop/*.log", ""),
+        ("x?.log", "y*.log", ""),
+    ],
+)
+def test_two_names_for_one_file(project, first, second, start):
+    files = {"a": {"path": f"/var/log/{first}"}, "b": {"path": f"/var/log/{second}"}}
+    lines = said(topology_with(project, files))
+    assert [line[: len(start)] for line in lines] == ([start] if start else [])
+
+
+def test_a_topology_without_a_log_store_has_no_such_warning(project):
+    topology = declare(project, {"cache": "redis"}, {"all": {FILES: NGINX}, "redis": {FILES: SHOP}})
+    assert log_declarations.problems(topology) == []
