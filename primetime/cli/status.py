@@ -17,6 +17,7 @@ from primetime.core.paths import page
 from primetime.inventory import maintenance
 from primetime.inventory.locator import locator_of
 from primetime.inventory.service_health import Health
+from primetime.logs import backlog
 from primetime.shows import vote_flow
 from primetime.topology import Topology, load, name_in
 from primetime.workflows import status_problems
@@ -104,6 +105,8 @@ def _print_overview(console: Console, has_table: bool, overview: Overview, away:
         console.print_wrapped(f"{severity} {name}{where}: {says}", "red" if severity == "page" else "yellow")
     if unknown or not firing:
         console.print_wrapped(f"alerts: unknown ({unknown})" if unknown else "alerts: none firing")
+    for behind in backlog.find_behind(overview.nodes):
+        console.print_wrapped(behind.describe(), "yellow")
     troubled = [health for health in overview.nodes if health.faults or health.absence]
     if has_table:
         console.print()

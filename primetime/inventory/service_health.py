@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -43,6 +43,13 @@ class Page(NamedTuple):
     delay_s: float = 0
 
 
+class HostFile(NamedTuple):
+    """A small file to read on the hosts of a group."""
+
+    group: str
+    path: str
+
+
 class Fault(NamedTuple):
     """A service that does not work. `unit` is set if its restart is the first thing to try."""
 
@@ -59,6 +66,7 @@ class Health:
     absence: str = ""
     faults: tuple[Fault, ...] = ()
     pages: Mapping[Page, str] = field(default_factory=dict)
+    files: Mapping[HostFile, str] = field(default_factory=dict)
 
     def __str__(self) -> str:
         return self.absence or ", ".join(dict.fromkeys(fault.text for fault in self.faults)) or RUNNING
@@ -70,12 +78,15 @@ class Health:
         return next((f"{self.node.name}: {fault.text}" for fault in self.faults if fault.group == group), "")
 
 
-def examine(inventory: Inventory, node: NodeSpec, pages: tuple[Page, ...] = ()) -> Health:
-    """Look at a node, and read those of `pages` that it has."""
+def examine(
+    inventory: Inventory, node: NodeSpec, pages: tuple[Page, ...] = (), files: Sequence[HostFile] = ()
+) -> Health:
+    """Look at a node, and read those of `pages` and `files` that it has."""
     if node.name in inventory.down:
         return Health(node, inventory.down[node.name])
     endpoints = inventory.endpoints(node, inventory.settings(node))
     requests = _requests(inventory.located[node.name].address, endpoints, pages)
+    texts: dict[str, str] = {}
     if local := inventory.processes(node.name):
         if local.is_paused:
             return Health(node, SILENT)
@@ -85,15 +96,18 @@ def examine(inventory: Inventory, node: NodeSpec, pages: tuple[Page, ...] = ()) 
         classes = [(group, cls) for group, cls in settings_classes().items() if group in node.groups]
         # ssh answers, and a server's owner may start it by a socket
         units = {unit: group for group, cls in classes for unit in cls.services if unit != "ssh"}
+        paths = [file.path for file in files if file.group in node.groups]
         try:
-            seen = _look(inventory.host(node.name), list(units), requests)
+            seen = _look(inventory.host(node.name), list(units), requests, paths)
         except (PrimetimeError, ValueError) as error:
             return Health(node, SILENT if ssh.is_no_answer(str(error)) else f"cannot be examined ({error})")
         answers, faults = seen["answers"], list(_unit_faults(units, endpoints, seen))
+        texts = seen.get("files", {})
     faulty = {fault.group for fault in faults}
     faults += _answer_faults(units, [pair for pair in endpoints if pair[0] not in faulty], answers)
     responses = {page: _parse_response(answers.get(str(page))) for page in pages}
-    return Health(node, "", tuple(faults), {page: body for page, (code, body) in responses.items() if code == "200"})
+    bodies = {page: body for page, (code, body) in responses.items() if code == "200"}
+    return Health(node, "", tuple(faults), bodies, {file: texts[file.path] for file in files if file.path in texts})
 
 
 def _requests(address: str, endpoints: list[tuple[str, Endpoint]], pages: tuple[Page, ...]) -> dict[str, Any]:
@@ -118,9 +132,9 @@ def _probe_for(group: str, endpoint: Endpoint, of_group: list[Endpoint]) -> str:
     return _PROBES.get(endpoint.protocol, "")
 
 
-def _look(host: ssh.Host, units: list[str], requests: dict[str, Any]) -> Any:
+def _look(host: ssh.Host, units: list[str], requests: dict[str, Any], files: Sequence[str] = ()) -> Any:
     within_s = (ssh.login_limit() + ssh.login_limit(RESPONSE_S)) / stretch(1)  # `run` stretches it
-    source = source_of_call(service_probe, "look", units=units, requests=requests)
+    source = source_of_call(service_probe, "look", units=units, requests=requests, files=files)
     return json.loads(host.run(PYTHON, within_s, source).rpartition("\n")[2])
 
 

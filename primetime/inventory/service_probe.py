@@ -7,7 +7,7 @@ import shlex
 import socket
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -65,11 +65,21 @@ def find_missing_disk(unit: str, run: Callable[..., str]) -> str:
     return next(filter(None, (find_missing_disk(mount, run) for mount in mounts)), own)
 
 
-def look(units: list[str], requests: dict[str, Any]) -> dict[str, Any]:
+def read_files(paths: Sequence[str]) -> dict[str, str]:
+    """The texts of those files that can be read."""
+    texts = {}
+    for path in paths:
+        with suppress(OSError):
+            texts[path] = Path(path).read_text(errors="replace")
+    return texts
+
+
+def look(units: list[str], requests: dict[str, Any], files: Sequence[str] = ()) -> dict[str, Any]:
     with ThreadPoolExecutor(1) as pool:
         answers = pool.submit(exchange_all, requests)
         states = dict(zip(units, run("systemctl", "is-active", *units).split(), strict=False))
         disks = {unit: find_missing_disk(unit, run) for unit, state in states.items() if state != "active"}
         states |= {unit: f"waiting for the disk {disk}" for unit, disk in disks.items() if disk}
         states |= dict.fromkeys(find_suspended(units), "hung")
-        return {"states": states, "sockets": run("ss", "-Hltun"), "answers": answers.result()}
+        seen = {"states": states, "sockets": run("ss", "-Hltun"), "answers": answers.result()}
+    return {**seen, "files": read_files(files)} if files else seen

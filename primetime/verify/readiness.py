@@ -28,7 +28,7 @@ MAX_TIMEOUT_S = 120.0  # the converge holds the lock meanwhile
 POLL_S = 0.5
 
 
-def awaited(function: Callable[..., None]) -> Callable[..., None]:
+def awaited(function: Callable[..., str | None]) -> Callable[..., str | None]:
     """Mark a function in a built-in verify.py that a converge repeats until it passes. It gets no `network`."""
     function.__dict__["is_awaited"] = True
     return function

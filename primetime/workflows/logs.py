@@ -55,8 +55,9 @@ def read_logs(
     store = _ssh_configs(inventory, store_names)
     has_copy = bool(store) and not query.follow
     stored = Journals(store, replace(query, of_hosts=tuple(asked) if selection else (), checks_store=needs_store))
+    local = [node for node in map(inventory.processes, asked) if node]
     own: Journals | JournalFiles
-    if local := [node for node in map(inventory.processes, asked) if node]:
+    if local:
         own = JournalFiles(local, query)
     else:
         own = Journals(_ssh_configs(inventory, asked), replace(query, only_unsent=has_copy))

@@ -13,6 +13,7 @@ from primetime.inventory import phones
 from primetime.inventory.model import Inventory
 from primetime.inventory.prometheus_targets import jobs
 from primetime.inventory.service_health import Health, examine
+from primetime.logs import backlog
 from primetime.machines.provider import Status
 from primetime.machines.providers import provider_for
 from primetime.rehearsal.record import last_certificate
@@ -42,6 +43,7 @@ class Overview:
             "open_polls": [asdict(poll) for poll in vote_flow.open_polls(self.nodes)],
             "alerts": {"firing": [alert._asdict() for alert in self.alerts.firing], "unknown": self.alerts.unknown},
             "services": {health.node.name: str(health) for health in self.nodes},
+            "logs_behind": [each._asdict() for each in backlog.find_behind(self.nodes)],
         }
 
 
@@ -65,7 +67,8 @@ def read_overview(inventory: Inventory) -> Overview:
     """Ask all nodes at once. If none answers in time, the network may be slow, so they are asked again."""
     was_urgent = urgency.is_urgent()
     topology, pages = inventory.topology, (*vote_flow.PAGES, firing_alerts.PAGE)
-    nodes = in_parallel(lambda node: examine(inventory, node, pages), topology.nodes, AT_ONCE)
+    files = (backlog.METRICS, backlog.FILES)
+    nodes = in_parallel(lambda node: examine(inventory, node, pages, files), topology.nodes, AT_ONCE)
     if was_urgent and len(nodes) > 1 and all(health.absence for health in nodes):
         urgency.relax()
         return read_overview(inventory)

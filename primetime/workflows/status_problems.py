@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from primetime.logs import backlog
 from primetime.machines.provider import Status
 from primetime.shows import firing_alerts, vote_flow
 from primetime.workflows.status import Overview, judge_votes
@@ -27,6 +28,7 @@ def of_overview(overview: Overview, in_maintenance: Collection[str] = ()) -> lis
     if has_monitoring and overview.alerts.unknown:
         problems.append("the alerts are unknown")
     problems += [f"{health.node.name}: {health}" for health in serving if health.faults or health.absence]
+    problems += [f"logs of {each.node} are behind" for each in backlog.find_behind(serving)]
     return problems
 
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from primetime.core.plurals import plural
 from primetime.core.waiting import wait_while
 from primetime.logs.query import STORE_FOLDER, in_log_store
 from primetime.topology.logs import files_of
@@ -14,6 +15,7 @@ from primetime.verify.readiness import awaited
 
 GROUP = "logs_store"
 WITHIN_S = 30
+REPORTS = "/run/primetime-logs-sender"
 
 
 def test_has_logs_from_every_host(host: Host, node: LiveNode, network: Any) -> None:
@@ -41,13 +43,33 @@ def test_has_saved_its_position(host: Host) -> None:
 
 @pytest.mark.daemon("logs_sender")
 @awaited
-def test_can_read_the_declared_files(host: Host, node: LiveNode) -> None:
-    """By the sender's own report, since it has other rights than this check."""
-    if files_of(node.groups, node.data):
-        report = host.file("/run/primetime-logs-sender/unreadable.json")
-        assert report.exists, "the sender has not looked for files: remove a project's old copy of its template"
-        problems = "; ".join(f"{path!a}: {reason}" for path, reason in json.loads(report.content_string).items())
-        assert not problems, f"{problems}. The group adm must be able to read log files, and links are not followed"
+def test_can_read_the_declared_files(host: Host, node: LiveNode) -> str:
+    """By the sender's own report, since it has other rights than this check. Files may appear later."""
+    if not files_of(node.groups, node.data):
+        return ""
+    unreadable = host.file(f"{REPORTS}/unreadable.json")
+    assert unreadable.exists, "the sender has not looked for files: remove a project's old copy of its template"
+    problems = _describe_unreadable(json.loads(unreadable.content_string))
+    assert not problems, problems
+    matches = host.file(f"{REPORTS}/files.json")  # a project's copy of the sender of version 0.9.0 writes none
+    return _describe_matches(json.loads(matches.content_string)["names"]) if matches.exists else ""
+
+
+def _describe_unreadable(reasons: dict[str, str]) -> str:
+    text = "; ".join(f"{path!a}: {reason}" for path, reason in reasons.items())
+    if any("denied" in reason or "link" in reason for reason in reasons.values()):
+        text += ". The group adm must be able to read log files, and links are not followed"
+    return text
+
+
+def _describe_matches(names: dict[str, dict[str, Any]]) -> str:
+    parts = []
+    for name, found in sorted(names.items()):
+        if found["files"]:
+            parts.append(f"{name} matches {plural(found['files'], 'log file')}")
+        else:
+            parts.append(f"{name} matches no log file yet: check its path {found['path']}")
+    return "; ".join(parts)
 
 
 @pytest.mark.daemon("logs_archive")

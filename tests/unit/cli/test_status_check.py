@@ -12,6 +12,7 @@ from primetime.core.console import Console
 from primetime.inventory import maintenance
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.service_health import Fault, Health
+from primetime.logs import backlog
 from primetime.machines import driver_provider
 from primetime.shows import firing_alerts, vote_flow
 from primetime.topology import load
@@ -40,13 +41,15 @@ class Cluster:
         self.faults, self.windows, self.lines = {}, {}, []
         self.alerts = [("none", "Watchdog", "")]
         self.lag_s = 0
+        self.unsent_s = 0
 
-    def examine(self, inventory, node, pages):
+    def examine(self, inventory, node, pages, files):
         collector = "primetime_collector_events_total 0\n"
         shipper = f'primetime_shipper_lag_seconds{{sink="redis"}} {self.lag_s}\n'
         answers = dict.fromkeys((vote_flow.BEFORE, vote_flow.AFTER), collector)
         answers |= {vote_flow.SHIPPER: shipper, firing_alerts.PAGE: self._alerts_page()}
-        return Health(node, faults=self.faults.get(node.name, ()), pages=answers)
+        texts = {backlog.METRICS: f"{backlog.OLDEST} {self.unsent_s}\n"}
+        return Health(node, faults=self.faults.get(node.name, ()), pages=answers, files=texts)
 
     def _alerts_page(self):
         alerts = [
@@ -89,6 +92,7 @@ def test_a_cluster_without_a_problem_is_healthy(cluster):
         ("faults", {"edge-1": (STOPPED_COLLECTOR,)}, "votes accepted: partly"),
         ("lag_s", 60, "votes counted: late"),
         ("alerts", [("none", "Watchdog", ""), ("ticket", "DiskNearlyFull", "cache-1")], "DiskNearlyFull is firing"),
+        ("unsent_s", 60, "logs of cache-1 are behind"),
         ("alerts", [], "the alerts are unknown"),
         ("lines", ["warning: quiz will lack 3 collectors"], "quiz will lack 3 collectors"),
     ],

@@ -83,7 +83,7 @@ def test_status_begins_with_the_votes_and_names_broken_services(run, monkeypatch
     inventory = Inventory(topology, {n.name: HostAccess("127.0.0.9", "", "", "") for n in topology.nodes}, "", ())
     ports = {end.port for node in topology.nodes for _, end in inventory.endpoints(node, inventory.settings(node))}
 
-    def look(host, units, requests):
+    def look(host, units, requests, files):
         if host.name == "watch-1":
             raise ssh.TimedOut("a script timed out")
         states = {"primetime-redis": "failed", "ssh": "inactive"}  # a server's owner may start sshd by a socket
