@@ -65,6 +65,7 @@ _SYNONYMS = {
     "snapshot": {"create save": "snapshot take"},
     "secret": {"get show": "secret list, which prints no values", "add create edit": "secret set"},
     "ledger": {"check status": "ledger without an action"},
+    "open": {"hdfs hadoop namenode": "ssh HOST -- hdfs dfsadmin -report, as HDFS has no page here"},
     "warehouse": {"query": "warehouse sql"},
 }
 _ALL_ROLES = "converge applies all roles of a host, because they share its firewall and monitoring"

@@ -10,12 +10,22 @@ from tests.support.waiting import wait_for
 
 PAGE = "docs/run/store.md"
 SHOWN = (" /hbase", "Live datanodes", "is HEALTHY", "standby", "Balancing took", "Status: OK", "hbaseid")
+FURTHER = {
+    "hdfs debug recoverLease -path /hbase/hbase.id": "recoverLease SUCCEEDED",
+    "hdfs oiv -h": "Offline Image Viewer",
+    "hdfs oev -h": "Offline edits viewer",
+    "hbase canary": "",
+    "hbase wal -h": "usage: WAL",
+}
 
 
 def type_tools(on_datanode, on_master):
     """Each argument runs a line as root, and returns its output. The master's host also has Redis."""
     for line, shown in zip(block_with(PAGE, "hdfs fsck"), SHOWN, strict=True):
         assert shown in on_datanode(line), line
+    for line, shown in FURTHER.items():
+        output = on_datanode(line)
+        assert shown in output and "deprecated" not in output, line
     signal, log = block_with(PAGE, "QUIT")
     on_master(signal)
     wait_for(lambda: "Full thread dump" in on_master(log), "the thread dump")

@@ -35,6 +35,7 @@ from primetime.core.errors import UsageError
         ("demo --expirse 2h", "did you mean --expires?"),
         ("poll", "poll is incomplete: add one of open, close, "),
         ("poll start quiz finale", "did you mean poll open?"),
+        ("open hdfs", "did you mean ssh HOST -- hdfs dfsadmin -report, "),
         ("poll results quiz finale", "did you mean result?"),
         ("show quiz", "choose from capacity, calendar, "),
         ("show report quiz --ouput=r.html", "did you mean --output?"),
