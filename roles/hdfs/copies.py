@@ -11,9 +11,9 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import files
 
 from primetime.converge import systemd_unit, this_host
-from primetime.converge.restart import UNITS
+from primetime.converge.restart import UNITS, is_active
 from primetime.core.plurals import plural
-from primetime.inventory import cluster_record
+from primetime.inventory import cluster_record, datanode_removal
 from primetime.topology import load
 from roles.hdfs.file_system import namenodes, replication, takes_writes
 from roles.hdfs.name_space import has_name_space
@@ -35,6 +35,15 @@ def is_number_new() -> bool:
     """Whether the declared number of copies has yet to be applied, and by this host."""
     is_first = namenodes()[0].name == this_host.name()
     return is_first and cluster_record.read(load(host.data.topology), RECORD) != str(replication()[0])
+
+
+def is_minimum_rising() -> bool:
+    """Whether this running NameNode will require more copies than HBase asks for until its own restart."""
+    _, minimum = replication()
+    if minimum == 1 or not is_active(java.unit("hdfs_namenode")):
+        return False
+    recorded = cluster_record.read(load(host.data.topology), RECORD)
+    return recorded.isdigit() and int(recorded) < minimum
 
 
 def may_lack_copies() -> bool:
@@ -61,6 +70,31 @@ def set_replication(*, due: bool, may_lower: bool, record: bool = False) -> Gene
 
 def _record_replication(copies: int) -> None:
     cluster_record.write(load(host.data.topology), RECORD, str(copies))
+
+
+@operation()
+def record_kept_datanode() -> Generator[FunctionCommand]:
+    """End an interrupted removal. A converge is refused while an undeclared host has a DataNode, so this one stays."""
+    if _ends_removal():
+        yield FunctionCommand(_record_end_of_removal, (), {})
+    else:
+        host.noop("no DataNode is leaving")
+
+
+def may_restore_copies() -> bool:
+    """Whether an interrupted removal may have set files to fewer copies, and HDFS can take that back now."""
+    if not _ends_removal():
+        return False
+    return bool(host.get_fact(Command, command=f"{java.WAIT_FOR} 0 {takes_writes()} 2>/dev/null && echo yes || true"))
+
+
+def _ends_removal() -> bool:
+    is_first = namenodes()[0].name == this_host.name()
+    return is_first and bool(datanode_removal.read(load(host.data.topology)))
+
+
+def _record_end_of_removal() -> None:
+    datanode_removal.end(load(host.data.topology))
 
 
 def schedule_repair(namenode: java.Daemon, *, due: bool) -> None:

@@ -1,5 +1,6 @@
 """Tells a NameNode its DataNodes and their zones, without a restart."""
 
+from collections.abc import Callable
 from io import StringIO
 from weakref import WeakKeyDictionary
 
@@ -55,5 +56,10 @@ def load_lists() -> None:
     server.shell(
         name="Let it read its lists of DataNodes",
         commands=[*([refresh] if is_active(java.unit("hdfs_namenode")) else []), f"install -m 644 /dev/null {LOADED}"],
-        _if=load_due(*_written[host], reads=FOLDER, loaded=LOADED),
+        _if=loading_due(),
     )
+
+
+def loading_due() -> Callable[[], bool]:
+    """For an `_if`: whether the NameNode gets other lists in this converge."""
+    return load_due(*_written[host], reads=FOLDER, loaded=LOADED)

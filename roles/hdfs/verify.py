@@ -5,6 +5,7 @@ from urllib.error import HTTPError
 
 import pytest
 
+from primetime.rolespec import block_copies
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited
@@ -91,11 +92,16 @@ def test_no_blocks_are_missing(node: LiveNode) -> None:
 
 
 @namenode
+@awaited
 def test_no_file_has_too_few_copies(host: Host, node: LiveNode) -> None:
-    """By the number that each file asks for. BlocksUnderReplicated watches whether HDFS reaches that number."""
+    """Each file asks for the declared number, and each block, also an open one, would survive the loss of a disk."""
+    settings = node.settings(HdfsNamenode)
     copies = min(node.settings(Hdfs).replication, len(node.peers("hdfs_datanode")))
-    result = host.run(check_of_copies(node.settings(HdfsNamenode), node.address, copies))
-    assert result.rc == 0, result.stderr.strip()
+    requested = host.run(check_of_copies(settings, node.address, copies))
+    assert requested.rc == 0, requested.stderr.strip()
+    if copies > 1:
+        existing = host.run(block_copies.check_command("all", node.address, settings.http_port, settings.fsck_port))
+        assert existing.rc == 0, existing.stderr.strip()
 
 
 @namenode

@@ -8,6 +8,7 @@ from dataclasses import replace
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
+from primetime.inventory import datanode_removal
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
@@ -182,6 +183,8 @@ def _remove_node(
         decommission.retire(live.inventory(with_node, services), node, progress)
     for key in (("node", node.name), ("disk", node.name)):
         Remover(services, progress).all({key: found[key]} if key in found else {})
+    if "hdfs_datanode" in node.groups:
+        datanode_removal.end(topology)
 
 
 def _remove_groups(

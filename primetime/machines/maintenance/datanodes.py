@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 from primetime.core.errors import PrimetimeError, UsageError
@@ -25,6 +26,7 @@ STEP_S = STALLED_S = 900.0
 CLOSED_S = 60.0  # for the files that were open when the host's own writers stopped
 REPORTED_S = POLL_S = 5.0
 _BIN = "/opt/primetime/bin"
+_SET_COPIES = f"{handover.TOOL} hdfs-namenode {_BIN}/SetCopies.java"
 _SITE = "/etc/primetime/hdfs/namenode/hdfs-site.xml"
 _MINIMUM = "dfs.namenode.replication.min"
 
@@ -70,11 +72,13 @@ def decommission(inventory: Inventory, node: NodeSpec, progress: Progress) -> No
         _edit_lists(inventory, f"grep -qxF {address} {EXCLUDE} || echo {address} >>{EXCLUDE}")
         if copies > staying:  # otherwise HDFS would wait for a further host
             progress(f"setting all files to {plural(staying, 'copy', 'copies')}")
-            program = f"{handover.TOOL} hdfs-namenode {_BIN}/SetCopies.java exactly {staying}"
-            inventory.host(namenode.name).run(program, STEP_S)
+            inventory.host(namenode.name).run(f"{_SET_COPIES} exactly {staying}", STEP_S)
         _await_decommissioned(inventory, node, progress)
         _require_no_last_copy(inventory, node)
     except PrimetimeError:
+        if copies > staying:  # first, or HDFS would delete the copies on this host
+            with suppress(PrimetimeError):
+                inventory.host(namenode.name).run(f"{_SET_COPIES} at-least {copies}", STEP_S)
         for each, refresh in _refreshes(inventory):
             inventory.host(each.name).attempt(f"{_deleting(address, EXCLUDE)}; {refresh}", STEP_S)
         raise

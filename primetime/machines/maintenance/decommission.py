@@ -10,7 +10,7 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.inventory import member_record
+from primetime.inventory import datanode_removal, member_record
 from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
@@ -108,6 +108,8 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
     inventory.host(node.name).run("systemctl stop 'primetime-*.service'", STOPPED_S)
     driver = driver_for(inventory.topology)
     driver.destroy_node(next(found for found in driver.list_nodes() if found.name == node.name))
+    if "hdfs_datanode" in node.groups:
+        datanode_removal.end(inventory.topology)
 
 
 def _peers(inventory: Inventory, node: NodeSpec, leaving: Collection[str]) -> Inventory:

@@ -18,6 +18,7 @@ from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.core.waiting import attempts, stretch
 from primetime.inventory.model import Inventory
+from primetime.machines.maintenance import open_logs
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
@@ -159,6 +160,8 @@ def _file_system(inventory: Inventory) -> Iterator[str]:
             )
             info = read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=NameNodeInfo")
             yield FewCopies(problem) if info.get("NumberOfMissingBlocks") == 0 else problem
+        elif unsafe := open_logs.find_unsafe_log(inventory, node):
+            yield FewCopies(f"{node.name}: {unsafe}")
 
 
 def _check_regions(inventory: Inventory) -> Iterator[str]:

@@ -8,6 +8,7 @@ from primetime.converge.removal import drains
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
+from primetime.inventory import datanode_removal
 from primetime.inventory.model import Inventory
 from primetime.machines.maintenance import datanodes, silences, snapshots
 from primetime.machines.maintenance.drain import drain
@@ -29,7 +30,10 @@ def resume(inventory: Inventory, node: NodeSpec) -> None:
 
 
 def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
-    """Wait until a running host's events are stored, and its blocks replaced. If that fails, it serves again."""
+    """Wait until a running host's events are stored, and its blocks replaced. If that fails, it serves again.
+
+    With a DataNode this opens a step, which the caller ends in `datanode_removal` when the host is deleted.
+    """
     host, has_blocks = inventory.host(node.name), "hdfs_datanode" in node.groups
     drain(host, inventory.settings(node), progress)
     writers, alone = _units(node, "hbase_regionserver", "hbase_master"), replace(node, groups=())
@@ -38,6 +42,8 @@ def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
         progress(text)
         silences.silence(inventory, alone, SILENCED_S)  # without its groups, the alerts of other hosts stay on
 
+    if has_blocks:
+        datanode_removal.begin(inventory.topology, node.name)
     try:
         report(f"{node.name}: stopping its services")
         if writers:  # they close their logs

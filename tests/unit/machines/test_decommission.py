@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from subprocess import CompletedProcess
 from types import SimpleNamespace
 
@@ -12,6 +13,7 @@ from primetime.converge.removal import record
 from primetime.converge.removal.record import Record, Resources
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.inventory import cluster_record, datanode_removal
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.maintenance import datanodes, health
 from primetime.machines.maintenance import decommission as leaving
@@ -80,6 +82,9 @@ class Rack:
         )
         monkeypatch.setattr(health, "read_bean", lambda *_: {"State": "active", "LiveNodes": json.dumps(self.live)})
         monkeypatch.setattr(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))
+        stored: dict[str, str] = {}
+        monkeypatch.setattr(cluster_record, "read", lambda _, name: stored.get(name, ""))
+        monkeypatch.setattr(cluster_record, "write", lambda _, name, text: stored.update({name: text}))
         for limit in ("REPORTED_S", "POLL_S", "CLOSED_S", "STALLED_S"):
             monkeypatch.setattr(datanodes, limit, 0)
 
@@ -114,6 +119,7 @@ def test_hdfs_decides_whether_a_block_has_another_copy(rack: Rack, answer: int |
 def test_a_datanode_that_got_a_last_copy_before_its_stop_serves_again(rack: Rack) -> None:
     rack.surveys = [0, 1]
     rack.refuses("data-3", "no other host has 1 block")
+    assert "SetCopies.java at-least 3" in rack.scripts[-3]
     assert f"/d' {EXCLUDE}" in rack.scripts[-2]
 
 
@@ -122,6 +128,20 @@ def test_a_decommissioned_datanode_is_forgotten_and_no_namenode_restarts(rack: R
     assert [node.name for node in rack.deleted] == ["data-3"]
     scripts = "".join(rack.scripts)
     assert f"/d' {INCLUDE}" in scripts and "exactly 2" in scripts and "restart" not in scripts
+
+
+def test_an_interrupted_removal_is_an_open_step_until_the_host_is_deleted(rack: Rack) -> None:
+    def interrupt(text: str) -> None:
+        if "setting all files" in text:
+            raise KeyboardInterrupt
+
+    rack.topology = parse(RACK.replace("count: 3", "count: 2"), "t.yml")
+    with pytest.raises(KeyboardInterrupt):
+        leave(rack.topology, ["data-3"], interrupt)
+    [step] = datanode_removal.describe(rack.topology)
+    assert re.search("down .*--node data-3; to keep the host, declare it again and run .*converge", step)
+    leave(rack.topology, ["data-3"], len)
+    assert datanode_removal.describe(rack.topology) == []
 
 
 def test_namenodes_without_lists_need_a_converge_first(rack: Rack) -> None:

@@ -14,6 +14,7 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.drivers.aws.errors import InUse, NoCapacity, NotFound, refused
+from primetime.inventory import datanode_removal
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import ExistingResource
 from primetime.inventory.model import Inventory
@@ -69,6 +70,8 @@ class Cluster:
         monkeypatch.setattr(handover, "return_regions", self._recording_call("return regions"))
         for step in ("resume", "require_lists", "decommission", "strike_off"):
             monkeypatch.setattr(datanodes, step, self._recording_call(step))
+        monkeypatch.setattr(datanode_removal, "begin", self._recording_call("open the step"))
+        monkeypatch.setattr(datanode_removal, "end", self._recording_call("end the step"))
 
     def _recording_call(self, name: str, result: Callable[[], Any] = lambda: None) -> Callable[..., Any]:
         def call(*arguments: Any, **_: Any) -> Any:
@@ -129,7 +132,7 @@ def test_a_datanode_leaves_a_healthy_cluster_and_stays_until_its_blocks_are_copi
     cluster.remove("data-3", "hdfs_datanode")
     assert cluster.calls == [
         *("resume", "health", "require_lists", "hand over"),
-        *("drain", "decommission", "strike_off", "delete node", "delete disk"),
+        *("drain", "open the step", "decommission", "strike_off", "delete node", "delete disk", "end the step"),
     ]
 
 

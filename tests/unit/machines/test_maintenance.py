@@ -6,6 +6,7 @@ import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from subprocess import CompletedProcess
 from typing import Any
 
 import pytest
@@ -18,6 +19,7 @@ from primetime.inventory.model import STOPPED, HostAccess, Inventory
 from primetime.inventory.selection import Selection
 from primetime.machines.maintenance import handover, health, maintain, patch, updates
 from primetime.machines.maintenance.updates import Pending, Update
+from primetime.rolespec.block_copies import TOO_FEW
 from primetime.topology import NodeSpec, Topology, load
 from primetime.topology.shows import Show
 from primetime.workflows.changing import check_show_and_freeze
@@ -199,6 +201,7 @@ def test_phones_avoid_a_collector_in_maintenance() -> None:
         ({"FSState": "safeMode"}, [(True, 0, 0)], "safe mode"),
         ({"NumLiveDataNodes": len(HA.in_group("hdfs_datanode")) - 1}, [(True, 0, 0)], "DataNodes"),
         ({"UnderReplicatedBlocks": 1}, [(True, 0, 0)], "too few copies"),
+        ({"log": "an open log has 1 of 2 copies"}, [(True, 0, 0)], "1 of 2 copies"),
         ({}, [(True, 1, 0)], "RegionServers"),
         ({}, [(True, 0, 1)], "in transition"),
         *(({}, [(is_active, 0, 0)] * 2, "masters are active") for is_active in (False, True)),
@@ -212,6 +215,8 @@ def test_a_store_that_lacks_one_of_anything_is_not_healthy(monkeypatch, hdfs, ma
     monkeypatch.setattr(health, "_check_services", lambda *_: ())
     monkeypatch.setattr(health, "_check_replicas", lambda *_: ())
     monkeypatch.setattr(health, "read_bean", lambda *_: state)
+    counted = CompletedProcess("", TOO_FEW if "log" in hdfs else 0, b"", hdfs.get("log", "").encode())
+    monkeypatch.setattr("primetime.core.ssh.Host.attempt", lambda *_: counted)
     monkeypatch.setattr(health, "read_master_state", lambda *_: next(answers, None))
     assert {trouble in text for text in health.find_problems(CLUSTER)} == ({True} if trouble else set())
 

@@ -18,7 +18,7 @@ from tests.support.docs.operations_page import REPAIRS, page
 from tests.support.guarded_cluster import KEY
 
 OWNERS = {unit: group for group, each in settings_classes().items() for unit in each.services}
-OWNERS |= {"primetime-hdfs-copies": "hdfs_namenode", "primetime-hdfs-merge": "hdfs_namenode"}
+OWNERS |= dict.fromkeys(("primetime-hdfs-copies", "primetime-hdfs-merge", "primetime-hdfs-wals"), "hdfs_namenode")
 JOBS = {path.name.partition(".")[0]: path.parent.name for path in REPO.glob("templates/*/primetime-*.service*")}
 JOBS |= {"primetime-ages": "monitoring", "primetime-backup": "backup", "primetime-maintenance": "base"}
 

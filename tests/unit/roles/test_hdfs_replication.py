@@ -17,6 +17,9 @@ def test_an_empty_first_namenode_goes_by_the_cluster_s_record(monkeypatch, recor
     monkeypatch.setattr(cluster_record, "read", lambda *_: record)
     monkeypatch.setattr(deploy, "is_number_new", lambda: True)
     monkeypatch.setattr(deploy, "set_replication", lambda due, record=False, **_: calls.append((due, record)))
+    monkeypatch.setattr(deploy, "is_minimum_rising", lambda: False)
+    monkeypatch.setattr(deploy, "record_kept_datanode", lambda **_: None)
+    monkeypatch.setattr(deploy.wals, "renew", lambda **_: None)
     deploy.hdfs_copies._inner()
-    deploy.hdfs_remaining_copies._inner()
+    deploy.hbase_copies._inner()
     assert calls == [(is_due, False), (is_due, True)]  # recorded only after HBase has restarted
