@@ -8,40 +8,47 @@ stopped. Before it stops itself, it sends everything that has been logged.
 
 The store searches a sender's entries by time, so they must arrive nearly in order. The records of files get the time at
 which they are read, and therefore wait while the journal has a backlog.
+
+All modules beside this one use only the standard library of Python 3.10. Each imports only from those below it:
+
+    file_channel      sends the records of files        store_room       asks the store for room
+    saved_positions   keeps positions on disk
+    log_files         moves files through their states
+    file_listing      finds files                       file_copies      recognizes copies
+    file_table        indexes the known files
+    log_file          one file's state and position
+    log_records       cuts records                      file_content     reads plain and gzip files
+    log_folders       lists folders                     journal_entries  reads the journal
+    log_sources       declarations and names            sender_report    writes the state for others
 """
 
 from __future__ import annotations
 
+import errno
 import os
 import re
-import select
 import signal
 import socket
-import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
-from itertools import chain
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from journal_entries import Stream, age_of, annotate, read_entries, report_missed, start_journalctl
+from sender_report import Report, round_age
+
 TYPE_CHECKING = False  # the module typing would take a megabyte
 if TYPE_CHECKING:
-    from typing import IO
-
     from file_channel import FileChannel
 
 PAUSE_S = (1.0, 30.0)  # shortest and longest pause between attempts while the store is unreachable
-TOLD_S = 1.0  # how often the file for "everything is sent" is touched
-SEQUENCE = re.compile(rb"s=([0-9a-f]+);i=([0-9a-f]+)")
 DECLARED = Path(__file__).with_name("files.json")
 CURRENT_S = 1.0  # the journal has no backlog if its last entry is this young, or was read this long ago
 DISORDER_S = 30.0  # the most by which a record precedes older entries; primetime/logs/by_sender.py allows for it
 STOP_S = 7.0  # time for the files after SIGTERM, within the unit's TimeoutStopSec
-SUPPRESSED = re.compile(rb"\nMESSAGE=Suppressed (\d+) messages from (\S+)\n")
-UNARCHIVED = b" before they were archived\n"  # the end of a warning of the store's sweep
-
 
 ending = False
 
@@ -49,119 +56,6 @@ ending = False
 def end(*_: object) -> None:
     global ending
     ending = True
-
-
-def entries(stream: Stream) -> Iterator[tuple[bytes, bytes] | None]:
-    """Yield (cursor, bytes) of each entry of `journalctl -o export`, and None after some time without entries."""
-    entry, cursor = bytearray(), b""
-    while True:
-        if not entry and not stream.ready():
-            yield None
-            continue
-        line = stream.line()
-        if not line:
-            return
-        entry += line
-        if line == b"\n":
-            if cursor:
-                yield cursor, bytes(entry)
-            entry, cursor = bytearray(), b""
-        elif line.startswith(b"__CURSOR="):
-            cursor = line[9:-1]
-        elif b"=" not in line:  # a binary field: its length, its bytes, a newline
-            size = stream.exactly(8)
-            entry += size + stream.exactly(int.from_bytes(size, "little") + 1)
-
-
-class Stream:
-    """A pipe that can be checked for waiting data."""
-
-    def __init__(self, pipe: IO[bytes], wait_s: float) -> None:
-        self.pipe, self.wait_s, self.buffer = pipe, wait_s, b""
-
-    def ready(self) -> bool:
-        return bool(self.buffer) or bool(select.select([self.pipe], [], [], self.wait_s)[0])
-
-    def _more(self) -> bytes:
-        came = os.read(self.pipe.fileno(), 1 << 16)
-        self.buffer += came
-        return came
-
-    def line(self) -> bytes:
-        while (end := self.buffer.find(b"\n")) < 0:
-            if not self._more():
-                return b""
-        found, self.buffer = self.buffer[: end + 1], self.buffer[end + 1 :]
-        return found
-
-    def exactly(self, number: int) -> bytes:
-        while len(self.buffer) < number:
-            if not self._more():
-                raise EOFError("the journal ended within an entry")
-        found, self.buffer = self.buffer[:number], self.buffer[number:]
-        return found
-
-
-def count_missed(before: bytes, after: bytes) -> int:
-    """Return the number of entries between two cursors of a journal, which were deleted before they were read."""
-    old, new = SEQUENCE.match(before), SEQUENCE.match(after)
-    return int(new[2], 16) - int(old[2], 16) - 1 if old and new and old[1] == new[1] else 0
-
-
-def is_deleted(cursor: bytes) -> bool:
-    """Whether the journal lacks an entry. Its numbers also skip without a loss, as after a reboot."""
-    command = ["journalctl", "--output=export", "--merge", "--quiet", f"--cursor={cursor.decode()}"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as journal:
-        return next(iter(journal.stdout or ()), b"") != b"__CURSOR=%b\n" % cursor
-
-
-class Report:
-    """Files for the guard, the host's exporter and `verify`."""
-
-    def __init__(self) -> None:
-        self._folder = os.environ.get("RUNTIME_DIRECTORY", "")
-        self._texts: dict[str, str] = {}
-        metrics = Path(self._folder, "losses.prom")
-        lines = metrics.read_text().splitlines() if self._folder and metrics.exists() else []
-        self._metrics = dict(line.rsplit(" ", 1) for line in lines)
-        self.export("primetime_logs_unsent_bytes", 0)
-
-    def write(self, name: str, text: str) -> None:
-        if self._folder and self._texts.get(name) != text:
-            Path(self._folder, "new").write_text(text)
-            Path(self._folder, "new").rename(Path(self._folder, name))
-            self._texts[name] = text
-
-    def export(self, series: str, value: int) -> None:
-        self._metrics[series] = str(value)
-        self.write("losses.prom", "".join(f"{name} {text}\n" for name, text in sorted(self._metrics.items())))
-
-    def note_loss(self, what: str) -> None:
-        self.export(f'primetime_logs_lost_timestamp_seconds{{what="{what}"}}', int(time.time()))
-
-    def note_progress(self, is_caught_up: bool) -> None:
-        """Touch the file that means: everything logged so far is in the store. Without it, the guard does not wait."""
-        file, new = Path(self._folder, "caught-up"), Path(self._folder, "new")
-        if self._folder and not file.exists():  # it must not have the present time even for a moment
-            new.write_text("")
-            os.utime(new, (0, 0))
-            new.rename(file)
-        if self._folder and is_caught_up and abs(time.time() - file.stat().st_mtime) > TOLD_S:
-            file.touch()
-
-
-def annotate(cursor: bytes, entry: bytes, report: Report) -> bytes:
-    """Add the entry's number, which tells a repeated request from equal lines, and a warning if it reports a gap."""
-    if number := SEQUENCE.match(cursor):
-        entry = b"%sPRIMETIME_SEQNUM=%d\n\n" % (entry[:-1], int(number[2], 16))
-    if UNARCHIVED in entry and b"\n_SYSTEMD_UNIT=primetime-logs-store.service\n" in entry:
-        report.note_loss("lines that were not archived yet")
-    if b"\n_TRANSPORT=driver\n" in entry and (gap := SUPPRESSED.search(entry)):  # journald logs this only as info
-        report.note_loss("lines above the journal's rate limit")
-        entry += b"".join(re.findall(rb"(?m)^(?:__\w+_TIMESTAMP|_BOOT_ID|_HOSTNAME)=.*\n", entry))
-        entry += b"_TRANSPORT=primetime\nPRIORITY=4\n_SYSTEMD_UNIT=%s\n" % gap[2]
-        entry += b"MESSAGE=gap: the journal dropped %s lines above base_journal_burst\n\n" % gap[1]
-    return entry
 
 
 def post(url: str, batch: bytes | bytearray) -> None:
@@ -178,7 +72,7 @@ def post(url: str, batch: bytes | bytearray) -> None:
         raise OSError(status or "no answer")
 
 
-def send(url: str, batch: bytes | bytearray, meanwhile: Callable[[], None] | None = None) -> None:
+def send(url: str, batch: bytes | bytearray, meanwhile: Callable[[], None]) -> None:
     """Send a batch; retry until the store has it."""
     pause_s = PAUSE_S[0]
     while True:
@@ -188,86 +82,155 @@ def send(url: str, batch: bytes | bytearray, meanwhile: Callable[[], None] | Non
             print(f"<5>the log store accepts nothing ({error}): retrying", flush=True)
         if ending:
             sys.exit(0)
-        until = time.monotonic() + pause_s * (0.5 + os.urandom(1)[0] / 512)  # hosts must not return all at once
+        share = 0.5 + os.urandom(1)[0] / 512  # hosts must not return all at once
+        until = time.monotonic() + pause_s * share
         while time.monotonic() < until and not ending:
-            if meanwhile:
-                meanwhile()
+            meanwhile()
             time.sleep(0.5)
         pause_s = min(pause_s * 2, PAUSE_S[1])
 
 
 def remember(file: Path, cursor: bytes) -> None:
+    """Save the cursor. A full disk must not stop the journal, whose lines then matter most."""
     new = file.with_suffix(".new")
-    with new.open("wb") as written:
+    try:
+        _write(new, cursor, "wb")
+        new.rename(file)
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+        with suppress(OSError):
+            _write(file, cursor, "r+b")  # in place, which needs no new block
+
+
+def _write(file: Path, cursor: bytes, mode: str) -> None:
+    with file.open(mode) as written:
         written.write(cursor)
         written.flush()
+        if mode == "r+b":
+            written.truncate()
         os.fsync(written.fileno())
-    new.rename(file)
 
 
-def age_of(cursor: bytes) -> float:
-    logged = re.search(rb";t=([0-9a-f]+)", cursor)
-    return time.time() - (int(logged[1], 16) / 1e6 if logged else 0)
+class Sender:
+    """Sends the journal in batches, and gives the files their turn between two batches."""
 
+    def __init__(self, url: str, cursor_file: Path, most: int, wait_s: float, report: Report) -> None:
+        self.files: FileChannel | None = None
+        self._url = url
+        self._cursor_file = cursor_file
+        self._most = most
+        self._wait_s = wait_s
+        self._report = report
+        self._cursor = cursor_file.read_bytes() if cursor_file.exists() else b""  # of the last entry that was read
+        self._batch = bytearray()
+        self._first_cursor = b""  # of the latest batch, unless the journal has had nothing more since
+        self._due_at = 0.0
+        self._read_at = time.monotonic()
+        self._is_current = True
+        self._files_have_more = False
 
-def forward(
-    url: str, file: Path, most: int, wait_s: float, follow: bool, report: Report, files: FileChannel | None = None
-) -> None:
-    """Send the entries after the saved cursor: with `follow` until SIGTERM, or else up to the journal's end."""
-    last = file.read_bytes() if file.exists() else b""
-    # --follow alone reads only this boot, and would lose entries from before a reboot; --merge reads all
-    command = ["journalctl", "--output=export", "--no-tail", "--merge", "--all", "--quiet"]
-    command += ["--follow"] if follow else []
-    command += [f"--after-cursor={last.decode()}"] if last else ["--since=-1h"]
-    journal = subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0)
-    assert journal.stdout
-    stream, batch, due = Stream(journal.stdout, wait_s), bytearray(), 0.0
-    read_at, is_current, files_wait = time.monotonic(), True, bool(files)
-    for found in chain(entries(stream), [] if follow else [None]):
-        now = time.monotonic()
-        if found:
-            if last and (lost := count_missed(last, found[0])) > 0 and is_deleted(last):
-                print(f"<4>gap: {lost} lines were deleted before they were sent", flush=True)
-                report.note_loss("lines that its journal deleted unsent")
-            last, read_at, is_current = found[0], now, age_of(found[0]) < CURRENT_S
-            due = due if batch else now + wait_s
-            batch += annotate(*found, report)
-        is_current = is_current or now - read_at > CURRENT_S
-        is_idle = not batch and now - read_at >= wait_s
-        if batch and (found is None or len(batch) >= most or now >= due):
-            send(url, bytes(batch), files.scan if files else None)
-            remember(file, last)
-            batch.clear()
-        stream.wait_s = max(0.0, due - time.monotonic()) if batch else wait_s
-        if files and follow and is_current and not batch and time.monotonic() - now < DISORDER_S:
-            files_wait = files.forward()
-        if files_wait and follow and is_current:
-            stream.wait_s = 0
-        if follow and not batch:
-            report.note_progress(is_idle and not (files and (files_wait or files.is_behind())))
-        if ending and follow and not batch:
-            journal.kill()
+    def forward(self, follow: bool) -> None:
+        """Send the entries after the cursor: with `follow` until SIGTERM, or else up to the journal's end."""
+        journal = start_journalctl(self._cursor, follow)
+        assert journal.stdout
+        stream = Stream(journal.stdout, self._wait_s)
+        self._read_at = time.monotonic()
+        self._is_current = True
+        self._files_have_more = bool(self.files)
+        for found in read_entries(stream):
+            began_at = time.monotonic()
+            if found:
+                self._add(*found)
+            elif not self._batch:
+                self._first_cursor = b""
+            is_idle = not self._batch and began_at - self._read_at >= self._wait_s
+            if began_at - self._read_at > CURRENT_S:
+                self._is_current = True
+            if not found or len(self._batch) >= self._most or began_at >= self._due_at:
+                self._send_batch()
+            if follow and not self._batch:
+                self._forward_files(began_at)
+                self._report_progress(is_idle)
+                if ending:
+                    journal.kill()
+                    return
+            stream.wait_s = self._find_wait_s(follow)
+        if not follow:
+            self._send_batch()
+        if journal.wait() or follow:
+            sys.exit(f"journalctl ended with exit code {journal.returncode}")
+
+    def send(self, batch: bytes | bytearray, meanwhile: Callable[[], None]) -> None:
+        send(self._url, batch, partial(self._wait_for_store, meanwhile))
+
+    def _add(self, cursor: bytes, entry: bytes) -> None:
+        report_missed(self._cursor, cursor, self._report)
+        self._cursor = cursor
+        self._read_at = time.monotonic()
+        self._is_current = age_of(cursor) < CURRENT_S
+        if not self._batch:
+            self._first_cursor = cursor
+            self._due_at = self._read_at + self._wait_s
+        self._batch += annotate(cursor, entry, self._report)
+
+    def _send_batch(self) -> None:
+        if not self._batch:
             return
-    if journal.wait() or follow:
-        sys.exit(f"journalctl ended with exit code {journal.returncode}")
+        self._export_age()
+        self.send(bytes(self._batch), self._scan_files)
+        remember(self._cursor_file, self._cursor)
+        self._batch.clear()
+
+    def _forward_files(self, began_at: float) -> None:
+        was_held_up = time.monotonic() - began_at >= DISORDER_S  # so the journal may have a backlog by now
+        if self.files and self._is_current and not was_held_up:
+            self._files_have_more = self.files.forward()
+
+    def _scan_files(self) -> None:
+        if self.files:
+            self.files.scan()
+
+    def _wait_for_store(self, meanwhile: Callable[[], None]) -> None:
+        meanwhile()
+        self._export_age()
+
+    def _find_wait_s(self, follow: bool) -> float:
+        if self._files_have_more and follow and self._is_current:
+            return 0.0
+        if self._batch:
+            return max(0.0, self._due_at - time.monotonic())
+        return self._wait_s
+
+    def _report_progress(self, is_idle: bool) -> None:
+        files_are_behind = self._files_have_more or bool(self.files and self.files.is_behind())
+        self._report.note_progress(is_idle and not files_are_behind)
+        self._export_age()
+
+    def _export_age(self) -> None:
+        of_journal = round_age(age_of(self._first_cursor)) if self._first_cursor else 0
+        of_files = getattr(self.files, "oldest_unsent_s", 0)  # a project's copy from version 0.9.0 has none
+        self._report.export("primetime_logs_oldest_unsent_seconds", max(of_journal, of_files))
 
 
 def main(url: str, cursor_file: str, batch_kb: str, wait_ms: str) -> None:
     signal.signal(signal.SIGTERM, end)
-    cursor, most, wait_s, report, files = Path(cursor_file), int(batch_kb) << 10, int(wait_ms) / 1000, Report(), None
+    cursor = Path(cursor_file)
+    most = int(batch_kb) << 10
+    report = Report()
     report.note_progress(False)
+    sender = Sender(url, cursor, most, int(wait_ms) / 1000, report)
     if DECLARED.exists():
         from file_channel import FileChannel  # imported late: other hosts do not have it
 
-        files = FileChannel(DECLARED, cursor.with_name("files"), most, partial(send, url), report)
-        files.resume()
-    # On a busy host, a pause of --follow is not the journal's end.
-    for follow in (False, True) if files else (True,):
-        forward(url, cursor, most, wait_s, follow, report, files)
+        sender.files = FileChannel(DECLARED, cursor.with_name("files"), most, sender.send, report)
+        sender.files.resume()
+        sender.forward(follow=False)  # on a busy host, a pause of --follow is not the journal's end
+    sender.forward(follow=True)
     until = time.monotonic() + STOP_S
-    forward(url, cursor, most, wait_s, False, report, files)
-    if files:
-        files.finish(until)
+    sender.forward(follow=False)
+    if sender.files:
+        sender.files.finish(until)
 
 
 if __name__ == "__main__":

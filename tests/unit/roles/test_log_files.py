@@ -83,7 +83,7 @@ def host(tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(REPO / "templates/logs")
     made = Host(tmp_path)
     clock = SimpleNamespace(**vars(time) | {"monotonic": lambda: made.now})
-    for name in ("log_files", "file_channel"):
+    for name in ("log_file", "file_table", "log_files", "saved_positions", "file_channel"):
         monkeypatch.setattr(importlib.import_module(name), "time", clock)
     made.declare()
     return made
@@ -283,6 +283,7 @@ def test_a_loss_while_the_sender_is_stopped_is_reported_once(host, lose):
     host.write(b"one\n")
     host.sent()
     host.write(b"two\n")
+    host.write(b"", "other.txt")  # an empty folder may be a mount point
     lose(host.log)
     for _ in range(2):
         host.restart()

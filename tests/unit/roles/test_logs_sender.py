@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import REPO
+from templates.logs.journal_entries import Stream, count_missed, read_entries
 from tests.support.waiting import wait_for
 
 PROGRAM = REPO / "templates" / "logs" / "sender.py"
@@ -46,7 +47,7 @@ def read(content: bytes) -> list[tuple[bytes, bytes]]:
     os.write(outer, content)
     os.close(outer)
     with os.fdopen(inner, "rb", buffering=0) as pipe:
-        return [found for found in sender.entries(sender.Stream(pipe, 0)) if found]
+        return [found for found in read_entries(Stream(pipe, 0)) if found]
 
 
 def test_a_message_that_looks_like_the_next_entry_is_one_message() -> None:
@@ -62,9 +63,9 @@ def test_half_an_entry_is_not_sent() -> None:
 @pytest.mark.parametrize(("before", "after", "lost"), [(1, 2, 0), (1, 5, 3), (7, 8, 0)])
 def test_lines_deleted_before_they_were_sent_are_counted(before: int, after: int, lost: int) -> None:
     [old], [new] = read(entry(before)), read(entry(after))
-    assert sender.count_missed(old[0], new[0]) == lost
+    assert count_missed(old[0], new[0]) == lost
     [other] = read(entry(after, journal="b"))
-    assert sender.count_missed(old[0], other[0]) == 0
+    assert count_missed(old[0], other[0]) == 0
 
 
 class Store(http.server.BaseHTTPRequestHandler):
@@ -141,5 +142,5 @@ def test_a_host_that_never_pauses_sends_long_before_a_batch_is_full(tmp_path: Pa
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     monkeypatch.setattr(sender, "send", lambda _, batch, __: batches.append(batch) or sender.end())
     monkeypatch.setattr(sender, "ending", False)
-    sender.forward("", tmp_path / "cursor", 1 << 20, 0.5, follow=True, report=sender.Report())
+    sender.Sender("", tmp_path / "cursor", 1 << 20, 0.5, sender.Report()).forward(follow=True)
     assert 0 < batches[0].count(sent(1)) < 600

@@ -9,7 +9,7 @@ from jinja2 import StrictUndefined, Template
 
 from primetime.core.paths import REPO
 from primetime.logs.by_sender import FILE
-from templates.logs.sender import UNARCHIVED
+from templates.logs.journal_entries import UNARCHIVED
 from tests.support.log_store import write_journal, write_positions
 
 ARCHIVED = "remote-10.0.0.5@0123456789abcdef0123456789abcdef-{:016x}-00060f0000000000.journal"
