@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+import warnings
+from collections.abc import Iterator, Mapping
 from typing import Any
 
-from primetime.core.errors import UsageError
+from primetime.core.errors import Problem, UsageError
 from primetime.core.suggestions import suggestion
 
-KEYS = ("path", "starts")
+KEYS = ("path", "starts", "exclude", "begin")
+BEGINNINGS = ("start", "end")
 EXAMPLE = "write shop: {path: /var/log/shop/*.log}"
+_POSIX_CLASS = re.compile(r"\[:(alnum|alpha|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]")
+_NO_WILDCARD = re.compile(r"\*\*|[{}\\$]|/\.\*|\[[^]/]*(/|$)")
+_WILDCARDS = "use only the wildcards *, ? and [a-z], each within one name, and no regular expression"
 
 
 def require_valid(files: Any, where: str) -> None:
@@ -22,26 +27,77 @@ def require_valid(files: Any, where: str) -> None:
             raise UsageError(f"{where}: {name!r} cannot be the name of a unit", "use up to 64 letters, digits, - and _")
         for key in entry if isinstance(entry, Mapping) else ():
             if key not in KEYS:
-                hint = suggestion(str(key), KEYS) or "choose from path, starts"
+                hint = suggestion(str(key), KEYS) or f"choose from {', '.join(KEYS)}"
                 raise UsageError(f"{where}: {name} has the unknown key {key!r}", hint)
         if not isinstance(entry, Mapping) or not isinstance(entry.get("path"), str):
             raise UsageError(f"{where}: {name} needs one path", hint=EXAMPLE)
         if hint := _hint_for_path(entry["path"]):
             raise UsageError(f"{where}: {name}: path {entry['path']!r}", hint)
-        if not isinstance(starts := entry.get("starts", ""), str) or "\n" in starts:
-            raise UsageError(f"{where}: {name}: starts is not one line of text", hint="write it in single quotes")
-        try:
-            re.compile(starts.encode())
-        except (re.error, OverflowError, RecursionError, ValueError) as error:
-            hint = r"write a regular expression, such as '^\d{4}-'"
-            raise UsageError(f"{where}: {name}: starts: {error}", hint) from None
+        _require_starts(entry.get("starts", ""), f"{where}: {name}: starts")
+        _require_exclude(entry.get("exclude", []), f"{where}: {name}: exclude")
+        if entry.get("begin", "start") not in BEGINNINGS:
+            raise UsageError(f"{where}: {name}: begin is {entry['begin']!r}", hint="write start or end")
+
+
+def find_doubts(files: Mapping[str, Mapping[str, Any]]) -> Iterator[Problem]:
+    """Valid declarations whose `starts` probably does not match what its author means."""
+    for name, entry in files.items():
+        starts = entry.get("starts", "")
+        about = f"the log files of {name} have starts '{starts}'"
+        if posix_class := _POSIX_CLASS.search(starts):
+            yield Problem(f"{about}, but Python does not know {posix_class[0]}", r"write \d, \s or a range such as a-z")
+        elif starts:
+            re.purge()  # Python warns only when it compiles, and not when it has the pattern in its cache
+            for text in _compile(starts):
+                yield Problem(f"{about}, of which Python warns: {text}", "put a backslash before that character")
+
+
+def _compile(starts: str) -> list[str]:
+    """Return Python's warnings about a pattern."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        re.compile(starts.encode())
+    return [str(warning.message) for warning in caught]
+
+
+def _require_starts(starts: Any, where: str) -> None:
+    if not isinstance(starts, str) or "\n" in starts:
+        raise UsageError(f"{where} is not one line of text", hint="write it in single quotes")
+    try:
+        _compile(starts)
+    except (re.error, OverflowError, RecursionError, ValueError) as error:
+        raise UsageError(f"{where}: {error}", hint=r"write a regular expression, such as '^\d{4}-'") from None
+
+
+def _require_exclude(exclude: Any, where: str) -> None:
+    patterns = exclude if isinstance(exclude, list | tuple) else [exclude]
+    for pattern in patterns:
+        if not isinstance(pattern, str) or not pattern or not pattern.isprintable():
+            raise UsageError(f"{where} has {pattern!r}", hint="write names of files, as in [debug.log, 'gc-*.log']")
+        if hint := _hint_for_excluded(pattern):
+            raise UsageError(f"{where} {pattern!r}", hint)
+
+
+def _hint_for_excluded(pattern: str) -> str:
+    if _NO_WILDCARD.search(f"/{pattern}") or re.search(r"^\^|\|", pattern):
+        return _WILDCARDS
+    if "," in pattern:
+        return "write several patterns as a list, as in [debug.log, 'gc-*.log']"
+    if "/" in pattern and not _is_absolute(pattern):
+        return "write a file's name or its absolute path, such as /var/log/shop/old/*"
+    return ""
+
+
+def _is_absolute(path: str) -> bool:
+    names = set(path.split("/")[1:])
+    return path.startswith("/") and not names & {"", ".", ".."}
 
 
 def _hint_for_path(path: str) -> str:
-    if not path.startswith("/") or {"", ".", ".."} & set(path.split("/")[1:]) or not path.isprintable():
+    if not _is_absolute(path) or not path.isprintable():
         return "write the absolute path of files, such as /var/log/shop/*.log"
-    if re.search(r"\*\*|[{}\\$]|/\.\*|\[[^]/]*(/|$)", path):
-        return "use only the wildcards *, ? and [a-z], each within one name, and no regular expression"
+    if _NO_WILDCARD.search(path):
+        return _WILDCARDS
     if re.match(r"/(tmp|var/tmp|dev|proc|sys)/", path):
         return "the sender cannot follow files there, so log to /var/log"
     if path.endswith(".gz"):

@@ -38,7 +38,7 @@ class RoleSettings:
     secrets: ClassVar[tuple[Secret, ...]] = ()
     sysctls: ClassVar[Mapping[str, int]] = {}  # kernel settings of its hosts
     data_dirs: ClassVar[tuple[str, ...]] = ()  # data folders, which go on the persistent disk if there is one
-    log_files: ClassVar[Mapping[str, Mapping[str, str]]] = {}  # for the log store, as in `logs_sender_files`
+    log_files: ClassVar[Mapping[str, Mapping[str, Any]]] = {}  # for the log store, as in `logs_sender_files`
     heap_weight: ClassVar[int] = 0  # share of the host's memory, for a JVM
     reserved_mb: ClassVar[int] = 0  # memory that the host's JVMs cannot use
     # its system users that `Endpoint.users` names; they lose that access when the role is removed from their host

@@ -51,7 +51,7 @@ class LogsSender(RoleSettings):
 
     batch_kb: int = 1024  # size limit of a request
     wait_ms: int = 500  # time to collect more lines before a request
-    # log files to send, as in `shop: {path: /var/log/shop/*.log}`; `starts` is a pattern for a record's first line
+    # log files to send, as in `shop: {path: /var/log/shop/*.log}`; further keys are `starts`, `exclude` and `begin`
     files: dict[str, Any] = field(default_factory=dict, metadata={"validator": log_files.require_valid})
 
 
