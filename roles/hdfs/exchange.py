@@ -4,7 +4,6 @@ from pyinfra.api.deploy import deploy
 from pyinfra.operations import server
 
 from primetime.converge import this_host
-from primetime.converge.removal.members import fail_over
 from primetime.converge.restart import is_active
 from primetime.topology.membership import JOURNALNODE, NAMENODE
 from roles.hdfs.journal import ADMIN
@@ -32,10 +31,26 @@ def introduce_namenode() -> None:
         )
 
 
-def activate_known_namenode() -> None:
-    """Until HBase has restarted, it knows only the NameNode that stays."""
-    if (pair := _exchanged_namenodes()) and pair[0] == this_host.name():
-        server.shell(name="Make the NameNode that stays the active one", commands=[fail_over(pair[1], pair[0])])
+def is_namenode_joining() -> bool:
+    """Whether this host's NameNode takes the place of another."""
+    pair = _exchanged_namenodes()
+    return pair is not None and pair[1] == this_host.name()
+
+
+def known_namenodes() -> list[str]:
+    """The NameNode that stays while the other one moves. Until HBase has restarted, it knows only this one."""
+    pair = _exchanged_namenodes()
+    return [pair[0]] if pair else []
+
+
+@deploy("HDFS successor")
+def hbase_new_namenode() -> None:
+    """Start the ZKFC of a new NameNode, which cannot become the active one without it.
+
+    The name of this function makes it wait for HBase's services on all hosts, and a failure of theirs skips it.
+    """
+    if is_namenode_joining():
+        java.keep("hdfs_zkfc")
 
 
 @deploy("HDFS journal")
