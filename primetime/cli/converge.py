@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Mapping, Sequence
 
 from primetime.cli import add_topology, markdown, next_steps
 from primetime.cli.host_options import (
@@ -14,12 +15,12 @@ from primetime.cli.host_options import (
     selection_of,
 )
 from primetime.cli.reports import print_changes
-from primetime.core import confirmation
+from primetime.core import confirmation, deletion
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.inventory import phones
 from primetime.machines.local import changes
-from primetime.topology import advice, app_entrance, idle_settings, load, unapplied_settings
+from primetime.topology import Topology, advice, app_entrance, idle_settings, load, unapplied_settings
 from primetime.topology.shared_hosts import app_warnings
 from primetime.workflows.converge import converge
 
@@ -60,10 +61,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     )
     report, undeclared, lacks = converged.report, converged.undeclared, converged.lacks_commit
     print_changes(console, report, dry=arguments.dry)
-    for data in report.left:
-        purge = topology.command("converge", "--node", data["node"], "--purge")
-        delete = advice.deleting(topology, f"delete it with {purge}")
-        console.print(f"{data['node']}: {data['path']} of the removed role {data['role']} stays: {delete}")
+    _print_left_data(console, topology, report.left)
     for kept in report.kept:
         console.print(f"{kept['node']}: {kept['path']} stays: {kept['reason']}")
     if undeclared:
@@ -100,3 +98,15 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         }
     )
     return converged.exit_code
+
+
+def _print_left_data(console: Console, topology: Topology, left: Sequence[Mapping[str, str]]) -> None:
+    """Print a line for each host. Several daemons can share a folder."""
+    for node in dict.fromkeys(data["node"] for data in left):
+        own = [data for data in left if data["node"] == node]
+        paths = deletion.outermost([data["path"] for data in own])
+        roles = list(dict.fromkeys(data["role"] for data in own))
+        purge = topology.command("converge", "--node", node, "--purge")
+        delete = advice.deleting(topology, f"delete it with {purge}")
+        owners = f"role {roles[0]}" if len(roles) == 1 else f"roles {', '.join(roles)}"
+        console.print(f"{node}: the data of the removed {owners} stays in {', '.join(paths)}: {delete}")

@@ -16,12 +16,16 @@ from primetime.topology import NodeSpec, Topology
 ZOOKEEPER, JOURNALNODE, NAMENODE = GROUPS = ("zookeeper", "hdfs_journalnode", "hdfs_namenode")
 REDIS = "redis"  # its oldest host has the data, and is the primary unless Sentinels have chosen another
 
+ByGroup = Mapping[str, Sequence[str]]  # group → hosts
+Unstarted = Mapping[str, Collection[str]]  # host → groups whose services have never worked there
+
 
 @dataclass(frozen=True)
 class Membership:
     """The names of all fixed `hosts`, and by group those of the `members`, the oldest first. `ids` are ZooKeeper's.
 
     `before` has the former members of the groups that change, until that step has ended. Plain growth needs none.
+    A ZooKeeper that leaves keeps its id for as long, so that the step can be taken back.
     """
 
     hosts: Sequence[str] = ()
@@ -41,6 +45,11 @@ class Membership:
     def joining(self, group: str) -> list[str]:
         return _without(self.members[group], self.before[group]) if group in self.before else []
 
+    def ended(self) -> Membership:
+        """The same members after their step."""
+        ids = {name: number for name, number in self.ids.items() if name not in self.leaving(ZOOKEEPER)}
+        return replace(self, ids=ids, before={})
+
     def __str__(self) -> str:
         parts = []
         for group in self.before:
@@ -49,27 +58,65 @@ class Membership:
         return "; ".join(parts)
 
 
-def route(present: Membership, nodes: Sequence[NodeSpec]) -> list[Membership]:
-    """The steps to the declared fixed `nodes`, at least one. Each is a converge. An interrupted step comes first."""
-    wanted, names = _declared(nodes, present), {node.name for node in nodes}
+def route(present: Membership, nodes: Sequence[NodeSpec], unstarted: Unstarted | None = None) -> list[Membership]:
+    """The steps to the declared fixed `nodes`, at least one. Each is a converge. An open step comes first.
+
+    Members that are `unstarted` and no longer declared have no data, so they leave like those whose host is gone.
+    """
+    wanted = _declared(nodes, present)
     if _is_refused(present, wanted):
         return [direct(present, nodes)]
-    steps, last = [], present
-    if present.before and all(name in names for group in GROUPS for name in present.members[group]):
-        steps.append(replace(_advanced(present, nodes, present.members), before=present.before))
-    while not steps or any(set(last.members[group]) != set(wanted[group]) for group in GROUPS):
+    usable = {group: _usable_hosts(group, nodes, wanted[group], unstarted or {}) for group in GROUPS}
+    steps = [_end_of_open_step(present, nodes, wanted, usable)] if present.before else []
+    while not steps or any(set(steps[-1].members[group]) != set(wanted[group]) for group in GROUPS):
+        last = steps[-1] if steps else present
         old = {group: list(last.members.get(group, ())) for group in GROUPS}
-        new = {group: _next_members(group, old[group], wanted[group], names) for group in GROUPS}
-        before = {group: old[group] for group in GROUPS if old[group] != new[group]}
-        steps.append(last := replace(_advanced(last, nodes, new), before=before))
+        new = {group: _next_members(group, old[group], wanted[group], usable[group]) for group in GROUPS}
+        steps.append(_advanced(last, nodes, new, old))
     if len(steps) == 1 and not any(steps[0].leaving(group) and steps[0].staying(group) for group in GROUPS):
-        return [replace(steps[0], before={})]
+        return [steps[0].ended()]
     return steps
+
+
+def _usable_hosts(group: str, nodes: Sequence[NodeSpec], wanted: Collection[str], unstarted: Unstarted) -> list[str]:
+    """The hosts that can have a member of this group in the next step."""
+    given_up = [name for name, groups in unstarted.items() if group in groups and name not in wanted]
+    return _without([node.name for node in nodes], given_up)
+
+
+def _end_of_open_step(
+    present: Membership, nodes: Sequence[NodeSpec], wanted: Mapping[str, list[str]], usable: Mapping[str, list[str]]
+) -> Membership:
+    """The open step itself. A group whose edit is undone returns, and a member that is lost gets a successor."""
+    old, new = {}, {}
+    for group in GROUPS:
+        members = list(present.members[group])
+        former = list(present.before.get(group, members))
+        lost = _without(members, usable[group])
+        if _is_undone(present, group, wanted[group], usable[group]):
+            old[group] = members
+            new[group] = former
+        elif lost:
+            new[group] = _next_members(group, members, wanted[group], usable[group])
+            returning = _without(new[group], members)
+            old[group] = list(dict.fromkeys((*_without(former, returning), *lost)))
+        else:
+            old[group] = former
+            new[group] = members
+    return _advanced(present, nodes, new, old)
+
+
+def _is_undone(present: Membership, group: str, wanted: Collection[str], usable: Collection[str]) -> bool:
+    """Whether the member that leaves is declared again instead of its successor. The way back is a step too."""
+    leaving = present.leaving(group)
+    is_back = bool(leaving) and all(name in wanted for name in leaving)
+    has_successor = any(name in wanted for name in present.joining(group))
+    return is_back and not has_successor and all(name in usable for name in present.staying(group))
 
 
 def direct(present: Membership, nodes: Sequence[NodeSpec]) -> Membership:
     """The declared members without any step in between."""
-    return _advanced(present, nodes, _declared(nodes, present))
+    return _advanced(present, nodes, _declared(nodes, present), {})
 
 
 def describe(steps: Sequence[Membership]) -> list[str]:
@@ -137,12 +184,16 @@ def _next_members(group: str, old: list[str], wanted: list[str], existing: Colle
     return [*old, *joining[: max(least, len(old) - 1)]]
 
 
-def _advanced(last: Membership, nodes: Sequence[NodeSpec], members: Mapping[str, Sequence[str]]) -> Membership:
+def _advanced(last: Membership, nodes: Sequence[NodeSpec], new: ByGroup, old: ByGroup) -> Membership:
+    """The step from the `old` members to the `new` ones."""
+    before = {group: members for group, members in old.items() if members != new[group]}
     ids = dict(last.ids)
-    for name in _without(members[ZOOKEEPER], ids):
+    for name in _without(new[ZOOKEEPER], ids):
         ids[name] = max(ids.values(), default=0) + 1
-    redis = _declared(nodes, last)[REDIS]
-    return Membership(_ordered(nodes, last.hosts), {**members, REDIS: redis}, {n: ids[n] for n in members[ZOOKEEPER]})
+    ensemble = (*new[ZOOKEEPER], *before.get(ZOOKEEPER, ()))
+    kept_ids = {name: ids[name] for name in ensemble if name in ids}
+    members = {**new, REDIS: _declared(nodes, last)[REDIS]}
+    return Membership(_ordered(nodes, last.hosts), members, kept_ids, before)
 
 
 def _ordered(nodes: Sequence[NodeSpec], known: Sequence[str]) -> list[str]:

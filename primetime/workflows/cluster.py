@@ -9,6 +9,7 @@ from dataclasses import replace
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import require_named
+from primetime.inventory import open_steps
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
 from primetime.inventory.protection import deletion_refusal, warn_if_protected
@@ -196,7 +197,8 @@ def remove_nodes(
             if abandoned := provider.abandon_lost(names):
                 return abandoned
             change.require_unprotected("down --node --purge")
-        deleted = provider.remove_nodes(names, options, reporter)
+        with open_steps.announced_on_interrupt(topology):
+            deleted = provider.remove_nodes(names, options, reporter)
         change.exit_code = 3 if deleted.left else 0
     return deleted
 

@@ -12,6 +12,7 @@ from primetime.converge.dry_run import saved_plan
 from primetime.core.errors import UsageError
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import require_named
+from primetime.inventory import open_steps
 from primetime.inventory.selection import Selection
 from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
@@ -66,6 +67,7 @@ def converge(
     with (
         changing(provider, action, overrides, dry=dry) as change,
         nullcontext() if dry else change.applying(has_saved_plan=bool(plan)),
+        nullcontext() if dry else open_steps.announced_on_interrupt(topology),
         reporter.stage("converge"),
     ):
         undeclared = provider.list_undeclared()
@@ -85,6 +87,8 @@ def converge(
         if not dry:
             change.record_commit()
             provider.after_converge(reporter.progress, has_failed=bool(report.failures))
+        if report.failures and not dry:
+            open_steps.announce(topology)
         if report.changed and selection and selection.hosts and not dry:  # only its name selects a host in maintenance
             from primetime.workflows.maintain import pause_after_converge  # imported late, like the next one
 

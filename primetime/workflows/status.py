@@ -9,7 +9,7 @@ from typing import Any
 
 from primetime.core import urgency
 from primetime.core.parallel import in_parallel
-from primetime.inventory import phones
+from primetime.inventory import open_steps, phones
 from primetime.inventory.model import Inventory
 from primetime.inventory.prometheus_targets import jobs
 from primetime.inventory.service_health import Health, examine
@@ -57,10 +57,18 @@ def status(topology: Topology, on_overview: Callable[[Overview], None] = lambda 
 
     with ThreadPoolExecutor(1) as pool:
         cluster = provider.status(lambda inventory: overviews.append(pool.submit(report, inventory)))
-        cluster = with_hosts_behind(cluster, provider)
+        cluster = _with_open_steps(with_hosts_behind(cluster, provider), topology)
     details = {} if cluster.inventory is None or "nodes" in cluster.details else summary(cluster.inventory)
     details |= overviews[0].result().to_json() if overviews else {}
     return replace(cluster, details={**details, **cluster.details})
+
+
+def _with_open_steps(cluster: Status, topology: Topology) -> Status:
+    sentences = open_steps.describe(topology) if cluster.inventory else []
+    if not sentences:
+        return cluster
+    lines = [*cluster.lines, *(f"warning: {sentence}" for sentence in sentences)]
+    return replace(cluster, lines=lines, details={**cluster.details, "open_steps": sentences})
 
 
 def read_overview(inventory: Inventory) -> Overview:

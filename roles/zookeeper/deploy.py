@@ -76,8 +76,8 @@ def zookeeper_runs() -> None:
         server.shell(
             name="Start it after the members with data",
             commands=[
-                f"{{ {has_peer}; }} && {PERMIT_VOTE} && systemctl enable {unit} && systemctl restart {unit} && "
-                f"{java.WAIT_FOR} 90 zookeeper:{this_host.name()}:{port}",
+                f"{{ {has_peer}; }} && {PERMIT_VOTE} && systemctl restart {unit} && "
+                f"{java.WAIT_FOR} 90 zookeeper:{this_host.name()}:{port} && systemctl enable {unit}",
             ],
             _serial=True,
         )

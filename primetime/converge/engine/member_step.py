@@ -8,7 +8,7 @@ from dataclasses import replace
 from primetime.converge.removal import members, store_ports
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Progress
-from primetime.inventory import member_record
+from primetime.inventory import member_record, unstarted
 from primetime.inventory.host_data import heap_mb
 from primetime.inventory.model import Inventory
 from primetime.topology import membership
@@ -21,7 +21,8 @@ class MemberStep:
     def __init__(self, declared: Inventory, limit: Collection[str]) -> None:
         self._topology, self._recorded = declared.topology, member_record.read(declared.topology)
         self._present, self._is_known = (self._recorded, True) if self._recorded else member_record.survey(declared)
-        self.steps = membership.route(self._present, declared.fixed)
+        self._unstarted = unstarted.undeclared_members(declared, self._present)
+        self.steps = membership.route(self._present, declared.fixed, self._unstarted)
         self.inventory = member_record.at_step(declared, step := self.steps[0])
         for later in self.steps[1:]:
             for node in membership.arranged(declared.topology, later).nodes:
@@ -45,8 +46,19 @@ class MemberStep:
                 hint=f"{start}run {self._topology.command('converge')} without a selection",
             )
 
+    def check(self, progress: Progress) -> None:
+        """Let the members that stay take over. NotAsDeclared unless they serve, and have all data."""
+        if not (self._has_store and self._is_staged):
+            return
+        step = self.steps[0]
+        for group in step.before:
+            stopping = self._list_stopping(group)
+            only_grows = not step.leaving(group) and group not in self._present.before
+            if step.staying(group) and (stopping or only_grows):
+                members.take_over(self.inventory, group, step.staying(group), stopping, progress)
+
     def begin(self, progress: Progress) -> None:
-        """Let the members that stay take over, and record the step, so that it continues after an interruption."""
+        """Check, and record the step, so that it continues after an interruption. Only then may a member stop."""
         step, present = self.steps[0], self._present
         if not self._has_store:
             redis = {**present.members, REDIS: step.members[REDIS]}
@@ -54,9 +66,7 @@ class MemberStep:
             return
         if step.before:
             progress(str(step))
-        for group in step.before if step.before != present.before and self._is_staged else ():
-            if step.staying(group) and set(step.before[group]) <= set(step.hosts):
-                members.take_over(self.inventory, group, step.staying(group), step.leaving(group), progress)
+        self.check(progress)
         # If no member with data stays, the role may refuse, and the operator may declare the old ones again.
         if all(set(old) & set(step.members[group]) for group in GROUPS if (old := present.members.get(group))):
             self._record(step)
@@ -64,7 +74,17 @@ class MemberStep:
     def end(self) -> None:
         """After a run without failures."""
         if self._has_all:
-            self._record(replace(self.steps[0], before={}))
+            self._record(self.steps[0].ended())
+
+    def _list_stopping(self, group: str) -> list[str]:
+        """The members with data that this run takes away. An earlier run of the step may have stopped them."""
+        step, stopping = self.steps[0], []
+        for name in step.leaving(group):
+            if name not in step.hosts or group in self._unstarted.get(name, ()):
+                continue
+            if name not in self._present.leaving(group) or members.is_running(self.inventory, group, name):
+                stopping.append(name)
+        return stopping
 
     def _record(self, state: Membership) -> None:
         if self._is_known and state != self._recorded:

@@ -15,9 +15,7 @@ sys.modules["invoke"] = None  # type: ignore[assignment]  # paramiko can do with
 import argparse  # noqa: E402
 import json  # noqa: E402
 import os  # noqa: E402
-from collections.abc import Sequence  # noqa: E402
 from contextlib import ExitStack, suppress  # noqa: E402
-from itertools import groupby  # noqa: E402
 from pathlib import Path  # noqa: E402
 from typing import Any  # noqa: E402
 
@@ -36,9 +34,8 @@ from primetime.converge import masked_secrets, pyinfra_patches  # noqa: E402
 from primetime.converge.dry_run import saved_plan  # noqa: E402
 from primetime.converge.dry_run.differences import Masks  # noqa: E402
 from primetime.converge.dry_run.plan import changes, performed_changes, planned_operations  # noqa: E402
-from primetime.converge.dry_run.prediction import Prediction, operation_name  # noqa: E402
-from primetime.converge.engine import scheduler  # noqa: E402
 from primetime.converge.engine.connect import connect  # noqa: E402
+from primetime.converge.engine.execution import Execution  # noqa: E402
 from primetime.converge.engine.member_step import MemberStep  # noqa: E402
 from primetime.converge.engine.messages import Messages  # noqa: E402
 from primetime.converge.engine.progress import ProgressTracker  # noqa: E402
@@ -49,8 +46,6 @@ from primetime.converge.facts import fast_ssh  # noqa: E402
 from primetime.converge.facts.prefetch import Prefetcher  # noqa: E402
 from primetime.converge.facts.server_ssh import ServerSSH, UncachedServerSSH  # noqa: E402
 from primetime.converge.facts.uncached import UncachedSSH  # noqa: E402
-from primetime.converge.guest import ServerSafetyNet  # noqa: E402
-from primetime.converge.login_guard import LoginGuard  # noqa: E402
 from primetime.converge.project_code import loading, ordinary_packages, repetition, running, services  # noqa: E402
 from primetime.converge.project_code.prediction import ProjectPredictor  # noqa: E402
 from primetime.converge.project_code.state import Hosts, ProjectState  # noqa: E402
@@ -173,6 +168,9 @@ def _converge(
     arguments: argparse.Namespace,
     messages: Messages,
 ) -> dict[str, Any]:
+    def progress(text: str) -> None:
+        messages.send({"progress": text})
+
     dry, tracker, dependants = arguments.dry, ProgressTracker(messages.send), Dependants()
     for handler in (tracker, dependants):
         state.add_callback_handler(handler)  # type: ignore[no-untyped-call]
@@ -202,13 +200,14 @@ def _converge(
         saved_plan.require_same(Path(arguments.plan), inventory.topology.file, plan)
     others = f"; the project has {number - len(predictions)} more" if state.project_order and not needs_plan else ""
     messages.send({"progress": f"{len(wanted)} of {len(predictions)} operations will change something{others}"})
+    undone: list[dict[str, str]] = []
     if not dry and state.active_hosts:
         messages.send(BEGINS)
         arguments.wait_for_parent()
-        if step:
-            step.begin(lambda text: messages.send({"progress": text}))
-    is_due = not dry and (wanted or state.project_order)
-    undone = _execute(state, predictions, removals, tracker, dependants) if is_due else []
+        if wanted or state.project_order:
+            undone = Execution(state, removals, step, tracker, dependants, progress).run(predictions)
+        elif step:
+            step.begin(progress)
     failures = [*tracker.failures, *undone, *([] if dry else removals.record_end())]
     failures += [{"host": name, "operation": "connect", "said": f"it {why}"} for name, why in down.items()]
     if step and not (dry or failures):
@@ -231,39 +230,6 @@ def _converge(
         "kept": removals.spared_paths(),
         "not_tried": [vars(left_out) for left_out in dependants.not_tried],
     }
-
-
-def _execute(
-    state: ProjectState,
-    predictions: Sequence[Prediction],
-    removals: Removals,
-    tracker: ProgressTracker,
-    dependants: Dependants,
-) -> list[dict[str, str]]:
-    """Run the operations. Returns a failure for each change that had to be undone."""
-    safety_net, login_guard = ServerSafetyNet(state, predictions), LoginGuard(state)
-    safety_net.begin()
-    state.before_command = [safety_net.before_command, login_guard.before_command]
-    removals.record_beginning()
-    state.set_stage(StateStage.Execute)
-    state.is_executing = True
-    # Without any change, no built-in operation can depend on an earlier one, so their plan is exact.
-    order = state.get_op_order() if changes(predictions) else state.project_order
-    possible = {each.operation for each in predictions if each.outcome != "same"}
-    tracker.expect(state, order, frozenset(possible | {operation_name(state, name) for name in state.project_order}))
-    dependants.begin(state)
-    with suppress(PyinfraError):  # no host remains
-        for is_own, names in groupby(order, state.declared_at.__contains__):
-            if is_own:
-                goes_on = running.run(state, tracker, dependants)
-            else:
-                parts = {name: dependants.parts[name] for name in names}
-                goes_on = scheduler.run_ops(state, parts, removals.first_phases())
-            if not goes_on:
-                break
-    tracker.collect_failures(state)
-    tracker.save_durations()
-    return login_guard.end()
 
 
 def _prepare(state: ProjectState) -> None:

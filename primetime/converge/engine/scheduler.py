@@ -25,30 +25,33 @@ from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.rolespec.dependencies import needing
 
 
-def run_ops(state: State, parts: Mapping[str, str], first: Sequence[Collection[str]] = ()) -> bool:
-    """Run operations. `parts` maps each to its part, in order. Raises PyinfraError if all hosts have failed.
+def run_ops(state: State, parts: Mapping[str, str], only: Mapping[Host, Collection[str]] | None = None) -> bool:
+    """Run operations, and return whether all have succeeded. `parts` maps each to its part, in order.
 
-    `first` are phases of operations that run before the others. After a failure in one of them, nothing else runs, and
-    the result is False.
+    With `only`, a host runs just the operations that it has there. A later call runs them on the other hosts.
+    Raises PyinfraError if all hosts have failed.
     """
     order = list(parts)
-    hosts = {name: [host for host in state.inventory if name in state.ops[host]] for name in order}
+    hosts = {name: _hosts_to_run(state, name, only) for name in order}
     chains = {host.name: [name for name in host.op_hash_order if name in parts] for host in state.inventory}
-    waits = waits_for(chains, order, parts)
     state.is_executing = True
-    done: set[str] = set()
-    for phase in (*first, order):
-        failed_before = len(state.failed_hosts)
-        _run_phase(state, [name for name in order if name in phase and name not in done], hosts, waits, done)
-        if phase is not order and len(state.failed_hosts) > failed_before:
-            return False
-    return True
+    failed_before = len(state.failed_hosts)
+    _run_all(state, order, hosts, waits_for(chains, order, parts))
+    return len(state.failed_hosts) == failed_before
 
 
-def _run_phase(
-    state: State, order: Sequence[str], hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]], done: set[str]
+def _hosts_to_run(state: State, name: str, only: Mapping[Host, Collection[str]] | None) -> list[Host]:
+    hosts = [host for host in state.inventory if name in state.ops[host]]
+    if only is not None:
+        hosts = [host for host in hosts if name in only.get(host, ())]
+    return [host for host in hosts if not state.ops[host][name].operation_meta.is_complete()]
+
+
+def _run_all(
+    state: State, order: Sequence[str], hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]]
 ) -> None:
     pending = dict.fromkeys(order)
+    done: set[str] = set()
     with ctx_state.use(state):
         running: dict[Any, str] = {}
         try:

@@ -9,7 +9,7 @@ from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
-from primetime.rolespec.settings import value
+from primetime.rolespec.settings import settings_classes, value
 from primetime.topology.membership import JOURNALNODE, NAMENODE, ZOOKEEPER
 
 WAIT_FOR, TOOL = "/opt/primetime/bin/wait-for", "/opt/primetime/bin/java-tool"
@@ -25,10 +25,17 @@ def set_aside(group: str) -> str:
     return f"test ! -e {path} || {{ rm -rf {path}.left && mv {path} {path}.left; }}"
 
 
-def fail_over(source: str, target: str) -> str:
+def _fail_over(source: str, target: str) -> str:
     """The command for a NameNode's host that makes `target` the active one. A new ZKFC needs a moment to agree."""
     once = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin -failover {source} {target}"
     return f"{once} || {{ sleep 10; {once}; }} || {{ sleep 30; {once}; }}"
+
+
+def is_running(inventory: Inventory, group: str, name: str) -> bool:
+    """Whether the member on this host runs, or is about to."""
+    units = " ".join(settings_classes()[group].services)
+    states = inventory.host(name).run(f"systemctl is-active {units} || true").split()
+    return any(state not in ("inactive", "failed") for state in states)
 
 
 def take_over(
@@ -43,10 +50,12 @@ def take_over(
         return f"{WAIT_FOR} {CAUGHT_UP_S} " + " ".join(f"{kind}:{name}:{port}{path}" for name in staying)
 
     roll = f"{TOOL} hdfs-journalnode org.apache.hadoop.hdfs.tools.DFSAdmin -rollEdits"
+    is_active = f"{WAIT_FOR} 0 hdfs:{node.name}:{port} 2>/dev/null"  # then it need not even know the other one
+    activate = [f"{is_active} || {_fail_over(name, node.name)}" for name in leaving]
     commands = {
         ZOOKEEPER: [wait("zookeeper")],  # a member serves only after it has caught up with the leader
         JOURNALNODE: [roll, roll, wait("journal", "/primetime")],  # as after a restart
-        NAMENODE: [wait("namenode"), *(fail_over(name, node.name) for name in leaving), wait("hdfs")],
+        NAMENODE: [wait("namenode"), *activate, wait("hdfs")],
     }
     try:
         inventory.host(node.name).run("\n".join(commands[group]), SCRIPT_S)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import Collection, Generator
 from contextlib import suppress
 from functools import partial
 
@@ -35,6 +35,7 @@ class Removals:
         self._state = state
         self._stored: dict[Host, str] = {}  # the record that each host has now
         self._operations: dict[str, Phase] = {}
+        self._is_cut_short = False  # whether the run has ended before the roles began
         active = {host.name: host for host in state.active_hosts}
         nodes = {active[node.name]: node for node in inventory.topology.nodes if node.name in active}
 
@@ -52,19 +53,21 @@ class Removals:
 
         found = on_each(nodes, read)
         records = {nodes[host].name: before for host, (before, _) in found.items()}
+        self._before = {host: before for host, (before, _) in found.items()}
         self._changes = {host: change for host, (_, change) in found.items()}
         self.refused = [] if record_only else list(refusals.refusals(inventory, records, self._invoke, purge))
         self._add_operations()
 
-    def first_phases(self) -> list[set[str]]:
-        """The operations that must succeed before those of the roles begin, phase by phase."""
-        return [{op for op, its in self._operations.items() if its == phase} for phase in Phase if phase < 0]
+    def of_phase(self, phase: Phase) -> set[str]:
+        """The operations of a phase."""
+        return {op for op, its in self._operations.items() if its == phase}
 
     def remaining_data(self) -> list[dict[str, str]]:
-        """The data of removed roles that stays after this converge."""
+        """The data of removed roles that stays after this converge. An unfinished removal may still need its data."""
         return [
             {"node": str(host.name), "role": label(group), "path": path}
             for host, change in self._changes.items()
+            if self._is_done(host) or not self._state.is_executing
             for group, path in change.left
         ]
 
@@ -76,21 +79,36 @@ class Removals:
             for path, reason in change.kept.items()
         ]
 
+    def record_base(self, hosts: Collection[Host]) -> None:
+        """Record that `base` is about to be put on these hosts. All other records stay until `record_beginning`."""
+
+        def write(host: Host) -> str:
+            return self._write(host, steps.with_base_only(self._before[host], self._changes[host].during))
+
+        self._is_cut_short = True
+        on_each(hosts, write)
+
     def record_beginning(self) -> None:
         """Record what is about to be put on each host. A failure is left to `record_end`."""
+        self._is_cut_short = False
         on_each(self._changes, lambda host: self._write(host, self._changes[host].during))
 
     def record_end(self) -> list[dict[str, str]]:
         """Forget what has been removed. Returns a failure for each host that cannot be written to."""
+        if self._is_cut_short:
+            return []
 
         def write(host: Host) -> str:
-            ours = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
-            is_done = all(data and data.operation_meta.is_complete() for data in ours)
-            return self._write(host, self._changes[host].after if is_done else self._changes[host].during)
+            change = self._changes[host]
+            return self._write(host, change.after if self._is_done(host) else change.during)
 
         errors = on_each([host for host in self._changes if host in self._state.active_hosts], write)
         name = "Base | Record the roles"
         return [{"host": str(host.name), "operation": name, "said": why} for host, why in errors.items() if why]
+
+    def _is_done(self, host: Host) -> bool:
+        ours = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
+        return all(data and data.operation_meta.is_complete() for data in ours)
 
     def _write(self, host: Host, content: Record) -> str:
         """Replace the host's record if it differs. Returns the error, or an empty string."""

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 
 from primetime.converge.removal import store_ports
 from primetime.converge.removal.drains import stuck_segment
 from primetime.converge.removal.record import SPOOL_ROLES, Record
 from primetime.core.errors import HostRefusal
+from primetime.inventory import unstarted
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes, value
@@ -31,7 +33,8 @@ def refusals(
             continue
         for group in removed_roles(node, record):
             hands_over = node.name in inventory.membership.leaving(group) and inventory.membership.staying(group)
-            if not hands_over and (reason := _refusal(topology, node, group, records)):
+            reason = "" if hands_over else _refusal(topology, node, group, records)
+            if reason and not _is_dispensable(topology, group, partial(ask, node.name)):
                 yield HostRefusal(node.name, f"{label(group)} cannot be removed, because {reason}")
         port = str(value("base", "ssh_port", inventory.settings(node)))
         if port != SSH_PORT and (used := ask(node.name, "echo ${SSH_CONNECTION##* }").strip()) not in ("", port):
@@ -70,6 +73,12 @@ def must_drain(inventory: Inventory, node: NodeSpec, record: Record) -> bool:
 def holds_only_copy(group: str) -> bool:
     """Whether a role has data that nothing else can restore."""
     return group in settings_classes() and bool(settings_classes()[group].data_dirs) and group not in REBUILDABLE_ROLES
+
+
+def _is_dispensable(topology: Topology, group: str, run: Callable[[str], str]) -> bool:
+    """Whether a role has never worked on a host. The first NameNode may already have been made one of two."""
+    leaves_one_namenode = group == NAMENODE and len(topology.in_group(group)) == 1
+    return not leaves_one_namenode and bool(unstarted.among([group], run))
 
 
 def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[str, Record]) -> str:

@@ -29,11 +29,15 @@ Preview = Callable[[Mapping[str, str]], deletion.Outcome]
 
 
 class Phase(IntEnum):
-    """A phase ends on all hosts before the next one begins. The roles' own operations have phase 0."""
+    """The order of a converge. The roles' own operations have phase 0.
+
+    Each phase but TIDY begins only when the earlier ones have succeeded on all hosts.
+    """
 
     DRAIN = -2  # while the firewalls are still open for this host, and the sinks still run
     REMOVE = -1  # frees ports and memory for the roles that come
-    TIDY = 1  # after the services have restarted without these files
+    TIDY = 1  # after the host's services have restarted without these files
+    END = 2  # gives up the data of a member that has left, and with it the way back
 
 
 class Step(NamedTuple):
@@ -88,6 +92,12 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     return Record(roles, left, spool, ports, contents, secrets, folders, tuple(sorted(services)), links)
 
 
+def with_base_only(before: Record, during: Record) -> Record:
+    """The record of a host on which no other new role than `base` has been begun."""
+    roles = {group: placed for group, placed in during.roles.items() if group == "base" or group in before.roles}
+    return replace(during, roles=roles, left=before.left, spool=before.spool, ports=before.ports)
+
+
 def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:
     """The merged listings of the folders that belong to these roles."""
     own = {path for placed in roles.values() for path in placed.paths} & set[str]().union(*listings)
@@ -112,16 +122,18 @@ def host_change(
         plan.remove_former_services(group)
     plan.left = {group: unused for group, placed in plan.left.items() if (unused := placed.without(plan.needed))}
     is_guest = bool(plan.left) and inventory.topology.can(Ability.SHARE_SERVERS)
+    handed_over = list(filter(inventory.membership.staying, gone))
     if purge:
-        plan.purge(ownership.originals_of(node.name, ask) if is_guest else None)
+        originals = ownership.originals_of(node.name, ask) if is_guest else None
+        plan.purge(Phase.END if handed_over else Phase.TIDY, originals)
     for group in filter(is_built_in, declared.titles):
         plan.tidy(group, group in ROLES_WITH_VOLUMES and inventory.topology.can(Ability.ATTACH_VOLUMES))
     removals, kept = plan.steps(preview)
     for group in () if purge else gone:
         plan.note_filled_folders(group, kept)
     steps = [*_drains(inventory, node, before), *backup_steps(declared, ask), *removals]
-    for group in filter(inventory.membership.staying, gone):
-        steps.append(Step(Phase.TIDY, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
+    for group in handed_over:
+        steps.append(Step(Phase.END, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
     if not all(map(is_built_in, gone)):
         steps.append(
             Step(Phase.REMOVE, "Put back the replaced files", replaced.restore_commands(plan.needed.paths, ask))
@@ -168,12 +180,12 @@ class _Plan:
         command = f'for unit in {units}; do ! systemctl -q is-active "$unit" 2>/dev/null || echo "$unit"; done'
         return self._ask(command).split() if units else []
 
-    def purge(self, originals: on_server.Before | None) -> None:
+    def purge(self, phase: Phase, originals: on_server.Before | None) -> None:
         """Delete the data and users of removed roles; on a server, only those that came with primetime."""
         for group, placed in self.left.items():
             users = [user for user in placed.users if not originals or user in originals["users"]]
             paths = ownership.data(group, placed.data, self._during, originals)
-            self._removals.append(_Removal(Phase.TIDY, f"Delete the data of {label(group)}", paths, users=users))
+            self._removals.append(_Removal(phase, f"Delete the data of {label(group)}", paths, users=users))
         self.left = {}
 
     def tidy(self, group: str, has_volumes: bool) -> None:

@@ -5,7 +5,7 @@ Its services restart one host at a time, but with a new port they could not reac
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import fields
 
 from primetime.converge.removal.record import Record
@@ -24,7 +24,7 @@ def declared(inventory: Inventory, node: NodeSpec) -> dict[str, int]:
     """Setting → port, for the JVMs of the store on a host."""
     return {
         f"{group}_{field.name}": int(value(group, field.name, inventory.settings(node)))
-        for group in _daemons(node)
+        for group in daemons(node.groups)
         for field in fields(settings_classes()[group])
         if field.name.endswith("port")
     }
@@ -35,7 +35,7 @@ def refusals(
 ) -> Iterator[HostRefusal]:
     """Yield one refusal if a port of the store changes when it must not. `ask` runs a command on a host."""
     topology = inventory.topology
-    nodes = [node for node in topology.nodes if node.name in records and _daemons(node)]
+    nodes = [node for node in topology.nodes if node.name in records and daemons(node.groups)]
     changed = {
         setting: (node.name, before)
         for node in nodes
@@ -62,10 +62,11 @@ def refusals(
         )
 
 
-def _daemons(node: NodeSpec) -> list[str]:
-    return [group for group in node.groups if role(group) in UNITS and settings_classes()[group].heap_weight]
+def daemons(groups: Iterable[str]) -> list[str]:
+    """The JVMs of the store among these inventory groups."""
+    return [group for group in groups if role(group) in UNITS and settings_classes()[group].heap_weight]
 
 
 def _is_running(node: NodeSpec, ask: Callable[[str, str], str]) -> bool:
-    units = " ".join(unit for group in _daemons(node) for unit in settings_classes()[group].services)
+    units = " ".join(unit for group in daemons(node.groups) for unit in settings_classes()[group].services)
     return bool(set(ask(node.name, f"systemctl is-active {units} || true").split()) - {"inactive", "failed"})

@@ -17,7 +17,7 @@ from primetime.converge.removal.refusals import refusals
 from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import REPO
-from primetime.inventory import cluster_record, member_record
+from primetime.inventory import cluster_record, member_record, open_steps
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.redis_client import counting_host
@@ -173,14 +173,83 @@ def test_growth_and_the_successor_of_a_lost_host_still_work_host_by_host(cluster
     assert set(step.inventory.topology.nodes) == set(cluster.inventory(after).topology.nodes)
 
 
-def test_an_interrupted_step_ends_first_even_if_the_edit_is_undone(cluster):
-    cluster.converge(SPLIT | {"new": "1 base"})
-    edited = SPLIT | {"first": "1 base", "new": f"1 {QUORUM}"}
-    (interrupted := cluster.step(edited)).begin(len)
-    cluster.answer = lambda *_: None  # the member that leaves has stopped, so no check could pass again
-    for groups, remaining in ((edited, 0), (SPLIT | {"new": "1 base"}, 1)):
-        (step := cluster.step(groups)).begin(len)
-        assert (step.steps[0], len(step.remaining)) == (interrupted.steps[0], remaining)
+BEFORE_MOVE = SPLIT | {"new": "1 base"}
+AFTER_MOVE = SPLIT | {"first": "1 hdfs/datanode", "new": "1 zookeeper hdfs/journalnode"}
+
+
+@pytest.fixture
+def interrupted(cluster):
+    """The step that moves a ZooKeeper and a JournalNode from first-1 to new-1, which is open."""
+    cluster.converge(BEFORE_MOVE)
+    step = cluster.step(AFTER_MOVE)
+    step.begin(len)
+    return step.steps[0]
+
+
+def with_a_broken_member(state_of_leaving="inactive", unstarted=""):
+    def answer(name, script):
+        if "wait-for" in script:
+            return None
+        if "unstarted" in script:
+            return unstarted
+        return state_of_leaving
+
+    return answer
+
+
+def test_a_step_whose_member_has_stopped_ends_although_no_check_could_pass(cluster, interrupted):
+    cluster.answer = with_a_broken_member()
+    step = cluster.step(AFTER_MOVE)
+    step.begin(len)
+    assert step.steps == [interrupted]
+
+
+@pytest.mark.parametrize("state", ["active", "activating"])
+def test_a_continued_step_checks_again_while_its_member_runs(cluster, interrupted, state):
+    cluster.answer = with_a_broken_member(state)
+    with pytest.raises(NotAsDeclared, match="zookeeper keeps its hosts"):
+        cluster.step(AFTER_MOVE).begin(len)
+
+
+def test_an_undone_step_returns_to_the_old_members_with_their_ids(cluster):
+    cluster.converge(BEFORE_MOVE)
+    original = cluster.present
+    cluster.step(AFTER_MOVE).begin(len)
+    [back] = cluster.step(BEFORE_MOVE).steps
+    assert str(back).startswith("zookeeper leaves new-1 and joins on first-1")
+    cluster.converge(BEFORE_MOVE)
+    assert cluster.present == original
+
+
+def test_the_way_back_is_checked_only_if_the_new_member_has_worked(cluster, interrupted):
+    cluster.answer = with_a_broken_member()
+    with pytest.raises(NotAsDeclared, match="zookeeper keeps its hosts"):
+        cluster.step(BEFORE_MOVE).begin(len)
+    cluster.answer = with_a_broken_member(unstarted="zookeeper hdfs_journalnode")
+    cluster.converge(BEFORE_MOVE)
+    assert "first-1" in cluster.present.members[ZOOKEEPER]
+
+
+def test_the_member_of_an_open_step_still_leaves_if_its_successor_is_replaced(cluster, interrupted):
+    other = {name: group for name, group in AFTER_MOVE.items() if name != "new"} | {"other": AFTER_MOVE["new"]}
+    [step] = cluster.step(other).steps
+    assert (step.leaving(ZOOKEEPER), step.joining(ZOOKEEPER)) == (["first-1", "new-1"], ["other-1"])
+
+
+def test_an_open_step_is_named_with_the_command_that_ends_it(cluster, interrupted):
+    topology = cluster.inventory(AFTER_MOVE).topology
+    [sentence] = open_steps.describe(topology)
+    assert sentence.startswith(f"a step is open: {interrupted}: end it with {topology.command('converge')}")
+    cluster.converge(AFTER_MOVE)
+    assert open_steps.describe(topology) == []
+
+
+def test_ctrl_c_names_the_open_step(cluster, interrupted, monkeypatch):
+    sent = []
+    monkeypatch.setattr(open_steps.notices, "send", sent.append)
+    with pytest.raises(KeyboardInterrupt), open_steps.announced_on_interrupt(cluster.inventory(AFTER_MOVE).topology):
+        raise KeyboardInterrupt
+    assert len(sent) == 1 and "zookeeper leaves first-1" in sent[0]
 
 
 @pytest.mark.parametrize(

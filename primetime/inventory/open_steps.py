@@ -1,0 +1,47 @@
+"""Names the changes of a cluster that have begun and not ended, each with the command that ends it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from primetime.core import host_knowledge, notices
+from primetime.core.errors import PrimetimeError
+from primetime.inventory import member_record
+from primetime.topology import Topology
+from primetime.topology.membership import GROUPS
+
+
+def describe(topology: Topology) -> list[str]:
+    """A sentence for each open step, or one with the reason why they are unknown."""
+    try:
+        return _describe_move(topology)
+    except PrimetimeError as error:
+        return [f"open steps are unknown: {error.message}"]
+
+
+def announce(topology: Topology) -> None:
+    """Tell the operator of the steps that this command leaves open."""
+    host_knowledge.forget()  # another process may have recorded one
+    for sentence in describe(topology):
+        notices.send(sentence)
+
+
+@contextmanager
+def announced_on_interrupt(topology: Topology) -> Iterator[None]:
+    """Name the open steps if Ctrl-C ends the block."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        announce(topology)
+        raise
+
+
+def _describe_move(topology: Topology) -> list[str]:
+    if not any(map(topology.in_group, GROUPS)):
+        return []
+    recorded = member_record.read(topology)
+    if not recorded or not recorded.before:
+        return []
+    converge = topology.command("converge")
+    return [f"a step is open: {recorded}: end it with {converge}; to give up a new member, undo the edit before that"]

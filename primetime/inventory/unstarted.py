@@ -1,0 +1,52 @@
+"""Finds roles whose services have never worked on a host, as after a failed converge. They have nothing to pass on."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+
+from primetime.core.errors import PrimetimeError
+from primetime.inventory.model import Inventory
+from primetime.rolespec.settings import settings_classes
+from primetime.topology.membership import GROUPS, JOURNALNODE, NAMENODE, ZOOKEEPER, Membership
+
+# These daemons share their folders, or get files there before their first start. So only these paths show data.
+_SIGNS_OF_DATA = {
+    ZOOKEEPER: "/var/lib/zookeeper/version-2/snapshot.*",
+    JOURNALNODE: "/var/lib/hdfs/journal/*/current/edits*",
+    NAMENODE: "/var/lib/hdfs/name/current",
+    "hdfs_datanode": "/var/lib/hdfs/data/current/*/current/finalized /var/lib/hdfs/data/current/*/current/rbw",
+}
+# A disk that is not mounted also looks empty, but a converge has then enabled the service after its first start.
+_FUNCTION = """unstarted() {
+    for unit in $2; do
+        ! systemctl -q is-active "$unit" || return 0
+        ! systemctl -q is-enabled "$unit" 2>/dev/null || return 0
+    done
+    [ -z "$3" ] || [ -z "$(find $3 -type f -print -quit 2>/dev/null)" ] || return 0
+    echo "$1"
+}"""
+
+
+def among(groups: Iterable[str], run: Callable[[str], str]) -> list[str]:
+    """The groups without an enabled or running service, and without data. `run` runs a script on their host."""
+    calls = []
+    for group in groups:
+        cls = settings_classes().get(group)
+        if cls and cls.services and group != "base":
+            data = _SIGNS_OF_DATA.get(group, " ".join(cls.data_dirs))
+            calls.append(shlex.join(["unstarted", group, " ".join(cls.services), data]))
+    return run("\n".join([_FUNCTION, *calls])).split() if calls else []
+
+
+def undeclared_members(inventory: Inventory, present: Membership) -> dict[str, list[str]]:
+    """By host, the unstarted ones of the recorded members that it no longer declares. A silent host has none."""
+    by_host = {}
+    for node in inventory.fixed:
+        recorded = [group for group in GROUPS if node.name in present.members.get(group, ())]
+        undeclared = [group for group in recorded if group not in node.groups]
+        if undeclared and node.name not in inventory.down:
+            with suppress(PrimetimeError):
+                by_host[node.name] = among(undeclared, inventory.host(node.name).run)
+    return by_host
