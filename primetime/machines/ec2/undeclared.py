@@ -18,7 +18,8 @@ from primetime.machines.ec2.resources import dns_record
 from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.ec2.resources.resize import await_health
-from primetime.machines.maintenance import datanodes, decommission, handover, leaving_members
+from primetime.machines.maintenance import datanodes, handover, leaving_members, retirement
+from primetime.machines.maintenance.peers import STORE
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
@@ -164,11 +165,11 @@ def _remove_node(
     progress: Progress,
 ) -> None:
     """`running`: the undeclared nodes that still serve."""
-    store = [each for each in running if any(role(group) in decommission.STORE for group in each.groups)]
+    store = [each for each in running if any(role(group) in STORE for group in each.groups)]
     serving, state = replace(topology, nodes=(*topology.nodes, *store)), f"{node.name} was not removed"
     if any(topology.in_group(group) for group in node.groups if group != "base"):  # others must take over
         if node in store:
-            decommission.resume(live.inventory(serving, services), node)
+            retirement.resume(live.inventory(serving, services), node)
         is_decommissioned = node in store and "hdfs_datanode" in node.groups
         inventory = await_health(services, serving, progress, state, "repair that first", not is_decommissioned)
         if is_decommissioned:
@@ -180,7 +181,7 @@ def _remove_node(
             handover.hand_over(inventory, node)
     with_node = replace(serving, nodes=tuple(dict.fromkeys((*serving.nodes, node))))
     if node in running and {"collector", "hdfs_datanode", "hbase_regionserver"} & set(node.groups):
-        decommission.retire(live.inventory(with_node, services), node, progress)
+        retirement.retire(live.inventory(with_node, services), node, progress)
     for key in (("node", node.name), ("disk", node.name)):
         Remover(services, progress).all({key: found[key]} if key in found else {})
     if "hdfs_datanode" in node.groups:

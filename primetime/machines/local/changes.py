@@ -4,22 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 
 from primetime.converge.removal import record, refusals
 from primetime.converge.removal.record import SPOOL_ROLES, Record
 from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.inventory import member_record
+from primetime.inventory import member_record, unstarted
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.providers import driver_for
 from primetime.machines.maintenance import leaving_members
-from primetime.rolespec.dependencies import has_no_service, label, role
+from primetime.machines.maintenance.peers import peers_of
+from primetime.rolespec.dependencies import has_no_service, label
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import Topology, advice, membership
+from primetime.topology import NodeSpec, Topology, advice, membership
+from primetime.topology.membership import GROUPS, Membership, Unstarted
 
 AT_ONCE = 16
+_WITH_EVENTS = (*SPOOL_ROLES, *GROUPS, "hdfs_datanode", "hbase_regionserver")
 
 
 @dataclass(frozen=True)
@@ -54,28 +58,80 @@ def role_changes(topology: Topology, states: Mapping[str, str]) -> RoleChanges:
 
     not_read = [node.name for node in nodes if node.name not in records]
     present = member_record.present(inventory)
-    route = membership.route(present, topology.nodes)
-    steps += leaving_members.plan_lines(topology, present, states)
+    route = membership.route(present, topology.nodes, unstarted.undeclared_members(inventory, present))
+    steps += _list_edits(topology, present, states) or membership.describe(route)
     refused = refusals.refusals(member_record.at_step(inventory, route[0]), records, ask)
     return RoleChanges(steps, list(map(str, refused)), not_read)
 
 
+def _list_edits(topology: Topology, present: Membership, existing: Collection[str]) -> list[str]:
+    """The operator's steps, if undeclared hosts can leave only after a converge, which needs them declared."""
+    undeclared = sorted(set(existing) - {node.name for node in topology.nodes})
+    if not undeclared:
+        return []
+    records = read_records(topology, existing)
+    recorded = [NodeSpec(name, tuple(records[name].roles), 0) for name in undeclared if name in records]
+    never_started = find_unstarted(topology, recorded)
+    holding = [node for node in without_unstarted(recorded, never_started) if holds_events(node.groups)]
+    edits = leaving_members.list_edits(topology, present, existing, never_started)
+    if not edits and _lacks_successors(topology, present, holding, records):
+        return leaving_members.two_edits(topology, present, [node.name for node in holding])
+    return edits
+
+
+def _lacks_successors(
+    topology: Topology, present: Membership, leaving: list[NodeSpec], records: Mapping[str, Record]
+) -> bool:
+    """Whether a declared host does not yet have a role with which it must take over from a leaving one."""
+    names = [node.name for node in leaving]
+    serving = leaving_members.as_serving(replace(topology, nodes=(*topology.nodes, *leaving)), present, names)
+    for node in leaving:
+        for peer in peers_of(serving, node, names).nodes:
+            applied = records[peer.name].roles if peer.name in records else {}
+            if any(group not in applied for group in peer.groups):
+                return True
+    return False
+
+
+def find_unstarted(topology: Topology, nodes: Collection[NodeSpec]) -> dict[str, list[str]]:
+    """By host, the roles of these running nodes that have never worked there. A host that does not answer has none."""
+    groups, by_host = {node.name: node.groups for node in nodes}, {}
+    for name, host in _running_hosts(topology, groups).items():
+        with suppress(PrimetimeError):
+            by_host[name] = unstarted.among(groups[name], host.run)
+    return by_host
+
+
+def without_unstarted(nodes: Collection[NodeSpec], never_started: Unstarted) -> list[NodeSpec]:
+    """The nodes with only the roles that have something to pass on."""
+    working = []
+    for node in nodes:
+        groups = tuple(group for group in node.groups if group not in never_started.get(node.name, ()))
+        working.append(replace(node, groups=groups))
+    return working
+
+
+def _running_hosts(topology: Topology, names: Collection[str]) -> dict[str, ssh.Host]:
+    nodes = [node for node in driver_for(topology).list_nodes() if node.name in names and node.state == "running"]
+    return {node.name: ssh.Host(str(node.extra["ssh_config"]), node.name) for node in nodes}
+
+
 def read_records(topology: Topology, names: Collection[str]) -> dict[str, Record]:
     """The records of those of these existing hosts that answer."""
-    nodes = [node for node in driver_for(topology).list_nodes() if node.name in names and node.state == "running"]
+    running = _running_hosts(topology, names)
     groups = {node.name: node.groups for node in topology.nodes}
     settings = topology.settings
 
-    def read(name: str, config: str) -> Record | None:
+    def read(host: ssh.Host) -> Record | None:
         try:
-            output = ssh.Host(config, name).run(f"set +e; {record.READ_COMMAND}")
+            output = host.run(f"set +e; {record.READ_COMMAND}")
         except PrimetimeError:
             return None
-        return record.parse(output, name, groups.get(name, ()), settings)
+        return record.parse(output, host.name, groups.get(host.name, ()), settings)
 
     with ThreadPoolExecutor(AT_ONCE) as pool:
-        records = pool.map(lambda node: read(node.name, str(node.extra["ssh_config"])), nodes)
-        return {node.name: found for node, found in zip(nodes, records, strict=True) if found}
+        records = pool.map(read, running.values())
+        return {name: found for name, found in zip(running, records, strict=True) if found}
 
 
 def undeclared_sentence(topology: Topology, names: Collection[str]) -> str:
@@ -95,13 +151,20 @@ def _advice_for_lost(topology: Topology, names: Collection[str]) -> str:
 def require_drained(topology: Topology, undeclared: Collection[str]) -> None:
     """NotAsDeclared if an undeclared host may have events: a converge would close the others' firewalls to it."""
     records = read_records(topology, undeclared) if undeclared else {}
-    holding = [name for name in undeclared if name not in records or any(map(_holds_events, records[name].roles))]
-    if holding:
-        raise NotAsDeclared(
-            f"{topology.name}: a converge would cut off hosts that may have events, so nothing was changed",
-            hint=undeclared_sentence(topology, holding),
-        )
+    holding = [name for name in undeclared if name not in records or holds_events(records[name].roles)]
+    if not holding:
+        return
+    edits = []
+    with suppress(PrimetimeError):
+        if all(name in records for name in holding):
+            existing = [node.name for node in driver_for(topology).list_nodes()]
+            edits = _list_edits(topology, member_record.present(live(topology)), existing)
+    raise NotAsDeclared(
+        f"{topology.name}: a converge would cut off hosts that may have events, so nothing was changed",
+        hint="\n".join([undeclared_sentence(topology, holding), *edits]),
+    )
 
 
-def _holds_events(group: str) -> bool:
-    return group in SPOOL_ROLES or role(group) in ("hdfs", "zookeeper") or group == "hbase_regionserver"
+def holds_events(groups: Collection[str]) -> bool:
+    """Whether a host with these roles must stay declared for a converge."""
+    return any(group in _WITH_EVENTS for group in groups)

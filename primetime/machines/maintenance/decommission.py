@@ -16,6 +16,7 @@ from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
 from primetime.machines.local import changes, hosts
 from primetime.machines.maintenance import datanodes, handover, health, leaving_members
+from primetime.machines.maintenance.peers import peers_of
 from primetime.machines.maintenance.retirement import STOPPED_S, resume, retire
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
@@ -23,7 +24,6 @@ from primetime.topology import NodeSpec, Topology, advice
 from primetime.topology.membership import GROUPS
 
 HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
-STORE = ("zookeeper", "hdfs", "hbase")
 
 
 def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: bool = False) -> None:
@@ -31,10 +31,10 @@ def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: b
 
     UsageError, before any change, if the cluster needs one of them, or if one has a last copy and `purge` is not set.
     """
-    topology = _require_removable(topology, _with_undeclared(topology, progress), names, purge)
-    for node in [node for node in topology.nodes if node.name in names]:
-        _remove(live(topology), node, names, progress)
-        topology = replace(topology, nodes=tuple(other for other in topology.nodes if other != node))
+    existing = _require_removable(topology, _with_undeclared(topology, progress), names, purge)
+    for node in [node for node in existing.nodes if node.name in names]:
+        _remove(topology, live(existing), node, names, progress)
+        existing = replace(existing, nodes=tuple(other for other in existing.nodes if other != node))
 
 
 def warn_of_refusal(topology: Topology, names: Sequence[str], purge: bool) -> None:
@@ -48,16 +48,21 @@ def warn_of_refusal(topology: Topology, names: Sequence[str], purge: bool) -> No
 
 
 def _require_removable(declared: Topology, existing: Topology, names: Sequence[str], purge: bool) -> Topology:
-    """Return `existing` with the recorded roles of these hosts. UsageError if one of them must stay."""
+    """Return `existing` with the roles that work on these hosts. UsageError if one of them must stay."""
     existing.require_nodes(names)
     _require_spare(declared, [node for node in existing.nodes if node.name in names])
     existing = _with_recorded_roles(existing, names)
+    has_member = any(node.name in names for group in GROUPS for node in existing.in_group(group))
+    given_up = [node for node in existing.nodes if node.name in names or node not in declared.nodes]
+    never_started = changes.find_unstarted(existing, given_up)
+    existing = replace(existing, nodes=tuple(changes.without_unstarted(existing.nodes, never_started)))
     _require_copies(existing, [node for node in existing.nodes if node.name in names], purge)
-    if not any(node.name in names for group in GROUPS for node in existing.in_group(group)):
+    if not has_member:
         return existing
     present = member_record.present(live(existing))
-    leaving_members.require_spare(declared, present, names, hosts.existing_states(declared))
-    return leaving_members.as_serving(existing, present, names)
+    leaving_members.require_spare(declared, present, names, hosts.existing_states(declared), never_started)
+    serving = leaving_members.as_serving(existing, present, names)
+    return replace(serving, nodes=tuple(changes.without_unstarted(serving.nodes, never_started)))
 
 
 def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
@@ -88,17 +93,17 @@ def _with_recorded_roles(topology: Topology, names: Collection[str]) -> Topology
     return replace(topology, nodes=tuple(nodes))
 
 
-def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], progress: Progress) -> None:
+def _remove(
+    declared: Topology, inventory: Inventory, node: NodeSpec, leaving: Collection[str], progress: Progress
+) -> None:
     if down := inventory.down_among([node]):
         raise HostsDown(inventory.topology, down, "it cannot be drained")
     progress(f"{node.name}: waiting until the cluster is healthy")
-    peers = _peers(inventory, node, leaving)
-    peers.require("base")
+    peers = replace(inventory, topology=peers_of(inventory.topology, node, leaving))
+    peers.require(*peers.topology.all_groups())
     resume(inventory, node)
     if trouble := health.await_health(peers, HEALTHY_S, progress, "hdfs_datanode" not in node.groups):
-        raise PrimetimeError(
-            f"{node.name} was not removed, because the cluster is degraded: {trouble}", hint="repair this first"
-        )
+        raise _refusal_of_degraded(declared, inventory, node, trouble)
     if "hdfs_datanode" in node.groups:
         datanodes.require_lists(inventory, node)
     progress(f"{node.name}: moving its services to other hosts")
@@ -112,20 +117,20 @@ def _remove(inventory: Inventory, node: NodeSpec, leaving: Collection[str], prog
         datanode_removal.end(inventory.topology)
 
 
-def _peers(inventory: Inventory, node: NodeSpec, leaving: Collection[str]) -> Inventory:
-    """The inventory with only the hosts and roles that take over from this host. The store counts as a whole."""
-    groups = {
-        group
-        for group in node.groups
-        if group != "base" and group in settings_classes() and not settings_classes()[group].watches
-    }
-    store = {group for group in settings_classes() if role(group) in STORE}
-    whole = store if groups & store else set()
-    peers = (
-        replace(other, groups=tuple(set(other.groups) & (whole if other.name in leaving else groups | whole)))
-        for other in inventory.topology.nodes
-    )
-    return replace(inventory, topology=replace(inventory.topology, nodes=tuple(peer for peer in peers if peer.groups)))
+def _refusal_of_degraded(declared: Topology, inventory: Inventory, node: NodeSpec, trouble: str) -> PrimetimeError:
+    """While an undeclared host may have events, a converge is refused. So the advice must not be a plain converge."""
+    refused = f"{node.name} was not removed, because the cluster is degraded"
+    names = {each.name for each in declared.nodes}
+    undeclared = [each for each in inventory.topology.nodes if each.name not in names]
+    holding = [each.name for each in undeclared if changes.holds_events(each.groups)]
+    if not holding:
+        return PrimetimeError(f"{refused}: {trouble}", hint="repair this first")
+    edits = leaving_members.two_edits(declared, member_record.present(inventory), holding)
+    if isinstance(trouble, health.NeedsConverge):
+        service = trouble.partition(" (")[0]
+        return PrimetimeError(f"{refused}: {service}", hint="\n".join(["a converge must set it up first", *edits]))
+    hint = "\n".join(["repair this first, if necessary with a converge", *edits])
+    return PrimetimeError(f"{refused}: {trouble}", hint=hint)
 
 
 def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:

@@ -34,6 +34,10 @@ class LastingProblem(str):
     """A problem that no wait ends. Its text has the command that does."""
 
 
+class NeedsConverge(LastingProblem):
+    """A service that no converge has set up yet."""
+
+
 class FewCopies(str):
     """Blocks lack copies. That is no obstacle to a decommission, which causes it, and waits for the copies itself."""
 
@@ -122,25 +126,28 @@ def _check_services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
         return
     for name, state in zip(services, states, strict=False):
         if state != "active":
-            problem, remedy = f"{node.name}: {name} is {state}", _find_remedy(inventory, node, name)
-            yield LastingProblem(f"{problem} ({remedy})") if remedy else problem
+            yield _with_remedy(inventory, node, name, f"{node.name}: {name} is {state}")
 
 
-def _find_remedy(inventory: Inventory, node: NodeSpec, unit: str) -> str:
-    """The step without which a unit will never start; empty if it may still start by itself."""
+def _with_remedy(inventory: Inventory, node: NodeSpec, unit: str, problem: str) -> str:
+    """The problem with the step without which a unit will never start; unchanged if it may still start by itself."""
     topology = inventory.topology
     script = f"systemctl is-system-running || true; systemctl show -p LoadState,ActiveState,UnitFileState,Job {unit}"
     try:
         lines = set(inventory.host(node.name).run(script).splitlines())
     except PrimetimeError:
-        return ""
+        return problem
     if node.name in inventory.members or not lines & {"running", "degraded"}:  # an instance installs units as it boots
-        return ""
+        return problem
     if "LoadState=not-found" in lines:
-        return f"it is not installed: run {topology.command('converge')}"
-    if lines & {"ActiveState=inactive", "ActiveState=failed"} and lines >= {"UnitFileState=enabled", "Job="}:
-        return f"start it with {topology.command('ssh', node.name)} -- systemctl start {unit}"
-    return ""
+        return NeedsConverge(f"{problem} (it is not installed: run {topology.command('converge')})")
+    is_stopped = bool(lines & {"ActiveState=inactive", "ActiveState=failed"}) and "Job=" in lines
+    if is_stopped and "UnitFileState=disabled" in lines:
+        return NeedsConverge(f"{problem} (it is not enabled: run {topology.command('converge')})")
+    if is_stopped and "UnitFileState=enabled" in lines:
+        start = f"{topology.command('ssh', node.name)} -- systemctl start {unit}"
+        return LastingProblem(f"{problem} (start it with {start})")
+    return problem
 
 
 def _file_system(inventory: Inventory) -> Iterator[str]:

@@ -12,22 +12,32 @@ from primetime.inventory import member_record
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
 from primetime.topology import NodeSpec, Topology, membership
-from primetime.topology.membership import GROUPS, NAMENODE, Membership
+from primetime.topology.membership import GROUPS, NAMENODE, Membership, Unstarted
 
 
-def require_spare(declared: Topology, present: Membership, leaving: Collection[str], existing: Collection[str]) -> None:
-    """UsageError unless enough of the members that the services know are among the other `existing` hosts."""
+def require_spare(
+    declared: Topology,
+    present: Membership,
+    leaving: Collection[str],
+    existing: Collection[str],
+    unstarted: Unstarted | None = None,
+) -> None:
+    """UsageError unless enough of the members that the services know are among the other `existing` hosts.
+
+    An `unstarted` member is no loss, and no help.
+    """
     for group in sorted(filter(declared.in_group, GROUPS), key=lambda group: group != NAMENODE):
         known = present.members.get(group, ())
-        if not (names := [name for name in known if name in leaving]):
-            continue
-        if group == NAMENODE and len(declared.in_group(group)) < 2:
+        names = [name for name in known if name in leaving]
+        if names and group == NAMENODE and len(declared.in_group(group)) < 2:
             hint = "keep it in the topology, or declare two NameNodes and three hdfs/journalnode"
             raise UsageError(f"stored events depend on {label(group)} of {names[0]}", hint=hint)
-        left = len([name for name in known if name in existing and name not in leaving])
-        if len(known) - left > membership.spare(group, len(known)):
+        working = [name for name in known if group not in (unstarted or {}).get(name, ())]
+        lost = [name for name in names if name in working]
+        left = len([name for name in working if name in existing and name not in leaving])
+        if lost and len(known) - left > membership.spare(group, len(known)):
             problem = f"{label(group)} would have only {left} of its {len(known)} hosts left"
-            raise UsageError(problem, hint=f"first {_move_roles(declared, present, names)}")
+            raise UsageError(problem, hint=f"first {_keep_declared(declared, present, lost)}")
 
 
 def with_recorded_members(present: Membership, node: NodeSpec) -> NodeSpec:
@@ -62,28 +72,39 @@ def hand_over(inventory: Inventory, node: NodeSpec, leaving: Collection[str], pr
             members.take_over(inventory, group, staying, [node.name] if is_serving else [], progress)
 
 
-def plan_lines(declared: Topology, present: Membership, existing: Collection[str]) -> list[str]:
+def plan_lines(
+    declared: Topology, present: Membership, existing: Collection[str], unstarted: Unstarted | None = None
+) -> list[str]:
     """The steps in which members join and leave; none for plain growth."""
-    return _list_edits(declared, present, existing) or membership.describe(membership.route(present, declared.nodes))
+    edits = list_edits(declared, present, existing, unstarted or {})
+    return edits or membership.describe(membership.route(present, declared.nodes, unstarted))
 
 
-def _list_edits(declared: Topology, present: Membership, existing: Collection[str]) -> list[str]:
-    """The operator's steps, if undeclared hosts should pass their roles on before they are deleted."""
+def list_edits(declared: Topology, present: Membership, existing: Collection[str], unstarted: Unstarted) -> list[str]:
+    """The operator's steps, if undeclared hosts should pass their members on before they are deleted."""
     names = {node.name for node in declared.nodes}
-    known = dict.fromkeys(name for group in GROUPS for name in present.members.get(group, ()))
-    if not (leaving := [name for name in known if name in existing and name not in names]):
+    working = []
+    for group in GROUPS:
+        working += [name for name in present.members.get(group, ()) if group not in unstarted.get(name, ())]
+    leaving = [name for name in dict.fromkeys(working) if name in existing and name not in names]
+    if not leaving:
         return []
     try:
-        require_spare(declared, present, leaving, existing)
+        require_spare(declared, present, leaving, existing, unstarted)
     except UsageError as error:
         if len(declared.in_group(NAMENODE)) == 1 and {*present.members.get(NAMENODE, ())} & {*leaving}:
             return [f"warning: {error}"]  # no order of edits moves the only NameNode
     else:
         if not _has_successors(declared, present, leaving):
             return []
+    return two_edits(declared, present, leaving)
+
+
+def two_edits(declared: Topology, present: Membership, leaving: Collection[str]) -> list[str]:
+    """The operator's steps that first set up the new hosts, and then delete the `leaving` ones."""
     remove = declared.command("down", "--node", ",".join(leaving))
     return [
-        f"edit 1 of 2: {_move_roles(declared, present, leaving)}",
+        f"edit 1 of 2: {_keep_declared(declared, present, leaving)}",
         f"edit 2 of 2: return to this file, and run {remove} and {declared.command('converge')}",
     ]
 
@@ -97,9 +118,8 @@ def _has_successors(declared: Topology, present: Membership, leaving: Collection
     return is_new and all(name.rpartition("-")[0] not in groups for name in leaving)
 
 
-def _move_roles(declared: Topology, present: Membership, names: Collection[str]) -> str:
+def _keep_declared(declared: Topology, present: Membership, names: Collection[str]) -> str:
     roles = [label(group) for group in GROUPS if set(present.members.get(group, ())) & set(names)]
-    return (
-        f"keep {', '.join(names)} declared, with {' and '.join(roles)} only on other hosts, and run "
-        f"{declared.command('up', '--yes')} and {declared.command('converge')}"
-    )
+    moved = f", with {' and '.join(roles)} only on other hosts" if roles else ""
+    apply = f"{declared.command('up', '--yes')} and {declared.command('converge')}"
+    return f"keep {', '.join(names)} declared{moved}, and run {apply}"

@@ -22,7 +22,7 @@ from primetime.inventory import cluster_record, maintenance
 from primetime.inventory.maintenance import Window
 from primetime.inventory.model import Inventory
 from primetime.machines.maintenance import handover, health, maintain, updates
-from primetime.machines.maintenance.decommission import STORE
+from primetime.machines.maintenance.peers import STORE
 from primetime.machines.maintenance.roll import RECOVERY_TIMEOUT_S
 from primetime.machines.maintenance.updates import Pending
 from primetime.rolespec.dependencies import role

@@ -1,0 +1,33 @@
+"""Finds the hosts and roles that take over from a host that leaves. They must be healthy before it does."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from primetime.rolespec.dependencies import role
+from primetime.rolespec.settings import settings_classes
+from primetime.topology import NodeSpec, Topology
+from primetime.topology.membership import GROUPS
+
+STORE = ("zookeeper", "hdfs", "hbase")
+
+
+def peers_of(topology: Topology, node: NodeSpec, leaving: Collection[str]) -> Topology:
+    """The topology with only these hosts and roles. The store counts as a whole.
+
+    A ZooKeeper, JournalNode or NameNode that leaves may be broken, because the others must prove to have its data.
+    """
+    classes = settings_classes()
+    services = {group for group, cls in classes.items() if cls.services and not cls.watches and group != "base"}
+    own = services.intersection(node.groups)
+    store = {group for group in classes if role(group) in STORE}
+    if not own & store:
+        store = set()
+    of_leaving = {group for group in store if group not in GROUPS and classes[group].watches not in GROUPS}
+    peers = []
+    for other in topology.nodes:
+        needed = of_leaving if other.name in leaving else own | store
+        if groups := tuple(group for group in other.groups if group in needed):
+            peers.append(replace(other, groups=groups))
+    return replace(topology, nodes=tuple(peers))
