@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from primetime.core import host_knowledge, notices
 from primetime.core.errors import PrimetimeError
-from primetime.inventory import member_record
+from primetime.inventory import datanode_removal, member_record
 from primetime.topology import Topology
 from primetime.topology.membership import GROUPS
 
@@ -15,7 +15,7 @@ from primetime.topology.membership import GROUPS
 def describe(topology: Topology) -> list[str]:
     """A sentence for each open step, or one with the reason why they are unknown."""
     try:
-        return _describe_move(topology)
+        return [*_describe_move(topology), *datanode_removal.describe(topology)]
     except PrimetimeError as error:
         return [f"open steps are unknown: {error.message}"]
 

@@ -15,7 +15,6 @@ FURTHER = {
     "hdfs oiv -h": "Offline Image Viewer",
     "hdfs oev -h": "Offline edits viewer",
     "hbase canary": "",
-    "hbase wal -h": "usage: WAL",
 }
 
 
