@@ -20,7 +20,7 @@ from primetime.inventory.model import HostsDown
 from primetime.topology import Topology, load
 from primetime.topology.app import ROLE
 from primetime.workflows.app import address, deploy, hosts
-from primetime.workflows.app.releases import build, command_in_release, deploy_release, roll_back
+from primetime.workflows.app.releases import build, command_in_release, deploy_release, except_on, roll_back
 
 UNITS = "app-*"
 
@@ -66,7 +66,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 def _deploy(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     release, down = deploy_release(topology, arguments.tar, overrides_of(arguments), console)
-    console.print(f"{topology.name}: release {release.version} of {release.app} is active")
+    console.print(f"{topology.name}: release {release.version} of {release.app} is active{except_on(down)}")
     return _print_result(topology, release.version, down, console)
 
 
@@ -80,7 +80,8 @@ def _build(topology: Topology, arguments: argparse.Namespace, console: Console) 
 
 def _roll_back(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     version, down = roll_back(topology, arguments.version, overrides_of(arguments), console)
-    console.print(f"{topology.name}: release {version} is active again; database migrations were not reverted")
+    active = f"release {version} is active again{except_on(down)}"
+    console.print(f"{topology.name}: {active}; database migrations were not reverted")
     return _print_result(topology, version, down, console)
 
 

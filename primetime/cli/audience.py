@@ -103,7 +103,7 @@ def settle(inventory: Inventory, shows: list[str], console: Console, remove: str
     failed = done.get("failed", {})  # hosts of earlier versions lack these two fields
     for message in (*done.get("warnings", ()), *failed.values()):
         console.print_error(f"primetime: {message}")
-    if not done["rows"] and not remove:
+    if not (done["rows"] or remove or failed):
         console.print("no new finished show")
     console.result(done)
     return 3 if done["wrong"] or failed else 0

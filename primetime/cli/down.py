@@ -48,7 +48,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.dry:
         planned = cluster.plan_down(topology, nodes, options)
         if not planned.lines:
-            console.print(f"nothing to delete: {topology.name} has no hosts")
+            console.print(f"{topology.name}: no hosts to delete")
         print_result(console, topology, planned, would_remove=planned.would_remove)
         return 3 if planned.unreachable else 0
     if nodes is None:

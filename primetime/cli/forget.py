@@ -39,8 +39,9 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError(f"this erases all data of {whom} permanently, so it needs --yes", "--dry-run lists that data")
     data = forget(topology, viewers, dry=arguments.dry, reporter=console)
     erased = "would be erased" if arguments.dry else "erased"
+    from_redis = ", and their counts and votes from Redis" if topology.in_group("redis") else ""
     for show, events in sorted(data.events.items()):
-        console.print(f"{show}: {plural(events, 'event')} {erased} from HBase, and their counts and votes from Redis")
+        console.print(f"{show}: {plural(events, 'event')} {erased} from HBase{from_redis}")
     if not data.events:
         console.print(f"HBase has no event of {whom}")
     in_files = "their events" if arguments.dry else plural(data.warehouse_files, "event")

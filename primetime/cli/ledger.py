@@ -86,7 +86,8 @@ def _deadletters(topology: Topology, arguments: argparse.Namespace, console: Con
         done = ledger.replay_dead_letters(topology, arguments.selection, console)
         for letter in done.left[:NAMED]:
             console.print(f"{letter.name}: still failing: {letter.letter.reason}")
-        console.print(f"{done.stored} stored and counted, {done.before} already stored, {len(done.left)} still failing")
+        stored = "stored and counted" if topology.in_group("redis") else "stored"
+        console.print(f"{done.stored} {stored}, {done.before} already stored, {len(done.left)} still failing")
         if not (done.stored or done.before or done.left):
             _warn_of_selection(arguments.selection, console)
         left = [letter.name for letter in done.left]

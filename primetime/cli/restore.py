@@ -62,7 +62,8 @@ def _print_drill(drilled: restore.DrillResult, console: Console) -> int:
         console.print(f"differs: {sentence}")
     success = (
         f"restored {plural(drilled.events, 'event')} of {drilled.name} in {drilled.seconds:.0f} s, including the "
-        f"hosts; if the store were lost now, events of the last {drilled.window_s:.0f} s would be missing"
+        "hosts; if the store were lost now, this backup would lack what was stored in the last "
+        f"{drilled.window_s:.0f} s"
     )
     if drilled.sample:
         console.history_note = f"sample: {drilled.sample}"

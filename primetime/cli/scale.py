@@ -29,7 +29,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology.require(Ability.SCALE, "scale", hint=f"change the group's hosts, and run {topology.command('up')}")
     overrides, wait = overrides_of(arguments), not arguments.no_wait
     scale(Ec2Provider(topology), arguments.group, arguments.members, wait=wait, overrides=overrides, reporter=console)
-    group = f"group {arguments.group} now has {plural(arguments.members, 'host')}"
+    group = f"group {arguments.group} {'now has' if wait else 'is set to'} {plural(arguments.members, 'host')}"
     console.print(f"{topology.name}: {group}, until a show needs more or ends")
     console.result({"topology": topology.name, "group": arguments.group, "members": arguments.members})
     return 0

@@ -152,8 +152,10 @@ def compare(inventory: Inventory, show: str, console: Console) -> int:
 
 def refill(inventory: Inventory, show: str | None, console: Console) -> int:
     added, older, gaps, is_complete = warehouse.refill(inventory, show, console, partial(print_check, console=console))
-    if not added and not older:
+    if not (added or older or gaps):
         console.print("no gaps")
+    for name in gaps:
+        console.print(f"{name} still has a gap: close it with {program.command('warehouse', 'rebuild', name)}")
     for name in older:
         console.print(
             f"{name} is an older show that only HBase has: add it with {program.command('warehouse', 'rebuild', name)}"

@@ -126,6 +126,7 @@ def report(
         last_accepted=max(_days_of_acceptance(accounts), default=""),
         is_redis_silent=bool(counts.error),
         backup=accounts.only_witness,
+        is_by_every_id=every_id,
     )
 
 

@@ -42,6 +42,7 @@ class Report:
     last_accepted: str = ""  # the last date in UTC on which a segment or a spool was given up
     is_redis_silent: bool = False
     backup: str = ""  # the restored backup, if nothing shows what one of its spools has accepted afterwards
+    is_by_every_id: bool = False
 
     @property
     def has_accepted_losses(self) -> bool:
@@ -131,6 +132,8 @@ def text_lines(report: Report) -> Iterator[str]:
             events = "event is" if run.acked == 1 else "events are"
             yield f"run {run.run}: {found} acknowledged {events} stored or a dead letter"
     yield f"compared: {'; '.join(report.verdict.compared)}"
+    if not report.is_by_every_id:
+        yield "not compared: each stored event, so a single deleted one shows only with --every-id"
     in_last_line = () if report.problems else report.unknowns[:1]
     yield from (note for note in report.notes if note not in in_last_line)
     yield from map(str, report.problems)

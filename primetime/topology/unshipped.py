@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from primetime.core import notices
 from primetime.core.errors import Problem
 from primetime.topology import Topology, inventory_groups
 
@@ -28,3 +29,9 @@ def problem(subject: str) -> Problem:
     """The sentence for such a host, with its repair."""
     message = f"{subject} has a collector without a shipper, so nothing stores the events that it acknowledges"
     return Problem(message, "add shipper to the roles of its group, then run `up` and `converge`")
+
+
+def warn(topology: Topology) -> None:
+    """Name them in a command whose result lacks their events."""
+    for node in hosts(topology):
+        notices.send(f"warning: {problem(node)}")

@@ -24,6 +24,7 @@ from primetime.storage.tables import erasures
 from primetime.storage.tables.events import receipts, received_events
 from primetime.storage.tables.forgotten import viewer_of
 from primetime.storage.tables.ledger import DONE, everything
+from primetime.topology import unshipped
 from primetime.workflows.changing import changing
 
 BATCH = 10_000
@@ -46,6 +47,7 @@ def archive_show(
     with_receipts: bool = False,
 ) -> tuple[shows.Written, list[str]]:
     """Write a show's files. A `dry` run writes none, and also returns those that would lose events."""
+    unshipped.warn(inventory.topology)
     action = "archive --accept-loss" if accept_loss else "archive"
     with changing(inventory.topology, action, dry=dry), reporter.stage("archive"), writing_to(to):
         return _write_show(inventory, show, to, accept_loss, dry, with_receipts, reporter)
@@ -104,6 +106,7 @@ def send_show(
     from primetime.archive import streams  # imported here, since files need no AWS client
     from primetime.drivers.aws.kinesis import StreamsDriver
 
+    unshipped.warn(inventory.topology)
     region = region or next((flow.region for flow in inventory.topology.flows if flow.stream == stream), None)
     with_receipts = with_receipts or any(flow.receipts for flow in inventory.topology.flows if flow.stream == stream)
     with reporter.stage("archive"), closing(hbase_of(inventory)) as hbase:

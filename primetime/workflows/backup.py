@@ -37,7 +37,7 @@ from primetime.inventory.warehouse_client import warehouse_of
 from primetime.jobs.marker import beside_data
 from primetime.shows import erasure_records
 from primetime.storage.tables import erasures
-from primetime.topology import Topology, job_hosts
+from primetime.topology import Topology, job_hosts, unshipped
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.keys import new as new_key
@@ -70,6 +70,7 @@ def back_up(
     """Take a backup, and delete expired ones. The retention defaults to the topology's."""
     place = backup_places.open_place(topology, address, region)  # a wrong address is reported first
     inventory = live(topology)
+    unshipped.warn(inventory.topology)
     retire = topology.command("backup", "retire", "--to", address)
     on_empty = partial(confirm_risk, topology, hint=f"mount its disk; if those backups are gone, run {retire}")
     new = manifest.Backup(topology.name, int(time.time() * 1000), secrets=tuple(secrets.declared(topology)))

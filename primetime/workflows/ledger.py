@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 
-from primetime.core import job_calls
+from primetime.core import job_calls, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import SILENT, Progress, Reporter
 from primetime.inventory.answering import using
@@ -93,6 +93,8 @@ def _accept(inventory: Inventory, name: str | None, dry: bool, every_id: bool, r
         of_shows = (comparison.problem for comparison in report.comparisons)
         doubts = [problem for problem in of_shows if problem and problem.what == UNCERTAIN_LOSS]
         losses = accepted_losses.select([*report.problems, *doubts], name)
+        for unknown in () if losses else report.unknowns:
+            notices.send(f"warning: there may be losses that were not found: {unknown}")
         if losses and not dry:
             accepted_losses.require_no_adoption(losses, volumes)
             create_evidence(inventory, hbase)

@@ -42,7 +42,7 @@ def install(
         _require_all_answer(inventory)
         with reporter.stage("list updates"):
             work = patch.survey(inventory, nodes, security)
-        _report_work(inventory, work, reporter, dry=False)
+        _report_work(inventory, work, reporter, dry=False, security=security)
         patch.require_possible(inventory, work)
         patched = {}
         with reporter.stage("patch"):
@@ -61,7 +61,7 @@ def preview(
     inventory = mark_silent_hosts(inventory, inventory.fixed)
     with reporter.stage("list updates"):
         work = patch.survey(inventory, [node for node in nodes if node.name not in inventory.down], security)
-    _report_work(inventory, work, reporter, dry=True)
+    _report_work(inventory, work, reporter, dry=True, security=security)
     reporter.print(f"{topology.name}: {plural(len(patch.due(inventory.topology, work)), 'host')} to patch")
     refused = ""
     try:
@@ -94,11 +94,14 @@ def _require_all_answer(inventory: Inventory) -> None:
         raise HostsDown(inventory.topology, down, "nothing was done")
 
 
-def _report_work(inventory: Inventory, work: Mapping[str, Pending], reporter: Reporter, *, dry: bool) -> None:
+def _report_work(
+    inventory: Inventory, work: Mapping[str, Pending], reporter: Reporter, *, dry: bool, security: bool
+) -> None:
+    none = "no security updates" if security else "no updates"
     due = patch.due(inventory.topology, work)
     for node in (node for node in inventory.fixed if node.name in work):
         pending = work[node.name]
-        reporter.print(f"{node.name}: {plural(len(pending.updates), 'update') if pending.updates else 'no updates'}")
+        reporter.print(f"{node.name}: {plural(len(pending.updates), 'update') if pending.updates else none}")
         remarks = [str(update) for update in pending.updates]
         if pending.kept_back:
             remarks.append(f"kept back, because held or in conflict: {', '.join(pending.kept_back)}")

@@ -50,8 +50,7 @@ def rehearse(
         require_generators_possible(topology, plan, generators)
     series.require_show(topology, plan.show)
     inventory = live(topology)
-    for node in unshipped.hosts(inventory.topology):
-        reporter.print(f"warning: {unshipped.problem(node)}")
+    unshipped.warn(inventory.topology)
     if not is_show_named:
         plan = replace(plan, show=default_show(inventory, datetime.now(UTC)))
     with changing(topology, "rehearse", progress=reporter.progress) as change, reporter.stage("rehearse"):

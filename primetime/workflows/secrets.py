@@ -122,7 +122,7 @@ def rotate(
     with changing(topology, "secret rotate"):
         store = secrets.store(topology)
         if key:
-            reporter.print(f"{store.change_key()}; the old key no longer works")
+            reporter.print(f"{store.change_key()}; the old key now opens only copies that were made before")
         if chosen:
             earlier.replace(topology, {name: declared[name].make() for name in chosen})
     return Rotation(chosen, left)

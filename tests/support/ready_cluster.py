@@ -82,6 +82,7 @@ HEALTHY = {
     'fs_namesystem_capacity_remaining{node="store-1"}': 15_000 * MB,
     'redis_memory_used_bytes{node="store-1"}': 100 * MB,
     'redis_memory_max_bytes{node="store-1"}': 512 * MB,
+    'ALERTS{alertname="Watchdog",alertstate="firing",severity="none"}': 1,
 }
 _SSH = """#!/bin/sh
 case "$*" in *true | *ControlMaster=yes*) [ ! -e "$0.down" ] && exit 0;; esac

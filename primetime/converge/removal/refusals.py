@@ -46,9 +46,10 @@ def refusals(
         is_purged = purge and record.spool and not spool_of(inventory, node)
         stuck = stuck_segment(record.spool, segment_retention_s(inventory, node))
         if (is_purged or must_drain(inventory, node, record)) and ask(node.name, stuck):
+            first = "" if "shipper" in record.roles else "give it the roles collector and shipper, converge, and "
             yield HostRefusal(
                 node.name,
-                f"its spool {record.spool} has events that are not being stored: keep its roles and its "
+                f"its spool {record.spool} has events that are not being stored: {first}keep its roles and its "
                 f"spool until {topology.command('ledger')} shows that nothing waits",
             )
 

@@ -8,6 +8,7 @@ from typing import Any
 import psycopg
 
 from primetime.inventory.model import Inventory
+from primetime.topology import unshipped
 from primetime.verify import prometheus_text
 
 _LAG_METRIC = 'primetime_shipper_lag_{}{{sink="warehouse"}}'
@@ -25,7 +26,7 @@ class Show:
 
 @dataclass(frozen=True)
 class Backlog:
-    """A collector's backlog for the warehouse. The fields are None if its shipper does not answer."""
+    """A collector's backlog for the warehouse. The fields are None if its shipper does not answer, or it has none."""
 
     events: int | None
     seconds: float | None
@@ -76,7 +77,7 @@ def unsettled_shows(postgres: psycopg.Connection[Any]) -> list[str]:
 
 def _backlogs(inventory: Inventory) -> dict[str, Backlog]:
     nodes = [node.name for node in inventory.topology.in_group("shipper")]
-    backlogs = {}
+    backlogs = dict.fromkeys(unshipped.hosts(inventory.topology), Backlog(None, None))
     for node, endpoint in zip(nodes, inventory.every_endpoint("shipper", "metrics") if nodes else (), strict=True):
         try:
             samples = prometheus_text.samples(*endpoint)

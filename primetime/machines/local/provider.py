@@ -90,7 +90,9 @@ class LocalProvider(ThisMachineProvider):
                 return Created(details=details)
             resized = hosts.count_resizes(topology)
             changed = hosts.up(topology, reporter.progress, wait=options.wait, plain=options.plain)
-        summary = f"{topology.name}: {plural(len(topology.nodes), 'host')} up, {changed - resized} created or started"
+        state = "up" if options.wait else "up or booting"
+        summary = f"{topology.name}: {plural(len(topology.nodes), 'host')} {state}"
+        summary += f", {changed - resized} created or started"
         summary += f", {resized} resized" if resized else ""
         if replaced := self._replace(options, change, reporter):
             summary += f", {len(replaced)} replaced"

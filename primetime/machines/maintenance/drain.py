@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from primetime.converge.removal import drains, record
+from primetime.core.errors import PrimetimeError
 from primetime.core.ssh import Host
 from primetime.rolespec.settings import value
 
@@ -20,7 +21,11 @@ def drain(host: Host, settings: Mapping[str, Any], progress: Callable[[str], Non
 
     The spool is the one in the host's record, since the topology may already declare another folder or other roles.
     """
-    if spool := record.parse(host.run(f"set +e; {record.READ_COMMAND}"), host.name, (), settings).spool:
+    recorded = record.parse(host.run(f"set +e; {record.READ_COMMAND}"), host.name, (), settings)
+    if spool := recorded.spool:
+        if "shipper" not in recorded.roles and host.run(drains.stuck_segment(spool)):
+            hint = "give it the roles collector and shipper, converge, and try again"
+            raise PrimetimeError(f"{host.name} has events in its spool, and no shipper that could store them", hint)
         progress(f"{host.name}: waiting until its spool is stored")
         kept_s = float(value("shipper", "redis_keep_s", settings))
         host.run(f"set +e; {drains.drain_spool(spool, kept_s)}", DRAINED_S + kept_s)

@@ -179,6 +179,8 @@ def _hand_over(
         try:
             drain(inventory.host(node.name), inventory.settings(node), progress)
         except PrimetimeError as error:
+            if "shipper" not in node.groups:
+                raise
             logs = inventory.topology.command("logs", "--node", node.name, "--unit", "shipper")
             raise PrimetimeError(f"{node.name}: its spool was not stored", hint=f"see {logs}") from error
     if "redis" in running:

@@ -241,6 +241,8 @@ class _Run:
         if report.down:
             raise NotChecked(f"{', '.join(report.down)} cannot be read; the other hosts are as declared")
         accepted = f", except for {plural(len(found.accepted), 'accepted difference')}" if found.accepted else ""
+        evidence = f"a converge would change nothing{accepted}"
+        warnings += [f"{name} exists, but is not declared" for name in provider_for(topology).list_undeclared()]
         if warnings:
-            raise Warned(f"the hosts are as declared{accepted}", listed(warnings), f"review {topology.command('plan')}")
-        return f"everything is as declared{accepted}"
+            raise Warned(evidence, listed(warnings), f"review {topology.command('plan')}")
+        return evidence

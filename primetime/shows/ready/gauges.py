@@ -92,7 +92,7 @@ class Gauges:
             named = (f"{node} ({', '.join(sorted(services))})" for node, services in sorted(silent.items()))
             raise PrimetimeError(f"no answer from {listed(named)}", verify)
         self.occasion.require_shippers()
-        return f"all services answer on {plural(len({labels['node'] for labels, _ in answers}), 'host')}"
+        return f"all monitored services answer on {plural(len({labels['node'] for labels, _ in answers}), 'host')}"
 
     def capacity(self) -> str:
         occasion, declared, broadcast = self.occasion, self.occasion.declared, self.occasion.broadcast
@@ -208,6 +208,9 @@ class Gauges:
         if behind := self._firing('alertname="StreamBehind"'):  # only a ticket, but the show would lack votes
             problem = f"a stream is not being read: {listed(behind)}"
             raise PrimetimeError(problem, f"follow {page('runbooks/StreamBehind.md')}")
+        if not self._firing('alertname="Watchdog"'):  # a Prometheus without rules or fresh samples has no alerts either
+            doubt = "Prometheus evaluates no alerts, because Watchdog is not firing"
+            raise Warned("", doubt, f"run {self.occasion.command('verify', '--role', 'monitoring')}")
         if tickets := self._firing('severity="ticket"'):
             raise Warned(evidence, f"open tickets: {'; '.join(tickets)}", hint)
         return evidence

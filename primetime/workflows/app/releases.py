@@ -37,7 +37,7 @@ def deploy_release(
         with reporter.stage("deploy"), announcing_failure(topology, f"The deploy of release {release.version}"):
             rebuild = None if tar else functools.partial(build, topology, reporter)
             down = deploy.deploy(topology, release, reporter.progress, rebuild)
-    announce(topology, "Deployed", f"Release {release.version} of {release.app} is active")
+    announce(topology, "Deployed", f"Release {release.version} of {release.app} is active{except_on(down)}")
     return release, down
 
 
@@ -45,8 +45,13 @@ def roll_back(topology: Topology, wanted: str, overrides: Overrides, reporter: R
     """Switch to the wanted release, or else the previous one. Returns its version, and the hosts that were down."""
     with changing(topology, "app rollback", overrides), reporter.stage("rollback"):
         version, down = deploy.roll_back(topology, wanted, reporter.progress)
-    announce(topology, "RolledBack", f"Release {version} is active again")
+    announce(topology, "RolledBack", f"Release {version} is active again{except_on(down)}")
     return version, down
+
+
+def except_on(down: list[str]) -> str:
+    """The end of a sentence about the active release, if hosts were left out."""
+    return f", except on {', '.join(down)}" if down else ""
 
 
 def first_release(topology: Topology, reporter: Reporter) -> str:

@@ -66,7 +66,7 @@ def test_the_spool_of_a_stopped_host_is_not_taken_for_empty() -> None:
 
 @pytest.mark.parametrize("answer", [ConnectionRefusedError(), {}], ids=["no answer", "no such lane"])
 def test_an_unknown_backlog_is_not_zero(answer: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    topology = SimpleNamespace(in_group=Answers([SimpleNamespace(name="collector-1")]))
+    topology = SimpleNamespace(nodes=(), in_group=Answers([SimpleNamespace(name="collector-1")]))
     inventory: Any = SimpleNamespace(topology=topology, every_endpoint=Answers([("127.0.0.1", 1)]))
     monkeypatch.setattr(status.prometheus_text, "samples", Answers(answer))
     assert status._backlogs(inventory) == {"collector-1": status.Backlog(None, None)}

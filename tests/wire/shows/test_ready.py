@@ -30,9 +30,10 @@ from primetime.converge.engine.report import Planned
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.live import live
+from primetime.machines.ec2.provider import Ec2Provider
 from primetime.shows.ready import entrance, scheduled
 from primetime.shows.ready.gauges import Gauges, Latest, Sample
-from primetime.shows.ready.result import FAILED, PASSED, TITLES
+from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, TITLES
 from primetime.storage.tables import probe
 from primetime.topology import load
 from roles.hbase.settings import HbaseThrift
@@ -235,7 +236,7 @@ def test_the_scrape_after_a_single_missed_one_decides(tmp_path: Path, series: st
         return Gauges(mock.Mock(), mock.Mock(now=now)).hosts()
 
     with written_prometheus(tmp_path) as prometheus:
-        assert check(1, 0, 1) == "all services answer on 1 host"
+        assert check(1, 0, 1) == "all monitored services answer on 1 host"
         series = series.replace('"a"', '"b"')
         with pytest.raises(PrimetimeError, match=r"no answer from b \(redis\)"):
             check(1, 0, 0)
@@ -248,6 +249,15 @@ def test_a_collector_without_a_shipper_is_a_no_go_and_adds_no_capacity(cluster: 
     assert code == 3
     assert "has a collector without a shipper" in failed["hosts"]
     assert failed["capacity"].endswith("but 0 are ready")
+
+
+def test_a_prometheus_without_rules_and_an_undeclared_host_are_warnings(cluster: ReadyCluster) -> None:
+    cluster.prometheus.write({series: value for series, value in HEALTHY.items() if "Watchdog" not in series})
+    with mock.patch.object(Ec2Provider, "list_undeclared", return_value=["old-1"]):
+        lines = {line["check"]: line for line in cluster.run()[1]["checks"]}
+    assert lines["firing"]["state"] == NOT_CHECKED
+    assert "warning: Prometheus evaluates no alerts" in lines["firing"]["detail"]
+    assert "warning: old-1 exists, but is not declared" in lines["drift"]["detail"]
 
 
 def test_tickets_are_a_warning_and_a_broken_replica_is_a_no_go(cluster: ReadyCluster) -> None:

@@ -1,0 +1,191 @@
+"""A command's sentence of success claims no more than the command has done or looked at."""
+
+import subprocess
+from argparse import Namespace
+from collections import Counter
+from contextlib import nullcontext
+from dataclasses import replace
+from types import SimpleNamespace
+from unittest.mock import MagicMock, Mock
+
+import pytest
+
+from primetime.cli import app, audience, down, forget, restore, scale, warehouse
+from primetime.cli import ledger as ledger_command
+from primetime.converge.removal import record
+from primetime.converge.removal.record import Record, Resources
+from primetime.converge.removal.refusals import refusals
+from primetime.core import notices
+from primetime.core.console import Console
+from primetime.core.errors import PrimetimeError
+from primetime.core.verdict import Verdict
+from primetime.inventory.model import HostAccess, Inventory
+from primetime.ledger import dead_letters
+from primetime.ledger.report import Report, text_lines
+from primetime.ledger.warehouse import status as warehouse_status
+from primetime.machines.local import provider as local
+from primetime.machines.maintenance.drain import drain
+from primetime.machines.maintenance.updates import Pending
+from primetime.machines.provider import DeletionPlan, UpOptions
+from primetime.topology import parse
+from primetime.workflows import archive, backup, ledger, patch, secrets
+from primetime.workflows.app import releases
+from primetime.workflows.forget import ViewerData
+from primetime.workflows.restore import DrillResult
+
+LONE = parse(
+    """\
+name: lone
+provider: nspawn
+image: bookworm
+shows: [quiz]
+groups:
+  edge: {roles: [collector], count: 1, memory_mb: 384}
+""",
+    "lone.yml",
+)
+
+
+def inventory_of(topology):
+    located = {node.name: HostAccess("127.0.0.1", "", "", "") for node in topology.nodes}
+    return Inventory(topology, located, "127.0.0.0/24", ())
+
+
+@pytest.fixture
+def warnings():
+    notices.listen((sent := []).append)
+    yield sent
+    notices.listen(lambda _: None)
+
+
+@pytest.mark.parametrize("is_by_every_id", [False, True])
+def test_a_plain_ledger_says_that_it_has_not_compared_each_event(is_by_every_id):
+    *lines, last = text_lines(Report("lone", [], is_by_every_id=is_by_every_id))
+    assert last == "no events are missing"
+    assert lines[-1].startswith("compared: " if is_by_every_id else "not compared: each stored event")
+
+
+def test_no_losses_to_accept_names_the_witness_that_was_not_read(monkeypatch, warnings):
+    report = Report("lone", [], unknowns=["Redis does not answer"])
+    monkeypatch.setattr(ledger, "changing", lambda *_, **__: nullcontext())
+    monkeypatch.setattr(ledger, "_probe_hosts", lambda *_: inventory_of(LONE))
+    monkeypatch.setattr(ledger, "hbase_of", Mock())
+    monkeypatch.setattr(ledger.check, "of_cluster", lambda *_, **__: report)
+    assert ledger.accept_losses(LONE, dry=True) == []
+    assert warnings == ["warning: there may be losses that were not found: Redis does not answer"]
+
+
+def test_replayed_letters_are_not_counted_without_redis(monkeypatch, capsys):
+    monkeypatch.setattr(ledger, "replay_dead_letters", lambda *_: dead_letters.Replay(2, 0, []))
+    ledger_command._deadletters(LONE, Namespace(what="replay", selection=""), Console(False))
+    assert capsys.readouterr().out == "2 stored, 0 already stored, 0 still failing\n"
+
+
+def test_forget_erases_nothing_from_a_redis_that_the_topology_lacks(monkeypatch, capsys):
+    monkeypatch.setattr(forget, "load", lambda _: LONE)
+    monkeypatch.setattr(forget, "forget", lambda *_, **__: ViewerData(Counter(quiz=2), 0, 0))
+    forget.run(Namespace(topology="lone", user=["ann"], file=None, yes=False, dry=True), Console(False))
+    assert capsys.readouterr().out.startswith("quiz: 2 events would be erased from HBase\n")
+
+
+def test_a_drill_speaks_only_of_the_backup_that_it_has_restored(capsys):
+    restore._print_drill(DrillResult("old", 5, 1, 86_400, [], Verdict.proved("5 events"), None), Console(False))
+    assert capsys.readouterr().out.endswith("this backup would lack what was stored in the last 86400 s\n")
+
+
+@pytest.mark.parametrize(("no_wait", "words"), [(False, "now has 5 hosts"), (True, "is set to 5 hosts")])
+def test_a_group_has_its_hosts_only_if_scale_has_waited(monkeypatch, capsys, no_wait, words):
+    monkeypatch.setattr(scale, "scale", Mock())
+    monkeypatch.setattr(scale, "Ec2Provider", Mock())
+    scale.run(Namespace(topology="production", group="collector", members=5, no_wait=no_wait), Console(False))
+    assert f"group collector {words}," in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("wait", "words"), [(True, "1 host up, "), (False, "1 host up or booting, ")])
+def test_hosts_are_up_only_if_up_has_waited(monkeypatch, wait, words):
+    monkeypatch.setattr(local, "hosts", Mock(up=lambda *_, **__: 1, count_resizes=lambda _: 0))
+    monkeypatch.setattr(local.hosts, "plan_replacements", lambda _: [])
+    monkeypatch.setattr(local.ownership, "claim_hosts", lambda *_: nullcontext())
+    [summary] = local.LocalProvider(LONE).up(UpOptions(wait=wait), Mock(), MagicMock()).lines
+    assert words in summary
+
+
+def test_a_replaced_key_is_not_called_useless(monkeypatch):
+    monkeypatch.setattr(secrets, "changing", lambda *_: nullcontext())
+    monkeypatch.setattr(secrets.secrets, "store", lambda _: Mock(change_key=lambda: "it has a new key"))
+    secrets.rotate(LONE, [], key=True, reporter=(reporter := Mock()))
+    reporter.print.assert_called_once_with("it has a new key; the old key now opens only copies that were made before")
+
+
+def test_a_dry_down_speaks_only_of_hosts(monkeypatch, capsys):
+    monkeypatch.setattr(down, "find_by_name", lambda _: LONE)
+    monkeypatch.setattr(down.cluster, "plan_down", lambda *_: DeletionPlan(would_remove=[]))
+    options = dict.fromkeys(("yes", "purge", "leave_spools", "take_over"), False)
+    down.run(Namespace(topology="lone", node=None, dry=True, **options), Console(False))
+    assert capsys.readouterr().out == "lone: no hosts to delete\n"
+
+
+def test_a_release_is_not_active_on_hosts_that_were_down(monkeypatch, capsys):
+    monkeypatch.setattr(releases, "changing", lambda *_: nullcontext())
+    monkeypatch.setattr(releases.releases, "read", lambda _: SimpleNamespace(version="v2", app="page"))
+    monkeypatch.setattr(releases.deploy, "deploy", lambda *_: ["web-2"])
+    monkeypatch.setattr(releases.deploy, "roll_back", lambda *_: ("v1", ["web-2"]))
+    monkeypatch.setattr(releases, "announce", announce := Mock())
+    monkeypatch.setattr(app, "_print_result", Mock())
+    app._deploy(LONE, Namespace(tar="v2.tar"), Console(False))
+    app._roll_back(LONE, Namespace(version=""), Console(False))
+    sentences = [*capsys.readouterr().out.splitlines(), *(call.args[2] for call in announce.call_args_list)]
+    assert [", except on web-2" in sentence for sentence in sentences] == [True] * 4
+
+
+def test_a_search_for_security_updates_says_nothing_of_others():
+    patch._report_work(inventory_of(LONE), {"edge-1": Pending()}, reporter := Mock(), dry=True, security=True)
+    reporter.print.assert_called_once_with("edge-1: no security updates")
+
+
+def test_a_gap_that_is_left_after_a_rebuild_is_named(monkeypatch, capsys):
+    monkeypatch.setattr(warehouse.warehouse, "refill", lambda *_: ({}, [], ["quiz"], True))
+    warehouse.refill(inventory_of(LONE), None, Console(False))
+    [line] = capsys.readouterr().out.splitlines()
+    assert line.startswith("quiz still has a gap")
+
+
+def test_the_warehouse_s_status_lists_a_collector_without_a_shipper():
+    postgres = MagicMock()
+    postgres.execute().fetchone.return_value = (0, 0)
+    assert warehouse_status.status(postgres, inventory_of(LONE)).waiting["edge-1"].events is None
+
+
+def test_a_show_that_could_not_be_settled_is_not_absent(monkeypatch, capsys):
+    done = {"shows": {}, "audiences": {}, "wrong": {}, "rows": 0, "failed": {"quiz": "quiz: the disk is full"}}
+    monkeypatch.setattr(audience.audience, "settle", lambda *_: done)
+    assert audience.settle(inventory_of(LONE), [], Console(False)) == 3
+    assert "no new finished show" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("module", [archive, backup])
+def test_a_copy_of_the_store_names_a_collector_whose_events_it_lacks(module, monkeypatch, warnings, tmp_path):
+    monkeypatch.setattr(backup, "live", inventory_of)
+    monkeypatch.setattr(module, "changing", Mock(side_effect=PrimetimeError("stop here")))
+    with pytest.raises(PrimetimeError, match="stop here"):
+        if module is archive:
+            archive.archive_show(inventory_of(LONE), "quiz", Mock(), False, False, Mock())
+        else:
+            backup.back_up(LONE, str(tmp_path))
+    assert warnings[0].startswith("warning: edge-1 has a collector without a shipper")
+
+
+def test_the_removal_of_a_lone_collector_with_events_advises_a_shipper(tmp_path):
+    (tmp_path / "1.sealed").touch()
+    recorded = Record({"collector": Resources()}, spool=str(tmp_path))
+
+    def run(script, *_):
+        if record.READ_COMMAND in script:
+            return recorded.text()
+        return subprocess.check_output(["sh", "-c", f"systemctl() {{ false; }}; {script}"], text=True)
+
+    with pytest.raises(PrimetimeError, match="give it the roles collector and shipper"):
+        drain(SimpleNamespace(name="edge-1", run=run), {}, print)
+    without_roles = replace(LONE, nodes=(replace(LONE.nodes[0], groups=("base",)),))
+    [refusal] = refusals(inventory_of(without_roles), {"edge-1": recorded}, lambda _, script: run(script))
+    assert "give it the roles collector and shipper" in refusal.reason
