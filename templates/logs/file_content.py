@@ -40,7 +40,7 @@ def _count_zeros(piece: bytes) -> int:
 class Content:
     """An open file. FileNotFoundError if `location` now leads to another file, or through a link."""
 
-    open_count = 0
+    open_count = 0  # of this class: plain and packed files are counted apart
 
     def __init__(self, location: str, inode: int, born_ns: int) -> None:
         descriptor = os.open(location, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY)
@@ -53,12 +53,12 @@ class Content:
             os.close(descriptor)
             raise
         self._file = os.fdopen(descriptor, "rb", 0)
-        Content.open_count += 1
+        type(self).open_count += 1
 
     def __del__(self) -> None:
         if hasattr(self, "_file"):
             self._file.close()
-            Content.open_count -= 1
+            type(self).open_count -= 1
 
     def status(self) -> os.stat_result:
         return os.fstat(self._file.fileno())
@@ -86,6 +86,7 @@ class PackedContent(Content):
     A long way forward raises NotNow when the allowance is used up. The same call then continues from there.
     """
 
+    open_count = 0
     allowance = UNPACKED_BYTES
     _last_piece: bytes  # it ends at the stream's position
     _samples: dict[tuple[int, int], bytes]  # by offset and count

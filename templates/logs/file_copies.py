@@ -16,6 +16,7 @@ from log_file import LogFile, Position, State, checksum_before
 from log_sources import Claim
 
 ABSENT = (State.DETACHED, State.MISSING, State.GONE)
+MAX_OPEN_PACKED = 200  # each holds a descriptor and buffers
 
 
 def place_new_files(table: FileTable) -> None:
@@ -65,7 +66,7 @@ def _claim_of(file: LogFile) -> Claim:
 def _measure(table: FileTable, new: LogFile) -> None:
     if new.damage:  # reported only now, since gzip may have been at work on the version that has failed
         raise OSError(errno.EBADMSG, new.damage)
-    if new.is_packed and PackedContent.allowance <= 0:
+    if new.is_packed and not new.content and PackedContent.open_count >= MAX_OPEN_PACKED:
         raise NotNow
     try:
         if new.has_changed() or not new.position.head:
@@ -154,13 +155,11 @@ def _is_start_of(new: LogFile, old: LogFile) -> bool:
     size = new.position.size
     if old.is_packed and size >= old.position.size:  # this saves unpacking it
         return size == old.position.size and new.position.end_crc == old.position.end_crc
-    try:
-        content = old.open()
-        is_start = checksum_before(content, old.position.start, size) == new.position.end_crc
-        is_unchanged = old.is_packed or old.position.is_in(content)
-    finally:
-        if old.state is State.QUIET and not old.is_packed:
-            old.close()
+    content = old.open()
+    is_start = checksum_before(content, old.position.start, size) == new.position.end_crc
+    is_unchanged = old.is_packed or old.position.is_in(content)
+    if old.state is State.QUIET:
+        old.close()
     if not is_unchanged or (is_start and size > old.position.size):
         raise NotNow
     return is_start
@@ -169,18 +168,9 @@ def _is_start_of(new: LogFile, old: LogFile) -> bool:
 def _find_replaced(table: FileTable, new: LogFile) -> tuple[LogFile | None, int]:
     """The absent file with the most sent bytes that `new` has too, and the offset after them."""
     claim = _claim_of(new)
-    if new.is_packed:  # its name may have lost the trace of its origin, as app-1.log.gz
-        absent = [old for old in table.in_state(*ABSENT) if old.source is new.source]
-    else:
-        absent = table.with_path(claim.path, *ABSENT)
-    if claim.origin != claim.path and not new.is_packed:
-        absent += table.with_path(claim.origin, *ABSENT)
-    absent = [old for old in absent if not old.is_replaced and _has_same_head(new, old)]
-    absent.sort(key=lambda old: (old.position.offset, len(old.position.head)))  # a gzip file is read forward
-
     replaced = None
     most = 0
-    for old in absent:
+    for old in _list_absent(table, new):
         if not claim.looks_like_copy and old.name != new.name:
             continue
         sent = min(old.position.offset, new.position.size)
@@ -191,6 +181,21 @@ def _find_replaced(table: FileTable, new: LogFile) -> tuple[LogFile | None, int]
             replaced = old
             most = sent
     return replaced, most
+
+
+def _list_absent(table: FileTable, new: LogFile) -> list[LogFile]:
+    """The absent files that begin like `new`, by their offsets, so that a gzip file is only read forward."""
+
+    def is_alike(old: LogFile) -> bool:
+        return not old.is_replaced and not old.copy_of and _has_same_head(new, old)
+
+    claim = _claim_of(new)
+    absent = []
+    for path in {claim.path, claim.origin}:
+        absent += [old for old in table.with_path(path, *ABSENT) if is_alike(old)]
+    if new.is_packed and not absent:  # its name may not show its origin
+        absent = [old for old in table.in_state(*ABSENT) if old.source is new.source and is_alike(old)]
+    return sorted(absent, key=lambda old: (old.position.offset, len(old.position.head)))
 
 
 def _is_start_of_detached(new: LogFile, old: LogFile) -> bool:
@@ -242,7 +247,16 @@ def _hand_over(table: FileTable, old: LogFile, new: LogFile, sent: int) -> None:
     table.set_path(new, old.path if is_rotation else _claim_of(new).path)
     new.is_rotated = new.is_rotated or is_rotation
     _activate(table, new)
+    _retire(table, old, new)
+
+
+def _retire(table: FileTable, old: LogFile, new: LogFile) -> None:
+    """The position of a replaced file is kept in case it returns, but its unsent bytes are no loss any more."""
     old.is_replaced = True
+    if old.state is not State.DETACHED:
+        old.position.size = old.position.offset
+        old.position.end_crc = old.position.tail_crc
+        old.half_line = b""
     table.changed.add(old)
     if old.is_truncated:
         table.forget(old)

@@ -96,6 +96,7 @@ class Listing:
         file.version = _version(status)
         file.damage = ""
         file.gone_s = 0.0
+        file.is_replaced = False
         self._files[entry.location] = file
         self._listed.add(file)
         if file.state is not State.NEW:

@@ -104,6 +104,8 @@ class LogFiles:
                     return False
                 self._table.changed.add(file)
             file.was_watched = True
+            if file.is_packed and file.state is State.ACTIVE and not file.has_work:
+                self._table.set_state(file, State.QUIET)  # it will not grow
         return True
 
     def _note_absence(self, file: LogFile) -> None:
@@ -137,7 +139,7 @@ class LogFiles:
         is_overdue = file.is_deleted and now - file.missed_at >= DELETED_S
         if is_in_use and not is_overdue:
             return
-        if is_overdue and is_written and (file.is_replaced or not file.unsent_bytes):
+        if is_overdue and is_written:
             self._table.report_gap(file, f"{file.path} was removed, but is still written: its next lines are lost")
         self._table.set_state(file, State.MISSING)
 
@@ -157,9 +159,7 @@ class LogFiles:
 
     def _give_up_lost_files(self) -> None:
         now = time.monotonic()
-        unpacking = {new.source for new in self._table.in_state(State.NEW) if new.is_packed and not new.damage}
-        if PackedContent.allowance > 0:
-            unpacking.clear()
+        unpacking = {new.source for new in self._table.in_state(State.NEW) if self._is_being_unpacked(new)}
         for file in self._list_lost():
             may_return = not (file.is_truncated or file.is_deleted)
             is_folder_away = (file.path.rpartition("/")[0] or "/") not in self._listing.used_folders
@@ -167,12 +167,15 @@ class LogFiles:
             if now - file.missed_at >= patience_s and file.source not in unpacking:
                 self._give_up(file)
 
+    def _is_being_unpacked(self, new: LogFile) -> bool:
+        is_empty = new.position.modified_ns and not new.position.head
+        return new.is_packed and not is_empty and new.name not in self._table.problems
+
     def _give_up(self, file: LogFile) -> None:
         if file.copy_of:
             self._table.forget(file)
             return
-        if not file.is_replaced:
-            self._report_loss(file)
+        self._report_loss(file)
         cannot_return = file.is_replaced and file.is_deleted
         if cannot_return or not file.position.head:
             self._table.forget(file)
@@ -190,7 +193,7 @@ class LogFiles:
             file.half_line = b""
         elif file.unsent_bytes:
             self._table.report_gap(file, f"{what} before it was sent: at least {file.unsent_bytes} bytes are lost")
-        elif not file.was_watched and not file.is_rotated:
+        elif not (file.was_watched or file.is_rotated or file.is_replaced):
             text = f"{what} while the sender was stopped: any lines after byte {position.size} are lost"
             self._table.report_gap(file, text)
 

@@ -65,14 +65,14 @@ def _join_lines(lines: list[bytes], starts: re.Pattern[bytes], is_in_record: boo
 def _stop_before_long_record(records: list[bytes]) -> list[bytes]:
     if max(map(len, records), default=0) <= RECORD_BYTES:
         return records
-    lengths = [len(record) > RECORD_BYTES for record in records]
-    return records[: lengths.index(True)]
+    is_long = [len(record) > RECORD_BYTES for record in records]
+    return records[: is_long.index(True)]
 
 
 def _cut_part(data: bytes) -> Cut:
     """The first part of a long record ends after a line if it can, and never within a character of UTF-8."""
     end = data.rfind(b"\n", 0, RECORD_BYTES) + 1
-    if not end or len(data) <= end:
+    if not end:
         end = RECORD_BYTES
         while end > RECORD_BYTES - 3 and _continues_character(data[end]):
             end -= 1

@@ -40,6 +40,7 @@ class SavedPositions:
         self._line = b""  # its first line
         self._settled_count = 0
         self._repeats = 0
+        self._has_saved = False
 
     def load(self) -> bytes:
         """Fill the table, and return the request that the store has not confirmed."""
@@ -63,6 +64,8 @@ class SavedPositions:
 
     def save(self, request: bytes | bytearray) -> None:
         """Put the table's positions and the request that leads to them on disk. After OSError, it can be repeated."""
+        if self._has_saved and not (request or self._table.changed or self._table.forgotten):
+            return
         if self._repeats > max(MIN_REPEATS, self._settled_count):
             self._settle()
         updates = {number: _describe_forgotten(number) for number in self._table.forgotten}
@@ -77,6 +80,7 @@ class SavedPositions:
             self._repeats += len(recent) - len(updates)
         self._line = line
         self._recent = recent
+        self._has_saved = True
         self._table.changed.clear()
         self._table.forgotten.clear()
 
