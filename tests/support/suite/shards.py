@@ -45,7 +45,7 @@ COSTLY = (
     "unit/project/test_project_ci.py",
     "unit/repo/test_suite_runs.py",
     "unit/roles/test_java_wait_for.py",
-    "unit/roles/test_log_files.py",
+    "unit/roles/test_log_worlds.py",
     "unit/storage/test_events.py",
     "unit/topology/test_secrets.py",
     "unit/verify/test_project_checks.py",

@@ -1,134 +1,17 @@
 """The sender's reading of log files, on real files and with a clock that the tests advance."""
 
-import gzip
-import importlib
 import json
 import os
-import random
-import re
-import shutil
 import time
-from contextlib import suppress
-from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pytest
 
-from primetime.core.paths import REPO
-from tests.support import rotation
-
-ENTRY = re.compile(rb"(__REALTIME_TIMESTAMP=.*?PRIORITY=(\d)\n.*?)MESSAGE\n(.{8})", re.DOTALL)
-
-
-class Killed(Exception):
-    pass
-
-
-class Host:
-    """A sender, and a store that keeps equal entries once."""
-
-    def __init__(self, root):
-        self.root, self.folder, self.log = root, root / "shop", root / "shop/a.log"
-        self.now, self.entries, self.report, self.dies = 1000.0, {}, Mock(), ""
-        self.folder.mkdir()
-
-    def declare(self, path="*.log", **keys):
-        (self.root / "files.json").write_text(json.dumps({"shop": {"path": f"{self.folder}/{path}", **keys}}))
-        self.restart()
-
-    def restart(self):
-        module = importlib.import_module("file_channel")
-        self.channel = module.FileChannel(
-            self.root / "files.json", self.root / "saved", 1 << 16, self.store, self.report
-        )
-        self.channel.resume()
-
-    def store(self, request, _):
-        request, end = bytes(request), 0
-        while self.dies != "before" and (entry := ENTRY.match(request, end)):
-            end = entry.end() + int.from_bytes(entry[3], "little") + 2
-            self.entries[entry[1]] = (int(entry[2]), request[entry.end() : end - 2])
-        if self.dies:
-            raise Killed
-
-    def write(self, data, name="a.log"):
-        with (self.folder / name).open("ab") as file:
-            file.write(data)
-
-    def sent(self, seconds=4, priority=6):
-        for _ in range(4):
-            self.now += seconds / 4
-            while self.channel.forward():
-                pass
-        return [text for level, text in self.entries.values() if level == priority]
-
-    def gaps(self):
-        return b"\n".join(self.sent(priority=4)).decode()
-
-    def unreadable(self):
-        return json.loads(self.report.write.call_args.args[1])
-
-    def copy(self, name):
-        shutil.copyfile(self.log, self.folder / name)
-
-    def pack(self, name):
-        file = self.folder / name
-        self.write(gzip.compress(file.read_bytes(), 1), f"{name}.gz")
-        shutil.copystat(file, f"{file}.gz")
-        file.unlink()
+from tests.support.log_host import Host
 
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(REPO / "templates/logs")
-    made = Host(tmp_path)
-    clock = SimpleNamespace(**vars(time) | {"monotonic": lambda: made.now})
-    for name in ("log_file", "file_table", "log_files", "saved_positions", "file_channel"):
-        monkeypatch.setattr(importlib.import_module(name), "time", clock)
-    made.declare()
-    return made
-
-
-@pytest.mark.parametrize("world", range(int(os.environ.get("LOG_WORLDS", 12))))
-def test_every_record_arrives_once_through_rotations_and_kills(host, world):
-    chance, written, plain = random.Random(f"{rotation.seed} {world}"), [], []
-    host.declare(**({"starts": r"^\d+ "} if world % 2 else {}))
-
-    def maybe_run():
-        if chance.random() < 0.4:
-            host.now += 0.3
-            host.dies = chance.choice(["", "", "before", "after"])
-            with suppress(Killed):
-                if not host.channel:
-                    host.restart()
-                host.channel.forward()
-            host.channel, host.dies = None if host.dies else host.channel, ""
-
-    for step in range(60):
-        for _ in range(chance.choice([1, 1, 5, 200])):
-            text = chance.randbytes(chance.choice([0, 20, 900])).replace(b"\n", b"\n\t" if world % 2 else b"\r")
-            written += [b"%d %b" % (len(written), text)]
-            host.write(written[-1] + b"\n")
-        written.append(written[-1])
-        host.write(written[-1][:1])
-        maybe_run()
-        host.write(written[-1][1:] + b"\n")
-        maybe_run()
-        action, name = chance.choice(["rename", "copy", "pack", "", ""]), f"a.log.{step}"
-        if action == "rename":
-            plain.append(host.log.rename(host.folder / name).name)
-        elif action == "copy":
-            content = host.log.read_bytes()
-            for piece in (content[: (cut := chance.randrange(len(content)))], content[cut:]):
-                host.write(piece, name)
-                maybe_run()
-            os.truncate(host.log, 0)
-            plain.append(name)
-        elif action == "pack" and plain:
-            host.pack(plain.pop())
-        maybe_run()
-    host.restart()
-    assert (sorted(host.sent(40)), host.gaps()) == (sorted(written), "")
+    return Host(tmp_path, monkeypatch)
 
 
 def test_files_that_were_rotated_while_the_sender_was_stopped_are_sent_in_order(host):
@@ -275,6 +158,7 @@ def test_a_deleted_file_does_not_hold_its_disk_through_an_outage(host):
         host.channel.scan()
         host.log.unlink(missing_ok=True)
         host.now += 400
+    assert host.open_files() == []
     assert "a.log was removed before it was sent: at least 4 bytes are lost" in host.gaps()
 
 
@@ -288,7 +172,7 @@ def test_a_loss_while_the_sender_is_stopped_is_reported_once(host, lose):
     for _ in range(2):
         host.restart()
         assert host.gaps().count("while the sender was stopped: any lines after byte 4 are lost") == 1
-    host.report.note_loss.assert_called_with("lines of shop")
+    assert set(host.report.losses) == {"lines of shop"}
 
 
 def test_a_flood_in_one_file_does_not_delay_another(host):
@@ -298,3 +182,170 @@ def test_a_flood_in_one_file_does_not_delay_another(host):
     assert (6, b"error") in host.entries.values()
     host.channel.finish(until=0)
     assert b"stops before the last" in list(host.entries.values())[-1][1]
+
+
+def test_a_busy_file_does_not_hold_back_the_others_of_its_name(host):
+    host.declare(starts="2027-")
+    host.write(b"2027-before\n")
+    host.sent()
+    host.log.rename(host.folder / "a.log.1")
+    for number in range(5):
+        for name in ("a.log.1", "a.log", "a-1.log"):
+            host.write(f"2027-{name} {number}\n".encode(), name)
+        sent = host.sent(1)
+    assert {b"2027-a.log.1 3", b"2027-a.log 3", b"2027-a-1.log 3"} <= set(sent)
+
+
+def test_lines_before_the_first_match_are_records_of_their_own(host):
+    host.declare(starts="2027-")
+    host.write(b"GET /1\nGET /2\n")
+    assert host.sent(0.1) == [b"GET /1", b"GET /2"]
+
+
+def test_a_record_that_never_ends_is_sent_after_five_seconds(host):
+    host.declare(starts="2027-")
+    host.write(b"2027-started\n")
+    for _ in range(7):
+        host.write(b"GET /\n")
+        sent = host.sent(1)
+    assert sent == [b"2027-started" + b"\nGET /" * 6, b"GET /"]
+
+
+def test_a_long_record_of_many_lines_is_split_between_them(host):
+    host.declare(starts="2027-")
+    record = b"2027-failed" + b"\n\tat a line" * 20_000
+    host.write(record + b"\n")
+    *parts, last = host.sent()
+    assert b"".join(parts) + last == record
+    assert [part[-1:] for part in parts] == [b"\n"] * 3
+
+
+def test_a_file_is_sent_before_the_backlogs_of_many_others(host):
+    for number in range(8):
+        host.write(b"flood\n" * 50_000, f"flood{number}.log")
+    host.channel.forward()
+    host.write(b"error\n", "z.log")
+    host.now += 1
+    host.channel.forward()
+    assert (6, b"error") in host.entries.values()
+
+
+def test_a_large_gzip_file_is_unpacked_in_turns(host, monkeypatch):
+    monkeypatch.setattr("file_content.UNPACKED_BYTES", 1 << 16)
+    lines = [b"%d %b" % (number, b"x" * 9000) for number in range(200)]
+    host.write(b"\n".join(lines[:150]) + b"\n")
+    host.sent()
+    host.stop()
+    host.write(b"\n".join(lines[150:]) + b"\n")
+    host.pack(host.log.rename(host.folder / "a.log.1").name)
+    host.write(b"other\n", "b.log")
+    host.restart()
+    assert host.sent()[150:] == [b"other"]
+    for _ in range(4):
+        host.sent()
+    assert (host.sent()[151:], host.gaps()) == (lines[150:], "")
+
+
+@pytest.mark.parametrize("name", ["a-6380.log", "a.6380.log", "a_2.log"])
+def test_a_numbered_file_keeps_its_own_name_through_a_rotation(host, name):
+    host.write(b"first\n")
+    host.write(b"second\n", name)
+    host.write(b"third\n", name.replace(".log", "-20270104.log"))
+    assert host.origins() == {b"first": ("shop", "a.log"), b"second": ("shop", name), b"third": ("shop", name)}
+
+
+def test_a_file_that_is_renamed_to_another_log_gets_that_name(host):
+    host.write(b"one\n")
+    host.sent()
+    host.log.rename(host.folder / "b.log")
+    host.write(b"two\n", "b.log")
+    assert host.origins() == {b"one": ("shop", "a.log"), b"two": ("shop", "b.log")}
+
+
+@pytest.mark.parametrize("exact", ["error.log", "err*.log"])
+def test_the_more_exact_path_takes_a_file(host, exact):
+    host.declare_all(shop={"path": "*.log"}, traces={"path": exact, "starts": "2027-"})
+    host.write(b"2027-failed\n\tat one\n", "error.log")
+    host.write(b"line\n")
+    assert host.origins() == {b"2027-failed\n\tat one": ("traces", "error.log"), b"line": ("shop", "a.log")}
+
+
+@pytest.mark.parametrize("exclude", ["debug.log", ["x.log", "d*"], "{folder}/debug.*"], ids=range(3))
+def test_an_excluded_file_and_its_rotations_are_not_sent(host, exclude):
+    host.declare(exclude=exclude.format(folder=host.folder) if isinstance(exclude, str) else exclude)
+    for name in ("a.log", "debug.log", "debug.log.1"):
+        host.write(f"{name}\n".encode(), name)
+    assert host.sent() == [b"a.log"]
+
+
+def test_a_file_that_was_excluded_for_a_while_continues_without_a_gap(host):
+    host.write(b"one\n")
+    host.sent()
+    host.declare(exclude="a.log")
+    host.write(b"two\n")
+    assert host.sent(3600) == [b"one"]
+    host.declare()
+    assert (host.sent(), host.gaps()) == ([b"one", b"two"], "")
+
+
+def test_only_the_files_that_exist_begin_at_their_end(host):
+    host.stop()
+    host.write(b"old\nhalf")
+    host.declare("?.log", begin="end")
+    host.stop()
+    host.write(b" a line\n")
+    host.write(b"new file\n", "b.log")
+    host.restart()
+    assert sorted(host.sent()) == [b"half a line", b"new file"]
+    host.log.write_bytes(b"truncated\n")
+    assert host.sent()[2:] == [b"truncated"]
+
+
+def test_a_file_that_is_found_later_begins_at_its_end_if_it_is_older_than_the_declaration(host):
+    (host.root / "a.log").write_text("old\n")
+    host.clock.time = lambda: time.time() + 60
+    host.declare("?.log", begin="end")
+    (host.root / "a.log").rename(host.log)
+    host.sent()
+    host.write(b"new\n")
+    assert host.sent() == [b"new"]
+
+
+def test_the_files_of_each_name_are_counted_and_a_folder_is_named(host):
+    (host.folder / "web").mkdir()
+    (host.folder / "folder.log").mkdir()
+    host.declare_all(shop={"path": "*.log"}, typo={"path": "ngnix/*.log"}, web={"path": "web"})
+    for name in ("a.log", "b.log", "a.log.1"):
+        host.write(f"{name}\n".encode(), name)
+    host.sent()
+    assert {name: each["files"] for name, each in host.backlog()["names"].items()} == {"shop": 2, "typo": 0, "web": 0}
+    assert host.unreadable() == {
+        f"{host.folder}/web": f"It is a folder: declare its files, as in {host.folder}/web/*.log"
+    }
+
+
+def test_a_pattern_that_the_host_s_python_refuses_is_named_and_lines_are_sent(host):
+    host.declare(starts="(")
+    host.write(b"one\n")
+    assert host.sent() == [b"one"]
+    assert "refuses its starts" in host.unreadable()[f"{host.folder}/*.log"]
+
+
+def test_the_age_of_the_oldest_unsent_byte_grows_in_an_outage(host):
+    ages = []
+    host.write(b"one\n")
+    host.outage_s = 60
+    host.report.write = lambda name, text: ages.append(json.loads(text).get("oldest_unsent_s"))
+    host.channel.forward()
+    assert [age for age in ages if age is not None][-2:] == [60, 0]
+
+
+def test_a_busy_file_is_not_behind_and_a_stop_does_not_warn_of_unfinished_lines(host):
+    host.declare(starts="2027-")
+    host.write(b"2027-whole\n2027-half", "b.log")
+    for _ in range(20):
+        host.write(b"2027-busy\n")
+        host.sent(1)
+    assert host.backlog()["oldest_unsent_s"] == 0
+    host.channel.finish(until=host.now + 7)
+    assert (len(host.sent(0)), host.gaps()) == (21, "")

@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -144,3 +145,29 @@ def test_a_host_that_never_pauses_sends_long_before_a_batch_is_full(tmp_path: Pa
     monkeypatch.setattr(sender, "ending", False)
     sender.Sender("", tmp_path / "cursor", 1 << 20, 0.5, sender.Report()).forward(follow=True)
     assert 0 < batches[0].count(sent(1)) < 600
+
+
+def test_a_full_disk_does_not_stop_the_journal_and_its_cursor_is_saved_in_place(tmp_path: Path) -> None:
+    sender.remember(tmp_path / "cursor", b"a longer cursor")
+    (tmp_path / "cursor.new").symlink_to("/dev/full")
+    sender.remember(tmp_path / "cursor", b"second")
+    assert (tmp_path / "cursor").read_bytes() == b"second"
+
+
+def test_the_cursor_stays_and_the_journal_s_age_is_exported_while_the_store_is_away(tmp_path, monkeypatch) -> None:
+    def post(*_: object) -> None:
+        sender.end()
+        raise OSError("refused")
+
+    (tmp_path / "entry").write_bytes(entry(1).replace(b"t=0", b"t=%x" % int((time.time() - 3600) * 1e6)))
+    (tmp_path / "journalctl").write_text(f"#!/bin/sh\ncat {tmp_path}/entry\n")
+    (tmp_path / "journalctl").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.setenv("RUNTIME_DIRECTORY", str(tmp_path))
+    monkeypatch.setattr(sender, "post", post)
+    monkeypatch.setattr(sender, "ending", False)
+    with pytest.raises(SystemExit):
+        sender.Sender("", tmp_path / "cursor", 1 << 20, 0.5, sender.Report()).forward(follow=False)
+    metrics = dict(line.split() for line in (tmp_path / "losses.prom").read_text().splitlines())
+    assert int(metrics["primetime_logs_oldest_unsent_seconds"]) >= 3600
+    assert not (tmp_path / "cursor").exists()
