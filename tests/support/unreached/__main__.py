@@ -17,7 +17,8 @@ from primetime.core.paths import REPO
 from tests.support.unreached import lua, python
 
 COVERAGE = "coverage>=7.10,<8"  # 7.10 can measure processes that end with os._exit, as the shipper's lanes do
-PACKAGES = ("agents", "storage", "backup", "ledger", "topology", "machines/ec2")
+PACKAGES: tuple[str, ...] = ("agents", "storage", "backup", "ledger", "topology", "machines/ec2")
+PACKAGES += ("machines/maintenance", "workflows", "logs", "templates")
 LUA = "templates/collector/lua"
 
 SETTINGS = """\
@@ -27,7 +28,7 @@ parallel = true
 sigterm = true
 patch = _exit
 data_file = {folder}/data/python
-source = {folder}/checkout/primetime
+source = {folder}/checkout/primetime, {folder}/checkout/templates
 disable_warnings = no-data-collected, module-not-measured, module-not-imported
 """
 # Python imports this file at its start, because the checkout is in PYTHONPATH. So child processes are measured too.
@@ -59,6 +60,12 @@ def prepare(folder: Path) -> None:
         file.write_text(lua.instrument(file.name, file.read_text(), data / "lua"))
 
 
+def files_of(checkout: Path, package: str) -> list[Path]:
+    """The Python files of a package of primetime/, or the hosts' programs in a folder of templates/."""
+    parent = checkout if package.startswith("templates") else checkout / "primetime"
+    return sorted((parent / package).rglob("*.py"))
+
+
 def unreached_python(folder: Path, packages: list[str]) -> Iterator[str]:
     sys.path.append(str(folder / "site"))
     import coverage
@@ -67,7 +74,7 @@ def unreached_python(folder: Path, packages: list[str]) -> Iterator[str]:
     measured.combine(keep=True)
     checkout = folder / "checkout"
     for package in packages:
-        for file in sorted((checkout / "primetime" / package).rglob("*.py")):
+        for file in files_of(checkout, package):
             missing = set(measured.analysis2(str(file))[3])
             for line, kind, text in python.guards(file.read_text()):
                 if line in missing:
@@ -85,7 +92,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("step", choices=("prepare", "list"))
     parser.add_argument("folder", type=lambda text: Path(text).resolve())
-    parser.add_argument("--package", action="append", help=f"of primetime/; default: {', '.join(PACKAGES)}")
+    parser.add_argument(
+        "--package", action="append", help=f"of primetime/, or templates; default: {', '.join(PACKAGES)}"
+    )
     parser.add_argument("--lua", action="store_true", help="list the collector's branches instead")
     options = parser.parse_args()
     if options.step == "prepare":

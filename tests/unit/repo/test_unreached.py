@@ -1,8 +1,11 @@
 """The script that lists what no test reaches finds each kind of guard, and leaves Lua's meaning as it is."""
 
+import re
 from pathlib import Path
 
+from primetime.core.paths import REPO
 from tests.support.unreached import lua, python
+from tests.support.unreached.__main__ import PACKAGES, files_of
 
 SOURCE = """\
 def check(value):
@@ -31,3 +34,9 @@ def test_each_branch_of_lua_is_marked_but_no_comment_or_string() -> None:
     assert marked[0].endswith("-- do this")
     assert marked[1] == 'if a then REACHED("a.lua:2:16"); return "then" else REACHED("a.lua:2:35"); return 2 end'
     assert [line for line, _ in lua.unreached("a.lua", source, {"a.lua:2:16"})] == [2]
+
+
+def test_each_folder_of_the_rule_is_searched() -> None:
+    rule = (REPO / "CONTRIBUTING.md").read_text().partition("Each refusal, retry and wait in")[2].partition("needs")[0]
+    assert re.findall(r"`(\S+)/`", rule) == list(PACKAGES)
+    assert [package for package in PACKAGES if not files_of(REPO, package)] == []
