@@ -122,6 +122,8 @@ def _print_repairs(console: Console, topology: Topology, troubled: list[Health])
     for health in troubled:
         if units := dict.fromkeys(fault.unit for fault in health.faults if fault.unit):
             console.print(f"next: {topology.command('ssh', health.node.name)} -- systemctl restart {' '.join(units)}")
+    if any(fault.needs_converge for health in troubled for fault in health.faults):
+        console.print(f"next: {topology.command('converge')}")
     if troubled:
         console.print(f"repairs: {page('repair/services.md')}")
 

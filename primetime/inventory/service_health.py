@@ -21,6 +21,7 @@ from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
 
 RUNNING = "running"
+NEVER_CONVERGED = "never converged"
 RESPONSE_S = 3.0
 _SOCKET = re.compile(r"^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) ", re.MULTILINE)
 _GET = "GET {} HTTP/1.0\r\nHost: localhost\r\n\r\n"
@@ -56,6 +57,7 @@ class Fault(NamedTuple):
     group: str
     text: str
     unit: str = ""
+    needs_converge: bool = False
 
 
 @dataclass(frozen=True)
@@ -151,10 +153,20 @@ def _process_faults(local: ProcessNode, node: NodeSpec) -> Iterator[Fault]:
 
 def _unit_faults(units: Mapping[str, str], endpoints: list[tuple[str, Endpoint]], seen: Any) -> Iterator[Fault]:
     running, sockets = set(units.values()), set(_SOCKET.findall(seen["sockets"]))
-    for unit, group in units.items():
-        if (state := seen["states"].get(unit, "unknown")) != "active":
-            running.discard(group)
-            yield Fault(group, f"{unit} is {state}", unit if state in ("inactive", "failed", "hung") else "")
+    states = {unit: seen["states"].get(unit, "unknown") for unit in units}
+    has_no_units = set(states.values()) == {service_probe.NOT_INSTALLED}  # not even those of `base`
+    for unit, state in states.items():
+        if state == "active":
+            continue
+        group = units[unit]
+        running.discard(group)
+        if has_no_units:
+            yield Fault(group, NEVER_CONVERGED, needs_converge=True)
+        elif state == service_probe.NOT_INSTALLED:
+            yield Fault(group, f"{unit} is {state}: run converge", needs_converge=True)
+        else:
+            is_stopped = state.startswith(("inactive", "failed", "hung"))
+            yield Fault(group, f"{unit} is {state}", unit if is_stopped else "")
     for group, endpoint in endpoints:
         if group in running and not endpoint.leader_only and (endpoint.transport, str(endpoint.port)) not in sockets:
             yield Fault(group, f"{label(group)} does not listen on {endpoint.port}")

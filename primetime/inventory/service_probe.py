@@ -13,6 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+NOT_INSTALLED = "not installed"
+
 
 def exchange(address: str, port: int, request: str, wait_s: float, delay_s: float) -> str | None:
     """Send a request after a delay. Returns the answer, which is empty for a closed port, or None after a timeout."""
@@ -52,10 +54,14 @@ def run(*words: str) -> str:
     return subprocess.run(words, capture_output=True, text=True).stdout
 
 
+def _show(unit: str, properties: str, run: Callable[..., str]) -> dict[str, str]:
+    shown = run("systemctl", "show", f"--property={properties}", "--", unit)
+    return dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
+
+
 def find_missing_disk(unit: str, run: Callable[..., str]) -> str:
     """Name the disk that keeps a unit from starting, if any. For a bind mount, it is the disk of its source."""
-    shown = run("systemctl", "show", "--property=ActiveState,Requires,What,Where,ExecStart", "--", unit)
-    state = dict(line.split("=", 1) for line in shown.splitlines() if "=" in line)
+    state = _show(unit, "ActiveState,Requires,What,Where,ExecStart", run)
     if state.get("ActiveState") == "active":
         return ""
     if volume := re.search(r"/spool-volume (vol-\w+) (\S+)", state.get("ExecStart", "")):  # on EC2
@@ -63,6 +69,24 @@ def find_missing_disk(unit: str, run: Callable[..., str]) -> str:
     mounts = [name for name in shlex.split(state.get("Requires", "")) if name.endswith((".mount", "-spool.service"))]
     own = f"{state.get('What')} at {state['Where']}" if "Where" in state else ""
     return next(filter(None, (find_missing_disk(mount, run) for mount in mounts)), own)
+
+
+def explain(unit: str, state: str, run: Callable[..., str]) -> str:
+    """The state of a unit, with the cause of a stop if systemd shows one. It completes "UNIT is ..."."""
+    if state == "active":
+        return state
+    shown = _show(unit, "LoadState,Job", run)
+    if shown.get("LoadState") == "not-found":
+        return NOT_INSTALLED
+    disk = find_missing_disk(unit, run)
+    if not disk:
+        return state
+    retry = _show(f"primetime-retry@{unit.removesuffix('.service')}.service", "ActiveState", run)
+    is_retried = retry.get("ActiveState") in ("active", "activating")
+    is_start_queued = state in ("inactive", "failed") and bool(shown.get("Job"))
+    if is_retried or is_start_queued:
+        return f"waiting for the disk {disk}"
+    return f"{state} without the disk {disk}"
 
 
 def read_files(paths: Sequence[str]) -> dict[str, str]:
@@ -78,8 +102,7 @@ def look(units: list[str], requests: dict[str, Any], files: Sequence[str] = ()) 
     with ThreadPoolExecutor(1) as pool:
         answers = pool.submit(exchange_all, requests)
         states = dict(zip(units, run("systemctl", "is-active", *units).split(), strict=False))
-        disks = {unit: find_missing_disk(unit, run) for unit, state in states.items() if state != "active"}
-        states |= {unit: f"waiting for the disk {disk}" for unit, disk in disks.items() if disk}
+        states = {unit: explain(unit, state, run) for unit, state in states.items()}
         states |= dict.fromkeys(find_suspended(units), "hung")
         seen = {"states": states, "sockets": run("ss", "-Hltun"), "answers": answers.result()}
     return {**seen, "files": read_files(files)} if files else seen

@@ -23,7 +23,7 @@ NEW_SOCKET, ACCEPTED = "new", b"+"
 START, FIND = "start", "find"
 GONE = 91  # the exit code of `find` if no process listens for that key
 _JOB = (sys.executable, "-P", "-m", "primetime.jobs.host_process")
-_NO_PROPERTY = ("#", "[", "OnFailure=")  # the macro `hardened` writes these for unit files
+_NO_PROPERTY = ("#", "[", "OnFailure=", "Wants=")  # the macro `hardened` writes these for unit files
 _CHUNK_BYTES = 1 << 16
 
 

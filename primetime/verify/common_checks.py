@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from primetime.drivers.ssh import kernel
-from primetime.inventory.service_probe import find_missing_disk
+from primetime.inventory.service_probe import explain
 from primetime.rolespec.settings import value
 from primetime.verify import sandbox, server_owner
 from primetime.verify.collect import Skipped
@@ -42,9 +42,8 @@ def _skip_unmanaged_sshd(node: Any, service: str) -> None:
 @at_depth(0)
 def test_is_running(host: Host, node: Any, service: str) -> None:
     _skip_unmanaged_sshd(node, service)
-    state = survey(host, node).unit(service).active
-    if state != "active" and (disk := find_missing_disk(service, lambda *words: host.run(shlex.join(words)).stdout)):
-        state = f"waiting for the disk {disk}"
+    shown = survey(host, node).unit(service).active
+    state = explain(service, shown, lambda *words: host.run(shlex.join(words)).stdout)
     assert state == "active", f"it is {state}"
 
 

@@ -1,13 +1,16 @@
 """The data disk of a fixed EC2 node, which holds what its roles store and outlives the instance."""
 
+import re
 import shlex
+from collections.abc import Collection
 
 from pyinfra import host
 from pyinfra.facts.server import Command
 from pyinfra.operations import apt, files, systemd
 
 from primetime.converge.restart import UNITS, is_active, reapply, reload_due, restart_due
-from primetime.rolespec.settings import data_dirs
+from primetime.core.unit_files import unit_name
+from primetime.rolespec.settings import data_dirs, settings_classes
 from roles.base.new_volume import format_if_new, install_device_module
 
 SERVICE = "primetime-disk"
@@ -17,7 +20,7 @@ DISK_PACKAGES = ("e2fsprogs",)
 
 
 def mount_data_disk(volume: str, gb: int) -> None:
-    """Mount the disk before any role writes to its folder, and before any daemon starts, also at each boot."""
+    """Mount the disk before any role writes to its folder, and before its daemons start, also at each boot."""
     apt.packages(name="Install the tools that create and grow file systems", packages=list(DISK_PACKAGES))
     install_device_module()
     program = files.put(
@@ -36,6 +39,7 @@ def mount_data_disk(volume: str, gb: int) -> None:
         volume=volume,
         gb=gb,
         folders=data_dirs(host.groups),
+        before=units_after_disk(host.groups),
     )
     systemd.daemon_reload(name="Read the disk's changed unit", _if=reload_due(SERVICE, unit))
     restarted = systemd.service(
@@ -47,6 +51,23 @@ def mount_data_disk(volume: str, gb: int) -> None:
     systemd.service(name="Keep the disk mounted", service=SERVICE, running=True, enabled=True)
     is_lost = is_active(SERVICE) and _has_lost_a_mount()
     reapply(name="Restore the disk's mounts", service=SERVICE, _if=lambda: is_lost and not restarted.did_change())
+
+
+def units_after_disk(groups: Collection[str]) -> list[str]:
+    """The units that wait for the disk at a boot: the services of the roles that have data, and so not sshd.
+
+    A project's role may keep the data of a package, whose declared unit only stands for others, as postgresql.service
+    does. Then only the whole boot can wait.
+    """
+    units: set[str] = set()
+    for group, cls in settings_classes().items():
+        if group not in groups or not cls.data_dirs:
+            continue
+        own = [name for name in map(unit_name, cls.services) if re.fullmatch(r"primetime-.*\.service", name)]
+        if not own or len(own) < len(cls.services):
+            return ["basic.target"]
+        units.update(own)
+    return sorted(units)
 
 
 def _has_lost_a_mount() -> bool:

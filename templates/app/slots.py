@@ -373,7 +373,8 @@ def run(process: Process, version: str, words: Sequence[str]) -> int:
     lines = (
         (UNITS / process.unit(SLOTS[0])).read_text().partition("[Service]")[2].partition("[Install]")[0].splitlines()
     )
-    own = ("Type=", "ExecStart=", "Restart", "Environment=PORT", "TimeoutStop", "OnFailure=", "StartLimit", "#")
+    own: tuple[str, ...] = ("Type=", "ExecStart=", "Restart", "Environment=PORT", "TimeoutStop", "StartLimit", "#")
+    own += ("OnFailure=", "Wants=")  # they name the unit itself by a specifier
     fences = [f"--property={line}" for line in lines if "=" in line and not line.startswith(own)]
     begin = str(app_releases.folder(version) / "with")
     command = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *fences, begin, *words]

@@ -72,9 +72,9 @@ def working_folder() -> Path:
 
 
 def _complete(name: str, text: bytes) -> bytes:
-    """Adapt a project's copy from version 0.8.0 or earlier, when `hardened` had only the sandbox."""
+    """Adapt a project's copy from an earlier version, in which `hardened` wrote fewer lines."""
     if name == "templates/base/hardened.j2" and b"keeps_trying" not in text:
         return text + _KEEPS_TRYING.encode()
-    if name == "templates/app/slots.py" and b"OnFailure" not in text:  # systemd-run would refuse that line of a unit
-        return text.replace(b'"TimeoutStop", ', b'"TimeoutStop", "OnFailure=", ')
+    if name == "templates/app/slots.py" and b'"Wants="' not in text:  # systemd-run would refuse these lines of a unit
+        return text.replace(b'"TimeoutStop", ', b'"TimeoutStop", "OnFailure=", "Wants=", ')
     return text

@@ -18,7 +18,7 @@ LOG_LINES = 40
 
 _INSPECT = (
     "systemctl list-units --all --plain --no-legend --no-pager 'primetime-*.service' "
-    "| awk '$2 != \"not-found\" && !/^primetime-retry@.* dead / {print $1, $4}'; echo ==; "
+    "| awk '$2 != \"not-found\" && !/^primetime-(retry@.* dead |disk-watch@)/ {print $1, $4}'; echo ==; "
     f"journalctl -n {LOG_LINES} --no-pager -o short-iso -u 'primetime-*'; echo ==; "
     "cat /run/primetime-shipper/status.json 2>/dev/null; echo; echo ==; "
     "cut -d' ' -f1 /proc/loadavg; awk '/MemTotal/ {t=$2} /MemAvailable/ {a=$2} END {print a, t}' /proc/meminfo; "

@@ -56,5 +56,5 @@ def test_every_agent_logs_with_severities():
         assert "journal.log_to(" in main.read_text(), main
     for unit in REPO.glob("templates/*/*.service.j2"):
         text = unit.read_text()
-        if "-m primetime." in text or unit.name.startswith(("primetime-disk", "primetime-warehouse-tidy")):
+        if "-m primetime." in text or unit.name.startswith(("primetime-disk.", "primetime-warehouse-tidy")):
             assert ("SyslogLevel=err" in text) != ("agents.worker" in text), unit  # the app's jobs share its output

@@ -20,16 +20,20 @@ from primetime.machines.ec2.demo import instance
 from primetime.machines.local import expiry
 from primetime.machines.maintenance import pause
 from primetime.rolespec import RoleSettings
+from primetime.rolespec.built_in import is_built_in
+from primetime.rolespec.settings import settings_classes
 from primetime.verify import common_checks
-from roles.base import watched_units
+from roles.base import disk, watched_units
 from roles.base.watched_units import OURS, declared_units, name_pattern
 from roles.guard.adopting import REQUESTS_FOLDER
 
 FILES = [
     path for path in sorted(REPO.glob("templates/*/*")) if re.search(r"\.(service|timer|path|socket)\b", path.name)
 ]
+TRIGGERS = [path for path in FILES if ".service" not in path.name]
 SERVICES = [*(path for path in FILES if ".service" in path.name), REPO / "primetime/project/scaffolds/role/unit.txt"]
 EARLY_TARGETS = {"sysinit.target", "basic.target", "paths.target", "sockets.target", "timers.target"}
+WAITERS = ("primetime-retry@.service.j2", "primetime-disk-watch@.service.j2")
 SLOTS = "templates/app/slots.py"
 REDIS = "templates/redis/primetime-redis.service.j2"
 
@@ -85,7 +89,10 @@ def test_a_nightly_job_that_fails_is_repeated_before_the_next_night():
 @pytest.mark.parametrize("path", SERVICES, ids=lambda path: path.name)
 def test_a_service_waits_for_its_mounts_and_keeps_trying(path: Path) -> None:
     assert_keeps_trying(unit := render(path))
-    assert "retry@" in path.name or unit["Unit.OnFailure"] == ["primetime-retry@%N.service"]
+    if path.name not in WAITERS:
+        assert unit["Unit.OnFailure"] == ["primetime-retry@%N.service"]
+        assert "primetime-disk-watch@%N.service" in unit["Unit.Wants"]
+    assert "basic.target" not in unit.get("Unit.Before", ())
     # Its data needs another PostgreSQL then, and each attempt could load a whole dump.
     assert "Service.RestartPreventExitStatus" not in unit or path.name == "primetime-warehouse.service.j2"
 
@@ -97,7 +104,7 @@ def test_a_rare_timer_catches_up_after_its_host_was_off() -> None:
     assert rare and [name for name in rare if timers[name].get("Timer.Persistent") != ["true"]] == []
 
 
-@pytest.mark.parametrize("path", [path for path in FILES if ".service" not in path.name], ids=lambda path: path.name)
+@pytest.mark.parametrize("path", TRIGGERS, ids=lambda path: path.name)
 def test_no_trigger_of_the_early_boot_needs_a_data_disk(path: Path) -> None:
     """systemd makes a unit require the mount of each path that it watches, and sshd waits for basic.target."""
     text = render_text(path).replace("/wanted/", f"{REQUESTS_FOLDER}/")
@@ -106,6 +113,23 @@ def test_no_trigger_of_the_early_boot_needs_a_data_disk(path: Path) -> None:
     is_early = unit.get("Unit.DefaultDependencies") != ["no"] or EARLY_TARGETS & set(unit.get("Unit.Before", ()))
     if is_early:
         assert [word for word in named if not word.startswith("/run/")] == []
+
+
+def test_the_volume_of_ec2_holds_up_the_services_with_data_and_no_others() -> None:
+    groups = [group for group in settings_classes() if is_built_in(group)]
+    units = disk.units_after_disk(groups)
+    assert {"primetime-redis.service", "primetime-hdfs-datanode.service"} <= set(units)
+    assert not {"basic.target", "ssh.service", "primetime-firewall.service"} & set(units)
+
+
+@pytest.mark.parametrize(
+    ("declared", "waiting"),
+    [(("primetime-own",), "primetime-own.service"), (("postgresql",), "basic.target"), ((), "basic.target")],
+)
+def test_a_project_s_data_is_never_opened_before_the_volume_of_ec2(monkeypatch, declared, waiting: str) -> None:
+    role = Mock(services=declared, data_dirs=("/var/lib/own",))
+    monkeypatch.setattr(disk, "settings_classes", lambda: {"own": role})
+    assert disk.units_after_disk(["own"]) == [waiting]
 
 
 def test_the_unit_that_ends_a_maintenance_keeps_trying() -> None:
@@ -137,18 +161,19 @@ def test_a_project_s_earlier_copies_get_the_same_rules(tmp_path, monkeypatch) ->
     (tmp_path / "templates/base/hardened.j2").write_text(own)
     (tmp_path / "templates/app").mkdir()
     slots = (REPO / SLOTS).read_text()
-    (tmp_path / SLOTS).write_text(slots.replace('"OnFailure=", ', ""))
+    (tmp_path / SLOTS).write_text(slots.replace('"OnFailure=", "Wants="', '"None="'))
     monkeypatch.setattr(working_folder, "project", lambda: tmp_path)
     monkeypatch.setattr(working_folder, "search_path", lambda: [REPO, tmp_path])
     monkeypatch.setattr(working_folder, "cache", lambda: tmp_path / ".cache")
     assert_keeps_trying(unit := render(REPO / REDIS, working_folder.working_folder()))
     assert (unit["Service.Own"], unit["Unit.RequiresMountsFor"]) == (["/within"], ["/data"])
-    assert (working_folder.working_folder() / SLOTS).read_text() == slots != (tmp_path / SLOTS).read_text()
+    assert '"TimeoutStop", "OnFailure=", "Wants=", ' in (working_folder.working_folder() / SLOTS).read_text()
 
 
 def test_only_instances_that_another_unit_follows_are_unwatched() -> None:
     names = [path.name.removesuffix(".j2") for path in FILES if path.name.startswith("primetime")]
     assert {name for name in names if not re.fullmatch(OURS, name)} == {
+        "primetime-disk-watch@.service",
         "primetime-retry@.service",
         "primetime-shipper@.service",
     }
@@ -171,23 +196,43 @@ def test_a_project_s_units_are_watched_whatever_their_names(monkeypatch, is_need
 
 
 @pytest.mark.parametrize(
-    ("requires", "disk"),
+    ("requires", "missing"),
     [
         ("-.mount system.slice", ""),
         (r'-.mount "var-lib-primetime\\x2dredis.mount"', "/dev/sdb at /srv"),
         ("primetime-spool.service", "vol-0a at /var/spool/primetime"),
     ],
 )
-def test_status_and_verify_find_the_disk_of_a_stopped_service(monkeypatch, requires: str, disk: str) -> None:
+def test_status_and_verify_find_the_disk_of_a_stopped_service(monkeypatch, requires: str, missing: str) -> None:
     shown = {
         "it": f"Requires={requires}\nActiveState=inactive",
+        "primetime-retry@it.service": "ActiveState=active",
         "-.mount": "Where=/\nWhat=/dev/sda\nActiveState=active",
         r"var-lib-primetime\x2dredis.mount": "Where=/var/lib/primetime-redis\nWhat=/srv/redis\nRequires=srv.mount",
         "srv.mount": "Where=/srv\nWhat=/dev/sdb\nRequires=-.mount dev-sdb.device\nActiveState=inactive",
         "primetime-spool.service": "ExecStart={ argv[]=/opt/primetime/bin/spool-volume vol-0a /var/spool/primetime ; }",
     }
-    assert service_probe.find_missing_disk("it", lambda *words: shown[words[-1]]) == disk
+    assert service_probe.find_missing_disk("it", lambda *words: shown[words[-1]]) == missing
     host = Mock(run=lambda line: Mock(stdout=shown[shlex.split(line)[-1]]))
     monkeypatch.setattr(common_checks, "survey", lambda *_: Mock(unit=lambda _: Mock(active="inactive")))
-    with pytest.raises(AssertionError, match=f"the disk {disk}" if disk else "it is inactive"):
+    with pytest.raises(AssertionError, match=f"the disk {missing}" if missing else "it is inactive"):
         common_checks.test_is_running(host, None, "it")
+
+
+@pytest.mark.parametrize(
+    ("state", "own", "retry", "explained"),
+    [
+        ("inactive", "Job=", "active", "waiting for the disk /dev/sdb at /srv"),
+        ("inactive", "Job=7", "inactive", "waiting for the disk /dev/sdb at /srv"),
+        ("inactive", "Job=", "inactive", "inactive without the disk /dev/sdb at /srv"),
+        ("deactivating", "Job=7", "inactive", "deactivating without the disk /dev/sdb at /srv"),
+        ("inactive", "LoadState=not-found", "inactive", "not installed"),
+    ],
+)
+def test_a_service_is_called_waiting_only_while_something_waits(state, own, retry, explained) -> None:
+    shown = {
+        "it": f"Requires=srv.mount\nActiveState={state}\n{own}",
+        "srv.mount": "Where=/srv\nWhat=/dev/sdb\nActiveState=inactive",
+        "primetime-retry@it.service": f"ActiveState={retry}",
+    }
+    assert service_probe.explain("it", state, lambda *words: shown[words[-1]]) == explained

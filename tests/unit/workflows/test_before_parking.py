@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -17,7 +18,7 @@ from tests.support.steps import Refused, Steps
 
 TOPOLOGY = replace(load("demo"), protect_shows=True)
 MEMBER = NodeSpec("edge-1", ("collector",), 512)
-SHOW = Mock(since=Mock(__format__=lambda *_: "20:00"), until=Mock(__format__=lambda *_: "21:00"))
+SHOW = Mock(since=datetime(2026, 11, 28, 20), until=datetime(2026, 11, 28, 21))
 DELETIONS = ("empty_groups", "delete_shipped")
 
 
@@ -98,16 +99,15 @@ def test_no_member_ends_while_events_may_be_at_risk(steps: Steps, owner, name: s
 
 
 @pytest.mark.parametrize(
-    ("is_near", "refusal"),
-    [
-        (lambda steps, margin: True, "on air until 21:00"),
-        (lambda steps, margin: bool(margin), "on air from 20:00"),
-        (lambda steps, margin: "back_up" in steps.begun, "on air until 21:00"),
-    ],
-    ids=["on air", "soon", "begins during the backup"],
+    ("begins", "refusal"),
+    [("now", "on air until 21:00"), ("soon", "on air from 20:00"), ("during the backup", "on air until 21:00")],
 )
-def test_no_member_ends_near_a_show(steps: Steps, is_near, refusal: str) -> None:
-    steps.monkeypatch.setattr(workflow, "shows_within", lambda _, margin: [SHOW] if is_near(steps, margin) else [])
+def test_no_member_ends_near_a_show(steps: Steps, begins: str, refusal: str) -> None:
+    def shows_within(_: object, margin: timedelta) -> list[Mock]:
+        is_within = {"now": True, "soon": bool(margin), "during the backup": "back_up" in steps.begun}
+        return [SHOW] if is_within[begins] else []
+
+    steps.monkeypatch.setattr(workflow, "shows_within", shows_within)
     with pytest.raises(PrimetimeError, match=refusal):
         park()
     assert steps.among(*DELETIONS) == []

@@ -1,0 +1,39 @@
+"""`status` advises a converge for units that do not exist, and a restart only for those that do."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from primetime.cli import status
+from primetime.inventory import service_health
+from primetime.inventory.service_health import Health
+from primetime.topology import load
+
+UNITS = {"primetime-firewall": "base", "primetime-redis": "redis"}
+CONVERGE = "next: primetime converge -t demo"
+RESTART = "next: primetime ssh redis-1 -t demo -- systemctl restart primetime-redis"
+NO_DISK = "inactive without the disk /dev/sdb at /srv"
+WAITING = "waiting for the disk /dev/sdb at /srv"
+
+
+@pytest.mark.parametrize(
+    ("firewall", "redis", "text", "steps"),
+    [
+        ("not installed", "not installed", "never converged", [CONVERGE]),
+        ("active", "not installed", "primetime-redis is not installed: run converge", [CONVERGE]),
+        ("active", NO_DISK, f"primetime-redis is {NO_DISK}", [RESTART]),
+        ("active", WAITING, f"primetime-redis is {WAITING}", []),
+    ],
+)
+def test_the_next_step_fits_the_state_of_a_unit(firewall: str, redis: str, text: str, steps: list[str]) -> None:
+    topology = load("demo")
+    seen = {"states": {"primetime-firewall": firewall, "primetime-redis": redis}, "sockets": ""}
+    faults = tuple(service_health._unit_faults(UNITS, [], seen))
+    health = Health(topology.in_group("redis")[0], faults=faults)
+    console = Mock()
+    status._print_repairs(console, topology, [health])
+    lines = [call.args[0] for call in console.print.call_args_list]
+    assert str(health) == text
+    assert [line.replace("bin/", "") for line in lines if line.startswith("next:")] == steps
