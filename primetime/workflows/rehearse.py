@@ -50,7 +50,6 @@ def rehearse(
         require_generators_possible(topology, plan, generators)
     series.require_show(topology, plan.show)
     inventory = live(topology)
-    unshipped.warn(inventory.topology)
     if not is_show_named:
         plan = replace(plan, show=default_show(inventory, datetime.now(UTC)))
     with changing(topology, "rehearse", progress=reporter.progress) as change, reporter.stage("rehearse"):
@@ -104,6 +103,7 @@ def burst(
     generators: int = 0,
 ) -> Certificate:
     """Run one rehearsal under the caller's guard, over HTTPS if phones use it, and save its record."""
+    unshipped.warn(inventory.topology)
     plan = replace(plan, mix_poll=undeclared_poll(inventory.topology.polls))
     entrance, trust = to or phones.way_in(inventory)
     entrance = phones.resolve(entrance)

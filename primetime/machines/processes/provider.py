@@ -39,6 +39,7 @@ class ProcessesProvider(ThisMachineProvider):
     def plan(self, options: PlanOptions) -> Plan:
         steps = process_nodes.plan(self.topology)
         notes = [*self._warnings(), *idle_settings.warnings(self.topology), *evening.plan_lines(self.topology)]
+        notes += [role.warning for role in self.topology.lone_roles]
         return Plan(steps=steps, undeclared=self.list_undeclared(), lines=[*(steps or ["no changes"]), *notes])
 
     def require_own_name(self, verb: str, take_over: bool) -> None:

@@ -1,6 +1,7 @@
 """A role that lacks another on its host still loads, is warned of, and prevents each verdict that it makes untrue."""
 
 from argparse import ArgumentParser
+from contextlib import nullcontext
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -9,16 +10,18 @@ import pytest
 from primetime.cli import converge, up
 from primetime.converge import ConvergeReport
 from primetime.core.console import Console
+from primetime.inventory.selection import Selection
 from primetime.inventory.service_health import Health
 from primetime.machines.plan_warnings import plan_warnings
-from primetime.machines.provider import Created
+from primetime.machines.provider import Created, PlanOptions
+from primetime.machines.providers import provider_for
 from primetime.rehearsal.probe import shipper_problems
 from primetime.shows import vote_flow
-from primetime.topology import load, parse
+from primetime.topology import as_processes, load, parse
 from primetime.verify.lone_collectors import with_lone_collectors
 from primetime.verify.result import Result
 from primetime.verify.run import summarise
-from primetime.workflows import forget
+from primetime.workflows import forget, verify
 from tests.support.aws.valid_topology import GOOD as ON_EC2
 
 TOPOLOGY = """\
@@ -69,7 +72,9 @@ def test_a_built_in_topology_has_no_lone_role(name):
 
 
 def test_plan_warns():
-    assert [line for line in plan_warnings(parse(LONE, "t.yml")) if "has collector without shipper" in line]
+    topology = parse(LONE, "t.yml")
+    for lines in (plan_warnings(topology), provider_for(as_processes(topology)).plan(PlanOptions()).lines):
+        assert [line for line in lines if "has collector without shipper" in line]
 
 
 @pytest.mark.parametrize("command", [up, converge])
@@ -83,10 +88,16 @@ def test_up_and_converge_warn_and_go_on(command, tmp_path, monkeypatch, capsys):
     assert "group extra has collector without shipper" in capsys.readouterr().out
 
 
-def test_verify_fails_for_a_collector_without_a_shipper():
+def test_verify_fails_for_a_collector_without_a_shipper(monkeypatch):
     topology = parse(LONE, "t.yml")
-    [finding] = with_lone_collectors(PASSED, topology).failed
-    assert (finding.node, finding.check) == ("extra-1", "has a shipper on its host")
+    monkeypatch.setattr(verify, "live", lambda _: Mock(topology=topology))
+    monkeypatch.setattr(verify, "locator_of", lambda _: Mock(mark_silent_hosts=lambda inventory: inventory))
+    monkeypatch.setattr(verify, "changing", lambda *_: nullcontext())
+    monkeypatch.setattr(verify, "run_checks", lambda *_, **__: PASSED)
+    for selection in (None, Selection(roles=("collector",))):
+        [finding] = verify.verify(topology, selection).failed
+        assert (finding.node, finding.check) == ("extra-1", "has a shipper on its host")
+    assert verify.verify(topology, Selection(roles=("redis",))) == PASSED
     assert with_lone_collectors(PASSED, topology, ["edge-1"]) == PASSED
 
 
