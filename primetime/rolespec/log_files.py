@@ -39,17 +39,16 @@ def require_valid(files: Any, where: str) -> None:
             raise UsageError(f"{where}: {name}: begin is {entry['begin']!r}", hint="write start or end")
 
 
-def find_doubts(files: Mapping[str, Mapping[str, Any]]) -> Iterator[Problem]:
-    """Valid declarations whose `starts` probably does not match what its author means."""
-    for name, entry in files.items():
-        starts = entry.get("starts", "")
-        about = f"the log files of {name} have starts '{starts}'"
-        if posix_class := _POSIX_CLASS.search(starts):
-            yield Problem(f"{about}, but Python does not know {posix_class[0]}", r"write \d, \s or a range such as a-z")
-        elif starts:
-            re.purge()  # Python warns only when it compiles, and not when it has the pattern in its cache
-            for text in _compile(starts):
-                yield Problem(f"{about}, of which Python warns: {text}", "put a backslash before that character")
+def find_doubts(name: str, entry: Mapping[str, Any]) -> Iterator[Problem]:
+    """Warnings about a valid `starts` that probably does not match what its author means."""
+    starts = entry.get("starts", "")
+    about = f"the log files of {name} have starts '{starts}'"
+    if posix_class := _POSIX_CLASS.search(starts):
+        yield Problem(f"{about}, but Python does not know {posix_class[0]}", r"write \d, \s or a range such as a-z")
+    elif starts:
+        re.purge()  # Python warns only when it compiles, and not when it has the pattern in its cache
+        for text in _compile(starts):
+            yield Problem(f"{about}, of which Python warns: {text}", "put a backslash before that character")
 
 
 def _compile(starts: str) -> list[str]:

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 from primetime.core.errors import Problem
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.group_data import group_data
+from primetime.rolespec.log_files import find_doubts
 from primetime.topology import NodeSpec, Topology, host_groups
 from primetime.topology.logs import FILES, files_of
 
@@ -35,13 +36,25 @@ class Overlap(NamedTuple):
 
 
 def problems(topology: Topology) -> list[Problem]:
-    """The declarations that have no effect."""
-    return [overlap.problem for overlap in _find_overlaps(topology) if overlap.is_loss]
+    """The declarations that have no effect, or whose `starts` is doubtful."""
+    losses = [overlap.problem for overlap in _find_overlaps(topology) if overlap.is_loss]
+    return [*losses, *_find_doubts(topology)]
 
 
 def notes(topology: Topology) -> list[str]:
     """Say which declaration applies where one refines another."""
     return [f"note: {overlap.problem}" for overlap in _find_overlaps(topology) if not overlap.is_loss]
+
+
+def _find_doubts(topology: Topology) -> list[Problem]:
+    if not topology.in_group("logs_store"):
+        return []
+    declarations = []
+    for node in host_groups.nodes_and_models(topology):
+        for declaration in files_of(node.groups, topology.settings_on(node)).items():
+            if declaration not in declarations:
+                declarations.append(declaration)
+    return [doubt for name, entry in declarations for doubt in find_doubts(name, entry)]
 
 
 def _find_overlaps(topology: Topology) -> list[Overlap]:

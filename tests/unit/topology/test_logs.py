@@ -14,7 +14,7 @@ from primetime.core.paths import REPO
 from primetime.drivers.aws.iam import Account
 from primetime.machines.ec2.policies.iam_policy import _log_archive_statements
 from primetime.rolespec import RoleSettings
-from primetime.topology import load, logs, parse
+from primetime.topology import load, log_declarations, logs, parse
 from primetime.topology.secrets.topology import declared
 from tests.support.docs import first_show_page as page
 
@@ -47,6 +47,13 @@ def text_of(roles=("logs/store",), **settings):
         ({"path": "/tmp/a.log"}, "cannot follow files there"),
         ({"path": "/var/log/a.log", "starts": "[0-9"}, "starts: unterminated character set"),
         ({"path": "/var/log/a.log", "starts": ["0-9"]}, "in single quotes"),
+        ({"path": "/var/log/*.log", "exclude": r"\.gz$"}, "only the wildcards"),
+        ({"path": "/var/log/*.log", "exclude": [".*debug.*"]}, "only the wildcards"),
+        ({"path": "/var/log/*.log", "exclude": "a.log, b.log"}, "as a list"),
+        ({"path": "/var/log/*/a.log", "exclude": "old/a.log"}, "or its absolute path"),
+        ({"path": "/var/log/*.log", "exclude": [7]}, "write names of files"),
+        ({"path": "/var/log/*.log", "exclude_files": []}, "did you mean exclude"),
+        ({"path": "/var/log/*.log", "begin": "tail"}, "write start or end"),
     ],
 )
 def test_a_wrong_declaration_is_named_in_a_topology_and_in_a_role(entry, problem):
@@ -72,6 +79,22 @@ def test_a_wrong_declaration_is_named_in_a_topology_and_in_a_role(entry, problem
 def test_settings_that_cannot_work_are_refused(text, problem):
     with pytest.raises(UsageError, match=problem):
         parse(text, "t.yml")
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    ("starts", "warning"),
+    [
+        ("^[[:digit:]]{4}-", "Python does not know [:digit:]"),
+        ("^[^[:space:]]", "Python does not know [:space:]"),
+        (r"^[[]\d", "Python warns: Possible nested set at position 2"),
+        (r"^\[\d", ""),
+    ],
+)
+def test_a_doubtful_start_of_records_is_accepted_with_a_warning(starts, warning):
+    entry = {"path": "/var/log/*.log", "starts": starts, "exclude": ["gc-*.log", "/var/log/a.log"], "begin": "end"}
+    problems = log_declarations.problems(parse(text_of(logs_sender_files={"shop": entry}), "t.yml"))
+    assert [warning in str(problem) for problem in problems] == ([True] if warning else [])
 
 
 def test_a_topology_does_not_inherit_the_archive_of_another(tmp_path):
