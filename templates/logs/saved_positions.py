@@ -36,7 +36,7 @@ class SavedPositions:
         self._settled = file.with_suffix(".settled")
         self._sources = sources
         self._table = table
-        self._recent: dict[int, Fields] = {}  # the positions in `files`, by number
+        self._recent: dict[int, Fields | None] = {}  # the positions in `files` by number, and None if forgotten
         self._line = b""  # its first line
         self._settled_count = 0
         self._repeats = 0
@@ -53,6 +53,7 @@ class SavedPositions:
         for number, fields in enumerate(state["files"], 1):
             fields.setdefault("number", number)  # format 1 has none
             self._recent[fields["number"]] = fields
+        self._recent |= dict.fromkeys(state.get("forgotten", ()))
         files = [self._restore(fields) for fields in self._merge()]
         files.sort(key=lambda file: file.gone_s)
         for file in files:
@@ -68,12 +69,16 @@ class SavedPositions:
             return
         if self._repeats > max(MIN_REPEATS, self._settled_count):
             self._settle()
-        updates = {number: _describe_forgotten(number) for number in self._table.forgotten}
+        updates: dict[int, Fields | None] = dict.fromkeys(self._table.forgotten)
         for file in self._table.changed:
             updates[file.number] = _describe(file)
         recent = self._recent | updates
-        since_s = {source.path: source.since_s for source in self._sources.all}
-        state = {"format": FORMAT, "since_s": since_s, "files": list(recent.values())}
+        state = {
+            "format": FORMAT,
+            "since_s": {source.path: source.since_s for source in self._sources.all},
+            "files": [fields for fields in recent.values() if fields],
+            "forgotten": [number for number, fields in recent.items() if not fields],
+        }
         line = json.dumps(state).encode() + b"\n"
         if request or line != self._line:
             _replace(self._file, (line, request))
@@ -109,9 +114,7 @@ class SavedPositions:
         for fields in self._read_settled():
             if fields["number"] not in self._recent:
                 yield fields
-        for fields in self._recent.values():
-            if "path" in fields:
-                yield fields
+        yield from filter(None, self._recent.values())
 
     def _read_settled(self) -> Iterator[Fields]:
         if not self._settled.exists():
@@ -139,19 +142,15 @@ class SavedPositions:
         return file
 
 
-def _describe(file: LogFile) -> Fields:
-    if file.state is State.NEW:
-        return _describe_forgotten(file.number)
+def _describe(file: LogFile) -> Fields | None:
+    if file.state is State.NEW:  # it was a COPY, and has no position until it is compared again
+        return None
     fields: Fields = {"number": file.number, "path": file.path}
     for name in _OF_FILE:
         fields[name] = getattr(file, name)
     for name in _OF_POSITION:
         fields[name] = getattr(file.position, name)
     return fields
-
-
-def _describe_forgotten(number: int) -> Fields:
-    return {"number": number}
 
 
 def _replace(file: Path, pieces: Iterable[bytes | bytearray]) -> int:

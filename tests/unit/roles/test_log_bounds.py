@@ -64,6 +64,20 @@ def test_positions_and_a_request_of_version_0_9_0_stay_valid(host):
     assert host.origins() == {b"unconfirmed": ("shop", "a.log"), b"new": ("shop", "a-6380.log")}
 
 
+def test_a_forgotten_position_does_not_return_from_the_settled_ones(host, monkeypatch):
+    monkeypatch.setattr("saved_positions.MIN_REPEATS", 0)
+    host.write(b"", "empty.log")
+    for _ in range(9):
+        host.write(b"line\n")
+        host.sent(1)
+    assert b"empty.log" in (host.root / "saved.settled").read_bytes()
+    monkeypatch.setattr("saved_positions.MIN_REPEATS", 500)
+    (host.folder / "empty.log").unlink()
+    host.sent(120)
+    host.restart()
+    assert host.gaps() == ""
+
+
 @pytest.mark.parametrize("name", OLD_MODULES)
 def test_a_project_s_copy_of_a_module_of_version_0_9_0_keeps_its_edits(tmp_path, name):
     (tmp_path / "templates/logs").mkdir(parents=True)
@@ -112,15 +126,17 @@ def test_more_files_than_descriptors_are_each_sent_once(host, monkeypatch):
     assert sorted(host.sent(120)) == jobs
 
 
-def test_files_beyond_the_limit_are_named_and_sent_when_there_are_fewer(host, monkeypatch):
-    monkeypatch.setattr("file_listing.MAX_FILES", 5)
-    jobs = write_files(host, 5)
+@pytest.mark.parametrize("limit", [5, pytest.param(20_000, marks=pytest.mark.long)])
+def test_files_beyond_the_limit_are_named_and_sent_when_there_are_fewer(host, monkeypatch, limit):
+    if limit == 5:
+        monkeypatch.setattr("file_listing.MAX_FILES", limit)
+    jobs = write_files(host, limit)
     assert (sorted(host.sent()), host.unreadable()) == (jobs, {})
     host.write(b"sixth\n")
-    assert sorted(host.sent()) == jobs
-    assert "more files than the limit of 5" in host.unreadable()[f"{host.folder}/*.log"]
+    assert sorted(host.sent(8)) == jobs
+    assert f"more files than the limit of {limit}," in host.unreadable()[f"{host.folder}/*.log"]
     (host.folder / "job0.log").unlink()
-    assert (host.sent()[5:], host.unreadable()) == ([b"sixth"], {})
+    assert (host.sent(8)[limit:], host.unreadable()) == ([b"sixth"], {})
 
 
 def test_a_deleted_file_is_closed_when_it_is_sent_and_silent(host):
