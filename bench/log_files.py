@@ -23,6 +23,7 @@ from bench.ports import free_port
 from primetime.artifacts import jars
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import REPO
 from primetime.core.subprocesses import dies_with_parent
 from primetime.machines.doctor import prerequisites
 
@@ -37,14 +38,18 @@ class Cost(NamedTuple):
     receiver_cpu_s: float
 
 
-def compare(lines: int, width: int) -> str:
-    lacking = prerequisites.missing({"java": "default-jre-headless"}, {RECEIVER: "systemd-journal-remote"})
+def install_receiver(other_programs: dict[str, str]) -> None:
+    lacking = prerequisites.missing(other_programs, {RECEIVER: "systemd-journal-remote"})
     prerequisites.install(lacking, lambda text: print(text, file=sys.stderr))
+
+
+def compare(lines: int, width: int) -> str:
+    install_receiver({"java": "default-jre-headless"})
     packed = jars.ensure(lambda text: print(f"Flume: {text}", file=sys.stderr), FLUME) / jars.TAR
-    small = _ours(lines // 10, width)
+    small = ship(lines // 10, width)
     with ThreadPoolExecutor(1) as pool:
         running = pool.submit(_flume, packed, lines, width)
-        ours, flume = _ours(lines, width), running.result()
+        ours, flume = ship(lines, width), running.result()
     runs = (("primetime", lines // 10, small), ("primetime", lines, ours), ("Flume 1.11", lines, flume))
     rows = [(name, f"{count:,}", *(f"{value:.1f}" for value in cost)) for name, count, cost in runs]
     return (
@@ -55,9 +60,10 @@ def compare(lines: int, width: int) -> str:
     )
 
 
-def _ours(lines: int, width: int) -> Cost:
+def ship(lines: int, width: int, checkout: Path = REPO) -> Cost:
+    """Send one file with the log sender of a checkout."""
     with servers.folder() as root:
-        programs = LogPrograms(root, {"shop": {"path": "*.log"}})
+        programs = LogPrograms(root, {"shop": {"path": "*.log"}}, checkout)
         _write_log(programs.logs / "shop.log", lines, width)
         with programs.receiver() as receiver, programs.sender() as sender:
             cost = _measure(sender, receiver, lambda: programs.is_caught_up(0))
@@ -107,9 +113,13 @@ def _measure(sender: servers.Server, receiver: servers.Server, is_done: Callable
             raise PrimetimeError(f"{sender.process.args!r} has not sent all lines", hint="see above")
         time.sleep(0.2)
         with suppress(OSError):  # a child has ended
-            texts = "".join(Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in sender.pids())
-            peak_kb = max(peak_kb, sum(map(int, re.findall(r"\nPss: +(\d+)", texts))))
+            peak_kb = max(peak_kb, read_memory_kb(sender))
     return Cost(sender.cpu_seconds(), peak_kb / 1024, receiver.cpu_seconds())
+
+
+def read_memory_kb(sender: servers.Server) -> int:
+    texts = "".join(Path(f"/proc/{pid}/smaps_rollup").read_text() for pid in sender.pids())
+    return sum(map(int, re.findall(r"\nPss: +(\d+)", texts)))
 
 
 def _require_equal(command: str, log: Path) -> None:

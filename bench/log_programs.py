@@ -23,12 +23,13 @@ RECEIVER = "/lib/systemd/systemd-journal-remote"
 class LogPrograms:
     """`logs` is the application's folder, and `store` the receiver's. The sender reads the journals in `journal`."""
 
-    def __init__(self, root: Path, files: Mapping[str, Mapping[str, str]]) -> None:
+    def __init__(self, root: Path, files: Mapping[str, Mapping[str, str]], checkout: Path = REPO) -> None:
         self.root, self.port = root, free_port()
         self.logs, self.store, self.journal, self.run = (root / name for name in ("logs", "store", "journal", "run"))
         for folder in (self.logs, self.store, self.journal, self.run):
             folder.mkdir()
-        self._program = shutil.copytree(REPO / "templates/logs", root / "program", ignore=lambda *_: ["__pycache__"])
+        templates = checkout / "templates/logs"
+        self._program = shutil.copytree(templates, root / "program", ignore=lambda *_: ["__pycache__"])
         declared = {name: {**entry, "path": str(self.logs / entry["path"])} for name, entry in files.items()}
         (self._program / "files.json").write_text(json.dumps(declared))
         script = f'#!/bin/sh\nexec setpriv --pdeathsig KILL {shutil.which("journalctl")} -D {self.journal} "$@"\n'

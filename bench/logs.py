@@ -1,7 +1,7 @@
 """Compares the role `logs` with Apache Flume for a log file, and with rsyslog over RELP for the journal.
 
-For the file, see log_files.py. For the journal, both read the same lines and use the same two local hosts, one after
-the other. Only the CPU time of their units counts.
+For files, see log_files.py and log_senders.py. For the journal, both read the same lines and use the same two local
+hosts, one after the other. Only the CPU time of their units counts.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from bench import log_files
+from bench import log_files, log_senders
 from primetime.core.console import table
 from primetime.core.errors import PrimetimeError
 from primetime.core.subprocesses import dies_with_parent
@@ -64,12 +64,23 @@ action(type="omrelp" target="{address}" port="{port}" template="all" action.resu
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench/logs", description=__doc__.partition("\n")[0])
     parser.add_argument("--lines", type=int, help="default: a million in the file, and 100,000 in the journal")
-    parser.add_argument("--only", choices=("file", "journal"))
+    parser.add_argument("--only", choices=("file", "quiet", "journal"))
+    parser.add_argument(
+        "--beside", type=Path, metavar="CHECKOUT", help="compare files with this checkout's sender, in place of Flume"
+    )
     parser.add_argument("--width", type=int, default=200, help="characters per line (default: 200)")
     arguments = parser.parse_args()
-    if arguments.only != "journal":
-        print(log_files.compare(arguments.lines or 1_000_000, arguments.width), flush=True)
-    if arguments.only != "file":
+    if arguments.beside and not (arguments.beside / "templates/logs/file_channel.py").is_file():
+        parser.error(f"{arguments.beside} is no checkout of version 0.9.0 or later")
+    if arguments.only in (None, "file"):
+        lines = arguments.lines or 1_000_000
+        if arguments.beside:
+            print(log_senders.compare_backlog(lines, arguments.width, arguments.beside), flush=True)
+        else:
+            print(log_files.compare(lines, arguments.width), flush=True)
+    if arguments.only in (None, "quiet"):
+        print(log_senders.compare_quiet_files(arguments.beside), flush=True)
+    if arguments.only in (None, "journal"):
         _compare_journals(arguments.lines or 100_000, arguments.width)
 
 
