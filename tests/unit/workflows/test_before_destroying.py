@@ -17,7 +17,7 @@ from primetime.drivers.vagrant import containers
 from primetime.inventory import backup_places, guard_record
 from primetime.machines.local import hosts, ownership
 from primetime.topology import load
-from primetime.workflows import backup, cluster, demo, demo_on_ec2, vagrant
+from primetime.workflows import backup, cluster, converge, demo, demo_on_ec2, vagrant
 from primetime.workflows.control import cluster_control
 from tests.support.steps import Refused, Steps
 
@@ -174,3 +174,16 @@ def test_only_a_known_place_of_backups_is_retired(steps: Steps) -> None:
     with pytest.raises(UsageError, match="not a known place"):
         backup.retire(TOPOLOGY, "/backup")
     assert "remove" not in steps.begun
+
+
+@pytest.mark.parametrize("step", ["check_purge", "require_drained"])
+def test_a_converge_purges_nothing_after_a_refusal(steps: Steps, step: str) -> None:
+    steps.replace(converge, "provider_for", Mock(check_purge=steps.function("check_purge")))
+    steps.replace(converge, "to_apply", TOPOLOGY)
+    steps.replace(converge, "check_show_and_freeze")
+    steps.replace(converge, "changing", nullcontext(Mock(applying=lambda **_: nullcontext())))
+    steps.replace(converge.changes, "require_drained")
+    steps.monkeypatch.setattr(converge, "run_deploy", lambda *_, **__: pytest.fail("the converge has begun"))
+    steps.refused = step
+    with pytest.raises(Refused):
+        converge.converge(TOPOLOGY, purge=True)
