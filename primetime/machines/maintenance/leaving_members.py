@@ -86,7 +86,8 @@ def list_edits(declared: Topology, present: Membership, existing: Collection[str
     working = []
     for group in GROUPS:
         working += [name for name in present.members.get(group, ()) if group not in unstarted.get(name, ())]
-    leaving = [name for name in dict.fromkeys(working) if name in existing and name not in names]
+    in_open_step = [name for group in GROUPS for name in present.leaving(group)]
+    leaving = [name for name in dict.fromkeys([*working, *in_open_step]) if name in existing and name not in names]
     if not leaving:
         return []
     try:
@@ -95,7 +96,7 @@ def list_edits(declared: Topology, present: Membership, existing: Collection[str
         if len(declared.in_group(NAMENODE)) == 1 and {*present.members.get(NAMENODE, ())} & {*leaving}:
             return [f"warning: {error}"]  # no order of edits moves the only NameNode
     else:
-        if not _has_successors(declared, present, leaving):
+        if set(in_open_step).isdisjoint(leaving) and not _has_successors(declared, present, leaving):
             return []
     return two_edits(declared, present, leaving)
 
@@ -119,7 +120,10 @@ def _has_successors(declared: Topology, present: Membership, leaving: Collection
 
 
 def _keep_declared(declared: Topology, present: Membership, names: Collection[str]) -> str:
-    roles = [label(group) for group in GROUPS if set(present.members.get(group, ())) & set(names)]
+    roles = []
+    for group in GROUPS:
+        if any(name in names for name in (*present.members.get(group, ()), *present.leaving(group))):
+            roles.append(label(group))
     moved = f", with {' and '.join(roles)} only on other hosts" if roles else ""
     apply = f"{declared.command('up', '--yes')} and {declared.command('converge')}"
     return f"keep {', '.join(names)} declared{moved}, and run {apply}"
