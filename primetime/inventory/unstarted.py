@@ -5,11 +5,14 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.ssh import Host
 from primetime.inventory.model import Inventory
 from primetime.rolespec.settings import settings_classes
-from primetime.topology.membership import GROUPS, JOURNALNODE, NAMENODE, ZOOKEEPER, Membership
+from primetime.topology import NodeSpec
+from primetime.topology.membership import GROUPS, JOURNALNODE, NAMENODE, ZOOKEEPER, Membership, Unstarted
 
 # These daemons share their folders, or get files there before their first start. So only these paths show data.
 _SIGNS_OF_DATA = {
@@ -40,13 +43,30 @@ def among(groups: Iterable[str], run: Callable[[str], str]) -> list[str]:
     return run("\n".join([_FUNCTION, *calls])).split() if calls else []
 
 
-def undeclared_members(inventory: Inventory, present: Membership) -> dict[str, list[str]]:
-    """By host, the unstarted ones of the recorded members that it no longer declares. A silent host has none."""
+def of_nodes(nodes: Iterable[NodeSpec], host_of: Callable[[str], Host]) -> dict[str, list[str]]:
+    """By host, the unstarted groups of these nodes. A host that does not answer has none."""
     by_host = {}
+    for node in nodes:
+        with suppress(PrimetimeError):
+            by_host[node.name] = among(node.groups, host_of(node.name).run)
+    return by_host
+
+
+def undeclared_members(inventory: Inventory, present: Membership) -> dict[str, list[str]]:
+    """By host, the unstarted ones of the recorded members that it no longer declares."""
+    nodes = []
     for node in inventory.fixed:
         recorded = [group for group in GROUPS if node.name in present.members.get(group, ())]
-        undeclared = [group for group in recorded if group not in node.groups]
+        undeclared = tuple(group for group in recorded if group not in node.groups)
         if undeclared and node.name not in inventory.down:
-            with suppress(PrimetimeError):
-                by_host[node.name] = among(undeclared, inventory.host(node.name).run)
-    return by_host
+            nodes.append(replace(node, groups=undeclared))
+    return of_nodes(nodes, inventory.host)
+
+
+def left_out(nodes: Iterable[NodeSpec], by_host: Unstarted) -> tuple[NodeSpec, ...]:
+    """The nodes without their unstarted groups."""
+    working = []
+    for node in nodes:
+        groups = tuple(group for group in node.groups if group not in by_host.get(node.name, ()))
+        working.append(replace(node, groups=groups))
+    return tuple(working)

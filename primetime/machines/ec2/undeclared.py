@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from primetime.converge.removal import store_ports
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
-from primetime.inventory import datanode_removal
+from primetime.inventory import datanode_removal, unstarted
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key, find
@@ -19,7 +20,7 @@ from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.make_sizes import delete_actions
 from primetime.machines.ec2.resources.resize import await_health
 from primetime.machines.maintenance import datanodes, handover, leaving_members, retirement
-from primetime.machines.maintenance.peers import STORE
+from primetime.machines.maintenance.peers import peers_of
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
@@ -93,6 +94,9 @@ def remove(
     serving = leaving_members.as_serving(
         replace(topology, nodes=(*topology.nodes, *nodes)), members, _list_nodes(leaving)
     )
+    never_started = _find_unstarted(services, topology, running)
+    nodes = list(unstarted.left_out(nodes, never_started))
+    running = list(unstarted.left_out(running, never_started))
     staying = replace(topology, nodes=tuple(node for node in serving.nodes if node.name not in _list_nodes(leaving)))
     state = "the removal is not finished: declared collectors are unchanged, but undeclared ones may refuse votes"
     with emptying.stating_on_failure(lambda: state):
@@ -100,6 +104,19 @@ def remove(
             _remove_node(services, staying, running, node, existing, progress)
             running = [other for other in running if other != node]
         _remove_groups(services, topology.name, existing, leaving, progress)
+
+
+def _find_unstarted(services: Aws, topology: Topology, running: Sequence[NodeSpec]) -> dict[str, list[str]]:
+    """The unstarted groups of the store's undeclared nodes, which would otherwise keep the cluster degraded."""
+    store = [node for node in running if _is_of_store(node)]
+    if not store:
+        return {}
+    inventory = live.inventory(replace(topology, nodes=(*topology.nodes, *store)), services)
+    return unstarted.of_nodes(store, inventory.host)
+
+
+def _is_of_store(node: NodeSpec) -> bool:
+    return bool(store_ports.daemons(node.groups))
 
 
 def _group_name(node: str) -> str:
@@ -165,9 +182,9 @@ def _remove_node(
     progress: Progress,
 ) -> None:
     """`running`: the undeclared nodes that still serve."""
-    store = [each for each in running if any(role(group) in STORE for group in each.groups)]
+    store = [each for each in running if _is_of_store(each)]
     serving, state = replace(topology, nodes=(*topology.nodes, *store)), f"{node.name} was not removed"
-    if any(topology.in_group(group) for group in node.groups if group != "base"):  # others must take over
+    if peers_of(topology, node, ()).nodes:  # others must take over
         if node in store:
             retirement.resume(live.inventory(serving, services), node)
         is_decommissioned = node in store and "hdfs_datanode" in node.groups

@@ -20,7 +20,7 @@ from primetime.machines.maintenance.peers import peers_of
 from primetime.rolespec.dependencies import has_no_service, label
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, membership
-from primetime.topology.membership import GROUPS, Membership, Unstarted
+from primetime.topology.membership import GROUPS, Membership
 
 AT_ONCE = 16
 _WITH_EVENTS = (*SPOOL_ROLES, *GROUPS, "hdfs_datanode", "hbase_regionserver")
@@ -72,7 +72,7 @@ def _list_edits(topology: Topology, present: Membership, existing: Collection[st
     records = read_records(topology, existing)
     recorded = [NodeSpec(name, tuple(records[name].roles), 0) for name in undeclared if name in records]
     never_started = find_unstarted(topology, recorded)
-    holding = [node for node in without_unstarted(recorded, never_started) if holds_events(node.groups)]
+    holding = [node for node in unstarted.left_out(recorded, never_started) if holds_events(node.groups)]
     edits = leaving_members.list_edits(topology, present, existing, never_started)
     if not edits and _lacks_successors(topology, present, holding, records):
         return leaving_members.two_edits(topology, present, [node.name for node in holding])
@@ -95,20 +95,8 @@ def _lacks_successors(
 
 def find_unstarted(topology: Topology, nodes: Collection[NodeSpec]) -> dict[str, list[str]]:
     """By host, the roles of these running nodes that have never worked there. A host that does not answer has none."""
-    groups, by_host = {node.name: node.groups for node in nodes}, {}
-    for name, host in _running_hosts(topology, groups).items():
-        with suppress(PrimetimeError):
-            by_host[name] = unstarted.among(groups[name], host.run)
-    return by_host
-
-
-def without_unstarted(nodes: Collection[NodeSpec], never_started: Unstarted) -> list[NodeSpec]:
-    """The nodes with only the roles that have something to pass on."""
-    working = []
-    for node in nodes:
-        groups = tuple(group for group in node.groups if group not in never_started.get(node.name, ()))
-        working.append(replace(node, groups=groups))
-    return working
+    running = _running_hosts(topology, [node.name for node in nodes])
+    return unstarted.of_nodes([node for node in nodes if node.name in running], running.__getitem__)
 
 
 def _running_hosts(topology: Topology, names: Collection[str]) -> dict[str, ssh.Host]:

@@ -10,7 +10,7 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
-from primetime.inventory import datanode_removal, member_record
+from primetime.inventory import datanode_removal, member_record, unstarted
 from primetime.inventory.live import live
 from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.providers import driver_for
@@ -55,14 +55,14 @@ def _require_removable(declared: Topology, existing: Topology, names: Sequence[s
     has_member = any(node.name in names for group in GROUPS for node in existing.in_group(group))
     given_up = [node for node in existing.nodes if node.name in names or node not in declared.nodes]
     never_started = changes.find_unstarted(existing, given_up)
-    existing = replace(existing, nodes=tuple(changes.without_unstarted(existing.nodes, never_started)))
+    existing = replace(existing, nodes=unstarted.left_out(existing.nodes, never_started))
     _require_copies(existing, [node for node in existing.nodes if node.name in names], purge)
     if not has_member:
         return existing
     present = member_record.present(live(existing))
     leaving_members.require_spare(declared, present, names, hosts.existing_states(declared), never_started)
     serving = leaving_members.as_serving(existing, present, names)
-    return replace(serving, nodes=tuple(changes.without_unstarted(serving.nodes, never_started)))
+    return replace(serving, nodes=unstarted.left_out(serving.nodes, never_started))
 
 
 def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:

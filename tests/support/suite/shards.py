@@ -39,6 +39,7 @@ COSTLY = (
     "unit/drivers/test_aws_profiles.py",
     "unit/inventory/test_plain_pyinfra.py",
     "unit/machines/test_cloudformation.py",
+    "unit/machines/test_interrupted_edits.py",
     "unit/project/test_first_pipeline.py",
     "unit/project/test_own_names.py",
     "unit/project/test_pipeline_access.py",

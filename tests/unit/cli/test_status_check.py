@@ -105,6 +105,13 @@ def test_each_problem_fails_the_check_but_not_plain_status(cluster, name, value,
     assert (code, json.loads(result)["healthy"]) == (0, False)
 
 
+def test_an_open_step_is_named_and_fails_the_check(cluster, monkeypatch):
+    monkeypatch.setattr(status.open_steps, "describe", lambda _: ["a step is open"])
+    assert cluster.run() == (0, "warning: a step is open")
+    assert cluster.run("--check") == (3, "not healthy: a step is open")
+    assert json.loads(cluster.run("--json")[1])["open_steps"] == ["a step is open"]
+
+
 def test_maintenance_excuses_only_its_own_host(cluster):
     cluster.windows = {"edge-1": maintenance.Window(time.time() + 3600)}
     cluster.faults = {"edge-1": (STOPPED_COLLECTOR,)}

@@ -136,6 +136,13 @@ def test_a_datanode_leaves_a_healthy_cluster_and_stays_until_its_blocks_are_copi
     ]
 
 
+def test_a_datanode_that_has_never_started_leaves_the_cluster_that_it_degrades(cluster: Cluster, monkeypatch) -> None:
+    cluster.troubles = Answers(["data-3: primetime-hdfs-datanode is inactive"])
+    monkeypatch.setattr(PartialInventory, "host", lambda *_: SimpleNamespace(run=lambda *_: "hdfs_datanode"))
+    cluster.remove("data-3", "hdfs", "hdfs_datanode")
+    assert cluster.calls == ["delete node", "delete disk"]
+
+
 def test_no_node_is_removed_from_a_degraded_cluster(cluster: Cluster) -> None:
     cluster.troubles = Answers(["2 blocks are missing"])
     with pytest.raises(PrimetimeError, match="data-3 was not removed, and the cluster is degraded: 2 blocks"):

@@ -31,7 +31,7 @@ OTHERS = {"ea": EDGE, "eb": EDGE, "cache": ["redis"]}
 MEMBERS = (*QUORUM, "hdfs/namenode")
 FAULTS = ("is killed", "is killed", "install", "start")
 CREATED = {}  # shape → its hosts after the first converge
-SEEDS = int(os.environ.get("EDITED_STORES", 60))
+SEEDS = int(os.environ.get("EDITED_STORES", 40))
 
 
 def without(groups, *names):

@@ -1,0 +1,19 @@
+"""`converge` names the data of removed roles in one line for each host."""
+
+from primetime.cli.converge import _print_left_data
+from primetime.core.console import Console
+from primetime.topology import load
+
+
+def test_daemons_that_share_a_folder_name_it_once(capsys):
+    left = [
+        {"node": "store-1", "role": "hdfs/namenode", "path": "/var/lib/hdfs"},
+        {"node": "store-1", "role": "hdfs/namenode", "path": "/var/lib/hdfs/name"},
+        {"node": "store-1", "role": "hdfs/zkfc", "path": "/var/lib/hdfs"},
+        {"node": "redis-1", "role": "redis", "path": "/var/lib/redis"},
+    ]
+    _print_left_data(Console(as_json=False), load("demo"), left)
+    store, redis = capsys.readouterr().out.splitlines()
+    assert store.startswith("store-1: the data of the removed roles hdfs/namenode, hdfs/zkfc stays in /var/lib/hdfs: ")
+    assert redis.startswith("redis-1: the data of the removed role redis stays in /var/lib/redis: ")
+    assert redis.endswith("--node redis-1 --purge")
