@@ -172,10 +172,18 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
     return found
 
 
+def meant_setting(word: str, names: Collection[str], min_similarity: float = 0.7) -> str:
+    """The only name that ends with a word, or else the most similar one; empty if none is close."""
+    ending = [name for name in names if name.endswith(f"_{word}")]
+    if len(ending) == 1:
+        return ending[0]
+    return next(iter(difflib.get_close_matches(word, names, n=1, cutoff=min_similarity)), "")
+
+
 def _hint_for_unknown(group: str, name: str, names: Collection[str]) -> str:
     """The nearest key, or else all keys and the way to configure something that has none."""
-    if nearest := difflib.get_close_matches(name, names, n=1):  # without the prefix, which makes all keys similar
-        return f"did you mean {group}_{nearest[0]}?"
+    if nearest := meant_setting(name, names):  # without the prefix, which makes all keys similar
+        return f"did you mean {group}_{nearest}?"
     hint = f"choose from {', '.join(f'{group}_{known}' for known in names) or 'none'}"
     if "extra_lines" in names:
         return f"{hint}; write any other directive in {group}_extra_lines"

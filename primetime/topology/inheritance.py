@@ -16,7 +16,7 @@ import yaml
 from primetime.core import notices, yaml_text
 from primetime.core.errors import Problem, UsageError, joined
 from primetime.core.suggestions import suggestion
-from primetime.topology import flows, yaml_source
+from primetime.topology import flows, shared_roles, yaml_source
 from primetime.topology.yaml_source import Source
 
 KEY = "extends"
@@ -34,7 +34,7 @@ def source(text: str, where: str, children: tuple[Path, ...] = ()) -> Source:
     """The content of a topology file, with what it inherits. Raises UsageError."""
     own = yaml_source.source(text, where, named=bool(children))
     if not isinstance(own.data, dict) or KEY not in own.data:
-        return own
+        return own if children else shared_roles.expanded(own)
     path = _base_file(own, children)
     base = source(yaml_source.read(path), str(path), (*children, Path(where)))
     if not isinstance(base.data, dict):
@@ -50,6 +50,7 @@ def source(text: str, where: str, children: tuple[Path, ...] = ()) -> Source:
     if not children:
         _warn_of_inherited_names(own, merged)
         _warn_of_inherited_shows(own, merged)
+        return shared_roles.expanded(merged)
     return merged
 
 
@@ -68,7 +69,7 @@ def text_of(path: Path) -> str:
 
 def self_contained(text: str, merged: Source) -> str:
     """`text_of` for a file that has been read."""
-    return str(yaml.serialize(merged.root)) if merged.root and merged.bases else text
+    return yaml_source.serialized(merged.root) if merged.root and merged.bases else text
 
 
 def read_data(name: str, read: Callable[[str], str]) -> Any:

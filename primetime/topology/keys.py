@@ -60,6 +60,8 @@ def _hint_for_key(name: str) -> str:
     families = {family for key in KEYS if key.name == name for family in key.families}
     if families and LOCAL not in families:
         return f"it needs the provider {' or '.join(sorted(families))}"
+    if name == "packages":
+        return "write base_extra_packages under settings"
     return _hint_to_nest(name)
 
 
@@ -105,6 +107,7 @@ KEYS: tuple[Key, ...] = (
     Key("audiences", audiences.VALUE, read=audiences.read),
     Key("suggestions", audiences.SUGGESTIONS, read=audiences.read_suggestions),
     Key("brand", brand.VALUE, read=brand.read),
+    Key("roles", validate_values.SHARED_ROLES),
     Key("groups", validate_values.groups(validate_values.GROUP_KEYS, "roles, count and memory_mb"), (LOCAL,)),
     Key(
         "groups",

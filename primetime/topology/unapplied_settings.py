@@ -16,7 +16,7 @@ _ONLY_ON_HOSTS = (
     *("*_cpu_weight", "collector_spool_path", "collector_renew*", "collector_installer_*", "redis_ballot_days"),
     *("hbase_session_timeout_ms", "hbase_snapshot_*", "hbase_thrift_users", "shipper_redis_keep_s"),
     *("hbase*_jvm_options", "hdfs*_jvm_options", "hdfs_properties", "hdfs_log_levels", "base_allow"),
-    *("zookeeper_jvm_options", "zookeeper_properties", "zookeeper_log_levels"),
+    *("zookeeper_jvm_options", "zookeeper_properties", "zookeeper_log_levels", "base_extra_packages"),
 )
 
 

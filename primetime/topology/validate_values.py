@@ -15,7 +15,7 @@ from primetime.drivers.ssh.login import Server
 from primetime.drivers.vagrant import PROVIDERS as VAGRANT_PROVIDERS
 from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import daemons, has_no_service, label
-from primetime.rolespec.settings import accepts_any, problems, settings_classes
+from primetime.rolespec.settings import accepts_any, meant_setting, problems, settings_classes
 from primetime.topology import values
 from primetime.topology.abilities import Ability, abilities_of
 from primetime.topology.values import Place, Value
@@ -100,14 +100,31 @@ def _settings(source: Source, value: Any, misplaced: Callable[[str], str]) -> It
         return
     for key, given in value.items():
         if not any(key.startswith(f"{group}_") for group in settings_classes()):
-            meant = values.meant(key, setting_names())
-            example = "settings begin with the name of a role, as in redis_maxmemory_mb"
-            hint = f"did you mean {meant}?" if meant else example
-            yield Problem(f"{source.key('settings', key)}: {key}: no role has such a setting", misplaced(key) or hint)
+            hint = misplaced(key) or _hint_without_prefix(key, given)
+            yield Problem(f"{source.key('settings', key)}: {key}: no role has such a setting", hint)
         elif not accepts_any(key):
             found = problems({key: given}, source.at("settings", key))
             yield from found
             yield from [] if found else _range(source, key, given)
+
+
+def _hint_without_prefix(key: str, value: Any) -> str:
+    names = setting_names()
+    prefix = key.replace("/", "_")
+    if of_role := [name for name in names if name.startswith(f"{prefix}_")]:
+        nested = [f"{prefix}_{inner}" for inner in value] if isinstance(value, dict) else []
+        example = next((name for name in nested if name in names), of_role[0])
+        return f"settings are not nested, so write each with its role in front, as in {example}"
+    if meant := meant_setting(key.lower(), names, min_similarity=0.8):
+        return f"did you mean {meant}?"
+    return "settings begin with the name of a role, as in redis_maxmemory_mb"
+
+
+def _hint_in_group(key: str) -> str:
+    """Where a setting belongs that is written in a group, or below a `settings:` that is indented like one."""
+    if key in ("settings", "vars") or key in setting_names():
+        return "write settings: at the start of a line for all hosts, or use group_data/GROUP.py for one group"
+    return ""
 
 
 def _range(source: Source, key: str, value: Any) -> Iterator[Problem]:
@@ -121,7 +138,7 @@ def _range(source: Source, key: str, value: Any) -> Iterator[Problem]:
 
 def groups(keys: Mapping[str, Value], needed: str) -> Value:
     """The key `groups` of a provider whose groups have these keys."""
-    group = values.record(keys, f"write {needed}")
+    group = values.record(keys, f"write {needed}", misplaced=_hint_in_group)
     return (
         values.by_name("group", name_like("store"), group, f"declare at least one, with {needed}")
         .where(bool)
@@ -182,6 +199,7 @@ NETWORK = values.text(
     f"write a private network from /{PREFIXES[0]} to /{PREFIXES[-1]}, for example 10.20.30.0/24"
 ).where(network_of)
 _ROLES = values.list_of(Value("", {"$ref": "#/definitions/role"}), "list at least one, for example [redis]")
+SHARED_ROLES = replace(_ROLES, hint="list the roles that every group gets, for example [users]")
 ROLES = replace(_ROLES.where(bool).then(_roles).required(), convert=_known_roles)
 ADDRESSES = (
     values.list_of(Value("", {"type": "string"}), "list an address for each host, for example [10.20.30.10]")

@@ -209,8 +209,8 @@ def unknown_keys(
 
 
 def meant(word: str, choices: Iterable[str]) -> str | None:
-    """The choice that is most similar to a word, if any is."""
-    return next(iter(difflib.get_close_matches(str(word).lower(), list(choices), n=1)), None)
+    """The choice that is most similar to a word, if any is close."""
+    return next(iter(difflib.get_close_matches(str(word).lower(), list(choices), n=1, cutoff=0.7)), None)
 
 
 def choose(word: Any, choices: Iterable[str]) -> str:

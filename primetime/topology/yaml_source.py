@@ -103,6 +103,14 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
         raise UsageError(f"{where}{_culprit(root)}: not YAML: {reason}", hint=hint) from error
 
 
+def serialized(root: yaml.Node) -> str:
+    """The text of nodes that were read. A key that overrides a merged one (`<<`) would otherwise appear twice."""
+    for node in _nodes(root):
+        if isinstance(node, yaml.MappingNode):
+            node.value = list({key.value: (key, value) for key, value in node.value}.values())
+    return str(yaml.serialize(root))
+
+
 def _limit_aliases(root: yaml.Node, where: str) -> None:
     """Aliases of aliases multiply, so a few lines can stand for billions of values. Merge keys copy them all."""
     sizes, repeated = dict[yaml.Node, int](), 0
@@ -178,6 +186,8 @@ def _not_yaml(error: yaml.YAMLError, text: str) -> Problem:
         return Problem(f"{position}: not YAML: a tab: indent with spaces")
     if mark and "expected ','" in problem and text[mark.index : mark.index + 1] in ("[", "{"):
         hint = "if this bracket belongs to a value, put that value in quotes"
+        return Problem(f"{position}: not YAML: {problem}", hint)
+    if hint := yaml_traps.hint_for_error(problem, error):
         return Problem(f"{position}: not YAML: {problem}", hint)
     return prefixed(f"{position}: not YAML: ", problem)
 

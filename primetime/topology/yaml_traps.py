@@ -66,6 +66,25 @@ def comma(text: str, key: yaml.Node) -> str:
     return f"a comma ends a value here: write {whole}.{part}"
 
 
+def hint_for_error(problem: str, error: yaml.YAMLError) -> str:
+    """The usual cure for an error of PyYAML; empty if there is none."""
+    start = getattr(error, "context_mark", None)
+    line = start.line + 1 if start else 0
+    if "could not find expected ':'" in problem:
+        return f"write line {line} as key: value, with a space after the colon"
+    if "expected ','" in problem:
+        return f"close the bracket of line {line}, and separate its items with commas"
+    if "unexpected end of stream" in problem:
+        return f"close the quotes of line {line}"
+    if "mapping values are not allowed" in problem:
+        return "indent this line like the keys beside it, end the key above with a colon, or quote a text with a colon"
+    if "expected <block end>" in problem:
+        return "indent this line like the keys beside it, and write nothing after a closing bracket or quote"
+    if "alias" in f"{problem} {getattr(error, 'context', '')}" or "cannot start any token" in problem:
+        return "put this value in quotes"
+    return ""
+
+
 def odd_space(text: str, line: int) -> Problem | None:
     """`:line:column: ...` of the last unusual space up to a line, which YAML does not accept; None without one."""
     lines = text.split("\n")

@@ -2,23 +2,23 @@
 - claim: an empty file
   text: ""
   says:
-    - 't.yml:1:1: the file is empty: write name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, groups, settings, extends, as in inventories/demo.yml'
+    - 't.yml:1:1: the file is empty: write name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, roles, groups, settings, extends, as in inventories/demo.yml'
 - claim: a file of comments
   text: "# nothing\n"
   says:
-    - 't.yml:1:1: the file is empty: write name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, groups, settings, extends, as in inventories/demo.yml'
+    - 't.yml:1:1: the file is empty: write name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, roles, groups, settings, extends, as in inventories/demo.yml'
 - claim: a list
   text: "- demo\n"
   says:
-    - 't.yml:1:1: the file contains a list: a topology is a mapping with name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, groups, settings, extends'
+    - 't.yml:1:1: the file contains a list: a topology is a mapping with name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, roles, groups, settings, extends'
 - claim: a sentence
   text: "demo\n"
   says:
-    - 't.yml:1:1: the file contains ''demo'': a topology is a mapping with name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, groups, settings, extends'
+    - 't.yml:1:1: the file contains ''demo'': a topology is a mapping with name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, roles, groups, settings, extends'
 - claim: an open bracket
   text: "name: [a\nb: c\n"
   says:
-    - 't.yml:2:2: not YAML: expected '','' or '']'', but got '':'''
+    - 't.yml:2:2: not YAML: expected '','' or '']'', but got '':'': close the bracket of line 1, and separate its items with commas'
 - claim: a tab
   text: "groups:\n\tcache: {}\n"
   says:
@@ -57,7 +57,7 @@
 - claim: a key that is like none
   append: "colour: blue\n"
   says:
-    - 't.yml:13:1: unknown key colour: the keys of a topology are name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, groups, settings, extends'
+    - 't.yml:13:1: unknown key colour: the keys of a topology are name, provider, image, network, shows, seeded, keep_shows, keep_days, protect_shows, protect_data, hardened, polls, flows, partial, app, backup, notify, operators, audiences, suggestions, brand, roles, groups, settings, extends'
 - claim: a key that stands twice
   append: "image: trixie\n"
   says:

@@ -125,7 +125,7 @@ def test_aliases_that_multiply_are_not_followed() -> None:
         "t.yml:1:1: unknown key x0: the keys of a topology are name, provider, image, network, shows, seeded, "
         "keep_shows, keep_days, protect_shows, protect_data, hardened, "
         "polls, flows, partial, app, backup, notify, operators, audiences, suggestions, "
-        "brand, groups, settings, extends"
+        "brand, roles, groups, settings, extends"
     )
 
 
