@@ -54,6 +54,8 @@ class Base(RoleSettings):
     # lines of one unit in 30 s, enough for several stack traces; more are only counted; on servers only if you set it
     journal_burst: int = 5000
 
+    # further Debian packages, like [htop, rsync]; one that leaves the list stays installed
+    extra_packages: tuple[str, ...] = field(default=(), metadata=text_shapes.PACKAGE)
     # names of pools or addresses of servers; default: a server's own time service, that of EC2, or Debian's pool
     time_servers: tuple[str, ...] = field(default=(), metadata=text_shapes.TIME_SERVER)
     # more connections for the firewalls, like "in tcp 10050 from 10.0.3.0/24" or "out udp 514 to 10.0.3.9"

@@ -53,7 +53,8 @@ class Subject:
     @property
     def missing_packages(self) -> list[str]:
         wanted = (*packages(self.node.groups, self.facts["release"]), *(["chrony"] if self.gets_chrony else []))
-        return [name for name in wanted if name not in self.facts["packages"]]
+        wanted += self.setting("extra_packages")
+        return [name for name in dict.fromkeys(wanted) if name not in self.facts["packages"]]
 
     @property
     def kernel_settings(self) -> list[kernel.Setting]:
