@@ -1,4 +1,4 @@
-"""`down`: deletes everything of a topology, and checks that nothing is left."""
+"""`down`: deletes everything of a topology, and checks that nothing is left, or only stops local hosts."""
 
 from __future__ import annotations
 
@@ -7,11 +7,14 @@ import sys
 
 from primetime.cli import add_take_over, add_topology
 from primetime.cli.host_options import add_dry_run, add_during_show, overrides_of
-from primetime.cli.reports import print_result
+from primetime.cli.reports import print_expiry, print_result
 from primetime.core.console import Console
+from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.core.verdict import Verdict
 from primetime.machines.provider import DownOptions
-from primetime.workflows import cluster
+from primetime.topology import Topology
+from primetime.workflows import cluster, stopping
 from primetime.workflows.cluster_lookup import find_by_name
 
 
@@ -30,6 +33,7 @@ def add(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="with --node: also if it has the last copy of a role's data; on servers: also delete the roles' data",
     )
+    parser.add_argument("--keep-data", action="store_true", help="only stop a local cluster; `up` starts it again")
     add_take_over(parser)
     parser.add_argument("--leave-spools", action="store_true", help="go ahead even if spools still hold events (EC2)")
     add_during_show(parser)
@@ -37,6 +41,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = find_by_name(arguments.topology)
+    if arguments.keep_data:
+        return _stop(arguments, topology, console)
     nodes = None if arguments.node is None else arguments.node.split(",")
     options = DownOptions(
         yes=arguments.yes,
@@ -65,3 +71,23 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         **({"removed": nodes} if nodes else {}),
     )
     return verdict.exit_code()
+
+
+def _stop(arguments: argparse.Namespace, topology: Topology, console: Console) -> int:
+    if arguments.node is not None:
+        hint = f"to take one host out of service, use {topology.command('maintain', arguments.node or 'HOST')}"
+        raise UsageError("--keep-data stops the whole cluster, so it excludes --node", hint)
+    if arguments.purge:
+        raise UsageError("--keep-data and --purge exclude each other", hint="choose one")
+    if arguments.dry:
+        hosts = stopping.plan_stop(topology)
+        summary = f"would stop {', '.join(hosts)}"
+    else:
+        overrides = overrides_of(arguments)
+        hosts = stopping.stop(topology, take_over=arguments.take_over, overrides=overrides, reporter=console)
+        start = topology.command("up")
+        summary = f"{topology.name}: {plural(len(hosts), 'host')} stopped, and the data is kept: start with {start}"
+    console.print_wrapped(summary if hosts else f"nothing to stop: no host of {topology.name} runs")
+    print_expiry(console, topology.name)
+    console.result({"topology": topology.name, "would_stop" if arguments.dry else "stopped": hosts})
+    return 0

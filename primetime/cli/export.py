@@ -1,15 +1,18 @@
-"""`export`: writes files for other tools: a CloudFormation template, an IAM policy, load plans."""
+"""`export`: writes files for other tools: an inventory, a host's settings, files for AWS, load plans."""
 
 from __future__ import annotations
 
 import argparse
 import json
+import math
+
+import yaml
 
 from primetime.cli import add_topology
-from primetime.core.console import Console
+from primetime.core.console import Console, table
 from primetime.core.quantities import count, seconds
 from primetime.topology import Topology, load
-from primetime.workflows import export
+from primetime.workflows import export, host_access, host_settings
 
 LOAD = {"tsung": "tsung", "jmeter": "Apache JMeter", "wrk": "wrk", "k6": "k6"}
 
@@ -17,6 +20,14 @@ LOAD = {"tsung": "tsung", "jmeter": "Apache JMeter", "wrk": "wrk", "k6": "k6"}
 def add(parser: argparse.ArgumentParser) -> None:
     add_topology(parser)
     actions = parser.add_subparsers(dest="action", required=True, metavar="FORMAT")
+    inventory = actions.add_parser("ansible", help="inventory of the hosts for Ansible, as YAML")
+    add_topology(inventory, of_action=True)
+    logins = actions.add_parser("ssh-config", help="configuration for ssh, scp and rsync")
+    add_topology(logins, of_action=True)
+    settings = actions.add_parser("settings", help="a host's resulting settings, each with the file that sets it")
+    settings.add_argument("host", metavar="HOST", help="name of a host, or of its group")
+    settings.add_argument("--defaults", action="store_true", help="also list the settings that no file changes")
+    add_topology(settings, of_action=True)
     template = actions.add_parser("cloudformation", help="template of a topology on EC2, as JSON")
     add_topology(template, of_action=True)
     policy = actions.add_parser(
@@ -45,6 +56,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.action in LOAD:
         return _load_plan(arguments, topology, console)
+    if arguments.action == "settings":
+        return _settings(arguments, topology, console)
+    if arguments.action in ("ansible", "ssh-config"):
+        return _logins(arguments, topology, console)
     if arguments.action == "iam-policy":
         document, notes = export.iam_policy(
             topology, arguments.account, for_demo=arguments.demo, is_divided=bool(arguments.output)
@@ -61,6 +76,34 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     else:
         console.print(json.dumps(document, indent=2))
         console.result(document)
+    return 0
+
+
+def _settings(arguments: argparse.Namespace, topology: Topology, console: Console) -> int:
+    node = host_settings.find_host(topology, arguments.host)
+    settings = host_settings.list_settings(topology, node, with_defaults=arguments.defaults)
+    rows = [(each.name, each.source, _text(each.value)) for each in settings]
+    if rows:
+        console.print(table(rows, ("setting", "from", "value")))
+    if not arguments.defaults:
+        console.print(f"all other settings of {node.name} have their defaults, which --defaults lists")
+    console.result({"topology": topology.name, "host": node.name, "settings": list(map(vars, settings))})
+    return 0
+
+
+def _text(value: object) -> str:
+    return host_settings.HIDDEN if value == host_settings.HIDDEN else json.dumps(value, ensure_ascii=False)
+
+
+def _logins(arguments: argparse.Namespace, topology: Topology, console: Console) -> int:
+    if arguments.action == "ansible":
+        inventory = host_access.ansible_inventory(topology)
+        console.print(yaml.safe_dump(inventory, sort_keys=False, width=math.inf).rstrip())
+        console.result(inventory)
+    else:
+        config = host_access.ssh_config(topology)
+        console.print(config)
+        console.result({"topology": topology.name, "config": config})
     return 0
 
 

@@ -83,6 +83,9 @@ def report(title: str, code: int, lines: Sequence[str], result: Mapping[str, Any
     """A heading with the outcome, the actions on services, and the output."""
     changes = sum(len(result.get(key, ())) for key in ("steps", "roles", "changes", "differences"))
     outcome = f"failed with exit code {code}" if code else plural(changes, "change") if changes else "no changes"
+    unapplied = result.get("unapplied", {})
+    if outcome == "no changes" and any(map(unapplied.get, ("differences", "not_compared", "unfinished"))):
+        outcome = "no hosts to change"
     outcome = "would be refused" if result.get("refused") and not code else outcome
     return "\n".join([f"### {title}: {outcome}", "", *_services(result), code_block(lines), "", ""])
 

@@ -1,4 +1,4 @@
-"""`plan`: previews what `up` would change."""
+"""`plan`: previews what `up` would change, and names what differs from the last converge."""
 
 from __future__ import annotations
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
 from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE
+from primetime.core.progress import Progress
 from primetime.core.refusals import OtherCluster
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.host_releases import observed
@@ -81,6 +83,17 @@ class ThisMachineProvider(DriverProvider):
         from primetime.machines import doctor  # imported late: every command that locks loads this module
 
         return doctor.findings(self.topology, self.topology.given, try_mirror=True)
+
+    def list_running(self) -> list[str]:
+        """The existing hosts that are not stopped, whether they are declared or not."""
+        return [name for name, state in hosts.existing_states(self.topology).items() if state != "stopped"]
+
+    def check_stop(self) -> None:
+        """Raise PrimetimeError if `stop` cannot work. This runs before the lock is taken."""
+
+    @abstractmethod
+    def stop(self, progress: Progress) -> None:
+        """Stop all hosts, and keep their data."""
 
     def is_disposable(self) -> bool:
         return not remembered(self.topology.name)

@@ -243,6 +243,10 @@ class Provider(ABC):
         """The end of the hint for an action that a show or a freeze forbids."""
         return "or add --during-show"
 
+    def advice_to_stop(self) -> str:
+        """The way to stop a cluster and keep its data, if the hosts are not on this machine."""
+        return "shut the servers down yourself: their services start again when they boot"
+
     def frozen_groups(self) -> list[str]:
         """The provider's names of the groups under `show freeze`."""
         return []

@@ -9,7 +9,7 @@ from dataclasses import replace
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import require_named
-from primetime.inventory import open_steps
+from primetime.inventory import converge_record, open_steps
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
 from primetime.inventory.protection import deletion_refusal, warn_if_protected
@@ -23,6 +23,7 @@ from primetime.workflows.control import page_process
 from primetime.workflows.hosts_behind import with_hosts_behind
 from primetime.workflows.plan_additions import with_guards, with_secrets
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
+from primetime.workflows.unapplied_changes import with_unapplied_changes
 
 
 @pinning
@@ -34,7 +35,8 @@ def plan(topology: Topology, options: PlanOptions | None = None, *, overrides: O
         topology.require(Ability.MANAGE_ACCOUNT, "--save", hint="remove it: it works on EC2 only")
     provider = provider_for(to_apply(topology, overrides))
     planned = with_secrets(provider.plan(options), provider)
-    return with_hosts_behind(with_guards(planned, provider, overrides), provider)
+    planned = with_hosts_behind(with_guards(planned, provider, overrides), provider)
+    return with_unapplied_changes(planned, provider)
 
 
 @pinning
@@ -71,6 +73,7 @@ def up(
 
 
 def _up_on_ec2(options: UpOptions, change: Change, reporter: Reporter) -> Created:
+    from primetime.inventory.ec2.live import machines
     from primetime.machines.ec2.provider import Ec2Provider  # imported late: other providers need nothing of AWS
     from primetime.workflows import host_calendars
 
@@ -83,8 +86,15 @@ def _up_on_ec2(options: UpOptions, change: Change, reporter: Reporter) -> Create
         with host_calendars.updating(topology, is_current and not cloud_of(topology).is_parked, reporter.print):
             return park_or_wake(options, change, reporter)
     has_changed = record is not None and set(record.timed) != set(topology.timed)
+    inputs = converge_record.declared(topology)
+    for machine in machines(provider.services, topology, with_stopped=True):  # only new ones apply the checkout
+        inputs.pop(machine.name, None)
+        inputs.pop(machine.group, None)
     with host_calendars.updating(topology, is_current and has_changed, reporter.print) as update_now:
-        return provider.up(options, change, reporter, update_now)
+        created = provider.up(options, change, reporter, update_now)
+    if created.changed:
+        converge_record.note_converged(topology, inputs)
+    return created
 
 
 @contextmanager
@@ -199,6 +209,7 @@ def remove_nodes(
             change.require_unprotected("down --node --purge")
         with open_steps.announced_on_interrupt(topology):
             deleted = provider.remove_nodes(names, options, reporter)
+        converge_record.forget(topology, names)
         change.exit_code = 3 if deleted.left else 0
     return deleted
 

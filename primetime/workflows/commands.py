@@ -30,6 +30,12 @@ def _ledger_action(given: Any) -> str:
     return "reconcile --apply" if getattr(given, "apply", False) else named_action(given)
 
 
+def _down_action(given: Any) -> str:
+    if given.node is not None:
+        return "--node"
+    return "--keep-data" if given.keep_data else ""
+
+
 # In the order in which a new user needs them.
 COMMANDS = {
     "demo": Command(
@@ -84,12 +90,13 @@ COMMANDS = {
     "down": Command(
         START,
         "delete everything of a topology, and check that nothing is left",
-        ("down", "down -t production --dry-run"),
+        ("down", "down --keep-data", "down -t production --dry-run"),
         {
             "": Policy(DESTROYS, CLUSTER, WARNS, deletes_data=True),
             "--node": Policy(DESTROYS, CLUSTER, REFUSED_ON_EC2, ("node",)),
+            "--keep-data": Policy(CHANGES, CLUSTER, WARNS),
         },
-        lambda given: "" if given.node is None else "--node",
+        _down_action,
     ),
     "status": Command(
         INSPECT,
@@ -105,7 +112,7 @@ COMMANDS = {
     ),
     "plan": Command(
         INSPECT,
-        "preview what up would change",
+        "preview what up would change, and name the edits since the last converge",
         ("plan -t production", "plan -t staging --against production"),
         {"": READ},
     ),
@@ -358,8 +365,10 @@ COMMANDS = {
     "export": Command(
         OPERATE,
         "write settings, an inventory, ssh's configuration, files for AWS, or a load plan",
-        ("export cloudformation -t production",),
-        dict.fromkeys(("cloudformation", "iam-policy", "k6", "tsung", "jmeter", "wrk"), READ),
+        ("export ansible", "export ssh-config", "export settings redis-1", "export cloudformation -t production"),
+        dict.fromkeys(
+            ("ansible", "ssh-config", "settings", "cloudformation", "iam-policy", "k6", "tsung", "jmeter", "wrk"), READ
+        ),
     ),
     "completion": Command(
         OPERATE, "print the completion script for bash, zsh or fish", ("completion bash",), {"": READ}

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from primetime.converge import ConvergeReport
 from primetime.core.errors import NotAsDeclared
 from primetime.core.progress import Reporter
-from primetime.inventory import maintenance
+from primetime.inventory import converge_record, maintenance
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.live import live
 from primetime.inventory.selection import Selection
@@ -27,6 +27,8 @@ def roll(
         _require_all_hosts(topology)
         with nullcontext() if back else change.applying():
             rolled = roll_fixed.roll(topology, group or "", reporter.progress, resume=resume, back=back)
+        if back:
+            converge_record.forget(topology, rolled)
         change.record_commit()
     return rolled
 

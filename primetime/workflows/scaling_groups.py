@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from primetime.core.progress import SILENT, Reporter
+from primetime.inventory import converge_record
 from primetime.machines.ec2 import roll, up_down
 from primetime.machines.ec2.provider import Ec2Provider
 from primetime.workflows.changing import changing
@@ -43,9 +44,15 @@ def replace_members(
             change.renew()
             change.recheck()
 
-        return roll.roll(
-            provider.services, provider.topology, reporter.progress, resume, back, group or "", before_move
-        )
+        topology = provider.topology
+        rolled = [each.name for each in topology.scaling_groups if group in (None, "", each.name)]
+        inputs = converge_record.declared(topology)
+        joined = roll.roll(provider.services, topology, reporter.progress, resume, back, group or "", before_move)
+        if resume or back:  # only a new roll requires that the launch templates are those of this checkout
+            converge_record.forget(topology, rolled)
+        else:
+            converge_record.note_converged(topology, {name: inputs[name] for name in rolled})
+        return joined
 
 
 def preview_replacement(provider: Ec2Provider, group: str | None, *, resume: bool, back: bool) -> list[str]:

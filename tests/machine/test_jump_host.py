@@ -36,6 +36,7 @@ from tests.conftest import Cli
 from tests.support.aws import session_manager
 from tests.support.aws.company import ZONES, company
 from tests.support.aws.moto_server import OWN, REGION, Moto
+from tests.support.hosts.other_tools import assert_tools_reach_cache
 
 NETWORK, JUMP, CACHE = "10.47.93.0/24", "10.47.93.10", "10.47.93.20"
 LOCAL = f"""name: test-jump-host
@@ -142,6 +143,12 @@ def test_the_host_refuses_a_direct_login(site: Site) -> None:
 @pytest.mark.parametrize(("access", "source"), [("jump", JUMP), ("ssm", "127.0.0.1")])
 def test_ssh_arrives_by_the_declared_access(site: Site, access: str, source: str) -> None:
     assert getattr(site, access).ssh("cache-1", "printenv SSH_CLIENT").split()[0] == source
+
+
+@pytest.mark.parametrize("access", ["jump", "ssm"])
+def test_ansible_scp_and_rsync_arrive_by_it_too(site: Site, access: str, tmp_path: Path) -> None:
+    site.local.ssh("cache-1", "which rsync || { apt-get -qq update; apt-get -qq install rsync; }")
+    assert_tools_reach_cache(getattr(site, access).topology, tmp_path)
 
 
 def test_many_connections_at_once_share_one_login_at_the_jump_host(site: Site) -> None:

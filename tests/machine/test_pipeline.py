@@ -115,7 +115,7 @@ def test_only_saved_plans_are_applied_and_drift_is_found(deployed: Project, tmp_
     project.shell(project.steps("github", "apply"), 3)  # the new host has no roles yet
 
     planned = project.shell(project.steps("gitlab", "plan")).stdout
-    assert "### Plan of `small`: no changes" in planned
+    assert "### Plan of `small`: no hosts to change" in planned
     assert f"primetime-{ROLE}" in planned.partition("| services | hosts |")[2].partition("```")[0]
     project.commit()
     assert "no plan of this commit" in project.shell(project.steps("gitlab", "apply"), 3).stderr

@@ -279,4 +279,4 @@ def test_nothing_is_missing_after_a_roll_that_stops_is_resumed_and_reverted(
     assert cluster.cli.json("ledger", "reconcile")["differences"] == []
     cluster.wait_until(lambda: len(cluster.spools()) == 2, lambda: f"volumes of who went: {cluster.spools()}")
     cluster.declare(TOPOLOGY)
-    assert cluster.cli.run("plan").stdout.rstrip().endswith("no changes")
+    assert "no hosts to change" in cluster.cli.run("plan").stdout.splitlines()  # a roll back leaves no record

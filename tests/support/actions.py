@@ -22,6 +22,7 @@ ACTIONS = {
     "verify": ("verify", "reads"),
     "down": ("down --yes", "destroys lock warns data"),
     "down --node": ("down --node <cache-2> --yes", "destroys lock ec2"),
+    "down --keep-data": ("down --keep-data", "lock warns"),
     "ssh": ("ssh <cache-1>", "untraced"),
     "exec": ("exec --node <cache-1> --role <redis> -- true", "untraced"),
     "stage": ("stage", ""),

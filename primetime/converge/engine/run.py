@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
+from primetime.converge.engine.recording import Recording
 from primetime.converge.engine.report import BEGINS, ConvergeReport, Failure, NotTried, Planned, RoleError, refusal
 from primetime.core import first_change, host_knowledge, notices, ssh_logins
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
@@ -96,6 +97,7 @@ def converge(
     arguments += ["--here", here] if here else []
     arguments += ["--plan", str(Path(plan).resolve())] if plan else []
     with nullcontext(runner) if runner else start_runner() as (process, log):
+        recording = None if dry or here else Recording(declared, limit)
         if not here and (listed or not dry):  # while the runner imports pyinfra
             from primetime.inventory import lowered_limits  # imported late: slow
 
@@ -106,6 +108,8 @@ def converge(
         result = _follow(process.stdout, progress, output or progress)
         if result == BEGINS:
             first_change.announce(declared.name)
+        if result == BEGINS and recording:
+            recording.begin()
         with suppress(BrokenPipeError):
             process.stdin.close()  # lets it go on
         if result == BEGINS:
@@ -143,6 +147,8 @@ def converge(
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
         plan=tuple(Planned(**planned) for planned in result["plan"]),
     )
+    if recording and not result["later_steps"]:
+        recording.end(report)
     if not result["later_steps"] or report.failures:
         return report
     later = "; then ".join(result["later_steps"])

@@ -89,6 +89,8 @@ TEST_ALL = {
     "prometheus-blackbox-exporter": "prometheus-blackbox-exporter",
     **BOX_BUILDER,
     "pipx": "pipx",
+    "ansible": "ansible-core",
+    "rsync": "rsync",
     "clang": "clang",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",

@@ -167,6 +167,10 @@ class Ec2Provider(Provider):
     def parks_or_wakes(self) -> bool:
         return cloud_of(self.topology).is_parked or bool(parking_record.read(self.services, self.topology))
 
+    def advice_to_stop(self) -> str:
+        apply = self.topology.command("up", "--yes")
+        return f"park it instead: add parked: true to {self.topology.given}, and run {apply}"
+
     def require_awake(self) -> None:
         parking.require_awake(self.services, self.topology)
 

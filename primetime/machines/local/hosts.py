@@ -243,6 +243,17 @@ def _fetch_debs(steps: list[Step], image: Any, progress: Progress) -> None:
         artifacts.ensure_debs(new, image.id, Path(image.extra["root"]), progress)
 
 
+def stop(topology: Topology, progress: Progress) -> None:
+    """Shut every host of a topology down. Their data, addresses and network stay."""
+    driver = driver_for(topology)
+    nodes = [node for node in driver.list_nodes() if node.state != "stopped"]
+    progress(f"stop {', '.join(node.name for node in nodes)}")
+    if isinstance(driver, MakesMany):
+        driver.ex_stop_nodes(nodes, progress)
+    else:
+        in_parallel(driver.stop_node, nodes)
+
+
 def down(topology: Topology, progress: Progress) -> None:
     """Remove every host of a topology and its network, and cancel a scheduled removal."""
     expiry.end(topology.name)

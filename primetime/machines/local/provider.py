@@ -6,7 +6,7 @@ Every command that locks loads this module, so methods import what only they nee
 from __future__ import annotations
 
 from collections.abc import Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.plurals import plural
@@ -15,6 +15,7 @@ from primetime.drivers.nspawn import driver_lock, volumes
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory import host_differences
 from primetime.inventory.live import live
+from primetime.inventory.model import NoHostUp
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.inventory.providers import provider_of
 from primetime.machines.driver_provider import ThisMachineProvider
@@ -150,6 +151,18 @@ class LocalProvider(ThisMachineProvider):
     def down(self, options: DownOptions, reporter: Reporter) -> Deleted:
         hosts.down(self.topology, reporter.progress)
         return Deleted()
+
+    def check_stop(self) -> None:
+        from primetime.machines.doctor import prerequisites
+
+        prerequisites.require_root("down")
+
+    def stop(self, progress: Progress) -> None:
+        from primetime.machines.maintenance import shutdown
+
+        with suppress(NoHostUp):  # only undeclared hosts run
+            shutdown.stop_services(live(self.topology), progress)
+        hosts.stop(self.topology, progress)
 
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         optional_groups.forget(self.topology.name)

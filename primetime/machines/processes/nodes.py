@@ -12,7 +12,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.processes.node import SPOOL
-from primetime.inventory import lowered_limits
+from primetime.inventory import converge_record, lowered_limits
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.processes.addresses import allocate
 from primetime.machines.processes.setup import NodeSetup
@@ -85,6 +85,9 @@ def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes
         for node in started:
             node.kill()
         raise
+    if not only_stores:
+        running = as_processes(topology)
+        converge_record.note_converged(running, converge_record.declared(running))
     return len(started)
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
-from primetime.core.progress import Reporter
+from primetime.core.progress import Progress, Reporter
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.inventory.providers import remembered
 from primetime.machines import doctor
@@ -83,6 +83,11 @@ class ProcessesProvider(ThisMachineProvider):
         self._driver.ex_destroy_network()  # raises if a process does not end
         optional_groups.forget(self.topology.name)
         return Deleted()
+
+    def stop(self, progress: Progress) -> None:
+        for node in self._driver.nodes():
+            progress(f"stop {node.name}")
+            node.kill()
 
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         if (folder := self._driver.folder).exists():

@@ -13,7 +13,7 @@ from primetime.core import confirmation, notices
 from primetime.core.console import Console
 from primetime.core.errors import NotAsDeclared
 from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed
-from primetime.inventory import cluster_record, guard_record, history
+from primetime.inventory import cluster_record, converge_record, guard_record, history
 from primetime.inventory.cluster_state import state_of
 from primetime.machines.provider import Plan
 from primetime.machines.providers import provider_for
@@ -229,9 +229,11 @@ def unchanged_hosts(own, monkeypatch):
 def test_a_plan_lists_new_secrets_and_revocations(own, unchanged_hosts):
     steps = cluster.plan(own.topology).steps
     assert steps and steps == [f"generate the secret {name}" for name in secrets.make_missing(own.topology)]
+    converge_record.note_converged(own.topology, converge_record.declared(own.topology))
     assert cluster.plan(own.topology).lines == ["no changes"]
     own.declare()
-    assert cluster.plan(own.topology).lines == ["this checkout will revoke the key of second"]
+    revocation, _, difference, _ = cluster.plan(own.topology).lines
+    assert (revocation, difference) == ("this checkout will revoke the key of second", "  key operators: changed")
 
 
 def test_a_plan_says_that_it_would_be_refused(own, unchanged_hosts, tmp_path, capsys):

@@ -24,6 +24,7 @@ from tests.support.released_surface import parsers, subparsers
 PROVIDERS = ("nspawn", "processes", "ssh", "ec2")
 LOCAL = PROVIDERS[:2]
 ONLY_ON = {"demo": LOCAL, "demo reset": LOCAL, "scale": ("ec2",), "converge --purge": ("nspawn", "ssh")}
+ONLY_ON["down --keep-data"] = LOCAL
 CHANGING = [action for action in ACTIONS if "reads" not in guards_of(action)]
 # Values that choose nothing to change, or whose empty form means one default thing and never all.
 NO_SELECTORS = {
@@ -156,7 +157,7 @@ def test_protected_data_stays_until_a_topology_without_the_key_is_applied(cluste
 
 def test_a_second_file_of_the_same_name_destroys_nothing(cluster):
     cluster.file.with_name("made-from.json").write_text(json.dumps({"file": __file__}))
-    creating = dict.fromkeys(("up", "up --prepare", "demo"), "other_cluster")
+    creating = dict.fromkeys(("up", "up --prepare", "demo", "down --keep-data"), "other_cluster")
     assert not_admitted(cluster) == having(cluster, "destroys", "other_cluster") | creating
     assert cluster.run(["converge"]) == ADMITTED and "which has the same name" in cluster.stderr
     cluster.declare(protect_data=True)

@@ -53,6 +53,15 @@ def test_up_restarts_a_node_only_for_a_new_configuration(cluster):
     assert cluster.run("history").stdout.count(" up") == 3
 
 
+def test_down_can_keep_the_data_and_plan_names_a_setting_that_was_edited_meanwhile(cluster):
+    assert cluster.json("down", "--keep-data")["stopped"] == ["redis-1"]
+    assert not cluster.node("redis-1").pids() and cluster.node("redis-1").folder.exists()
+    cluster.declare(settings={"redis_maxmemory_mb": 48})
+    assert "setting redis_maxmemory_mb: " in cluster.run("plan").stdout
+    assert cluster.json("up")["changed"] == 1 and serving_endpoint(cluster)
+    assert "no changes" in cluster.run("plan").stdout.splitlines()
+
+
 def test_up_gives_a_service_its_new_secret(cluster, monkeypatch):
     def is_accepted(password):
         with socket.create_connection(serving_endpoint(cluster), 60) as connection:

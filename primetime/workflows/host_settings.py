@@ -1,0 +1,122 @@
+"""Lists the settings that a host gets, each with the place that it comes from. It reads only the project's files."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import Any
+
+from primetime.core.errors import UsageError
+from primetime.core.paths import project, search_path
+from primetime.core.suggestions import suggestion
+from primetime.rolespec import project_variables
+from primetime.rolespec.built_in import is_built_in
+from primetime.rolespec.group_data import group_data, overrides, values_in
+from primetime.rolespec.settings import from_data, setting_names, settings_classes
+from primetime.topology import NodeSpec, Topology, host_groups, inheritance, yaml_source
+from primetime.topology.secrets import topology as secrets
+
+DEFAULT, HIDDEN, STORE = "default", "<hidden>", "secrets"
+_PRIVATE_NAME = re.compile(r"(?i)pass|pwd|secret|token|key|credential|auth|webhook|salt|dsn")
+_PRIVATE_TEXT = re.compile(r"(?is)((?:pass|pwd|secret|token|key|credential|auth)[\w.-]*[\"']?[\s=:]+)\S.*")
+_LOGIN = re.compile(r"(://[^/:@\s]*:)\S*@")
+
+
+@dataclass(frozen=True)
+class Setting:
+    """`value` has JSON's types. `source` is a file, `default`, or `secrets`."""
+
+    name: str
+    value: Any
+    source: str
+
+
+def find_host(topology: Topology, name: str) -> NodeSpec:
+    """The host of this name, or one of this group: they all have the same settings. Raises UsageError."""
+    nodes = host_groups.nodes_and_models(topology)
+    found = [node for node in nodes if node.name == name] or [node for node in nodes if topology.group_of(node) == name]
+    scaling_group = topology.group_of(NodeSpec(name, (), 0))
+    found = found or [node for node in nodes[len(topology.nodes) :] if node.name == scaling_group]
+    if not found:
+        names = [node.name for node in nodes]
+        hint = suggestion(name, names) or f"choose one of {', '.join(names)}"
+        raise UsageError(f"no host or group {name} in {topology.given}", hint)
+    return found[0]
+
+
+def list_settings(topology: Topology, node: NodeSpec, *, with_defaults: bool = False) -> list[Setting]:
+    """The settings of a host's roles, the project's own variables and the names of its secrets, sorted by name."""
+    given = overrides(host_groups.files_of(topology, node), topology.settings_on(node))
+    of_roles = dict(_of_roles(node, given))
+    of_other_roles = setting_names() - of_roles.keys()
+    sources = _sources(topology, node)
+    values = {**of_roles, **given} if with_defaults else given
+    listed = []
+    for name, value in values.items():
+        is_unused = name in of_other_roles and not project_variables.is_read(name)
+        if is_unused or name in project_variables.RESERVED or callable(value):
+            continue
+        is_known_harmless = name in of_roles and is_built_in(name)
+        shown = _masked(value, "" if is_known_harmless else name)
+        listed.append(Setting(name, shown, sources[name] if name in given else DEFAULT))
+    listed += [Setting(name, HIDDEN, STORE) for name in secrets.readable(topology, node.groups)]
+    return sorted(listed, key=lambda setting: setting.name)
+
+
+def _of_roles(node: NodeSpec, given: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    for group, cls in settings_classes().items():
+        if group in node.groups:
+            settings = from_data(cls, given)
+            for each in fields(cls):
+                yield f"{group}_{each.name}", getattr(settings, each.name)
+
+
+def _sources(topology: Topology, node: NodeSpec) -> dict[str, str]:
+    """Name → file, from the weakest place to the strongest."""
+    sources = {}
+    for group in ("all", *host_groups.files_of(topology, node)):
+        sources.update({name: _file_with(group, name) for name in group_data().get(group, {})})
+    files = topology.file_settings
+    for name, group in files.sources.get(files.kind_of(node.groups, topology.group_of(node)), {}).items():
+        if group:
+            sources[name] = _file_with(group, name)
+    for name in files.cluster.keys() - sources.keys():  # processes, whose nodes lack some of the declared roles
+        sources[name] = "group_data/"
+    for name in topology.settings.keys() - files.cluster.keys():  # these follow from other keys, such as `backup`
+        sources[name] = _shown(topology.file)
+    sources.update({name: _file_with(topology.name, name) for name in group_data().get(topology.name, {})})
+    source = inheritance.source(yaml_source.read(Path(topology.file)), topology.file)
+    for name in source.data.get("settings") or {}:
+        file, line, _ = source.key("settings", name).rsplit(":", 2)
+        sources[name] = f"{_shown(file)}:{line}"
+    return sources
+
+
+def _file_with(group: str, name: str) -> str:
+    """The project's file of a group overrides primetime's."""
+    files = [folder / "group_data" / f"{group}.py" for folder in search_path()]
+    files = [file for file in files if file.exists()]
+    if len(files) > 1 and name not in values_in(files[-1]):
+        files.pop()
+    return _shown(str(files[-1]))
+
+
+def _shown(file: str) -> str:
+    return os.path.relpath(file, project()) if Path(file).is_relative_to(project()) else file
+
+
+def _masked(value: Any, name: str) -> Any:
+    """The value without passwords, as far as its name or its text shows them."""
+    if _PRIVATE_NAME.search(name) and not isinstance(value, bool):
+        return HIDDEN
+    if isinstance(value, Mapping):
+        return {str(key): _masked(item, str(key)) for key, item in value.items()}
+    if isinstance(value, list | tuple | set):
+        return [_masked(item, "") for item in value]
+    if value is None or isinstance(value, int | float):
+        return value
+    text = _LOGIN.sub(rf"\1{HIDDEN}@", str(value))
+    return _PRIVATE_TEXT.sub(rf"\1{HIDDEN}", text)

@@ -1,0 +1,26 @@
+"""Types the manual's commands for Ansible, scp and rsync, with the real programs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from tests.support.docs.documented import Shell, block_with
+from tests.support.suite.capabilities import require
+
+PAGE = "docs/hosts/connections.md"
+
+
+def assert_tools_reach_cache(topology: Path, folder: Path) -> None:
+    """The host `cache-1` must have rsync."""
+    require("ansible", "rsync")
+    shell = Shell(folder, str(topology))
+    (folder / "site").mkdir()
+    (folder / "site/index.html").write_text("by rsync")
+    (folder / "notes.txt").write_text("by scp")
+    private = (f"export HOME={folder} LC_ALL=C.UTF-8", "export ANSIBLE_SSH_ARGS=-C")  # no login outlives the test
+    export_inventory, *ansible = block_with(PAGE, "export ansible")
+    shell.run(export_inventory, *block_with(PAGE, "export ssh-config"))
+    said = shell.run(*private, *ansible, "ansible -i hosts.yml redis -a 'id -un'")
+    assert '"ping": "pong"' in said and "\nroot\n" in said
+    assert shell.run("ssh -F ssh_config cache-1 cat /tmp/notes.txt /tmp/site/index.html").endswith("by scpby rsync")
+    shell.run("ssh -F ssh_config cache-1 rm -r /tmp/notes.txt /tmp/site")

@@ -1,0 +1,95 @@
+"""`plan` names the settings and files that differ from the last converge, by the cluster's record."""
+
+import pytest
+
+from primetime.cli import markdown
+from primetime.converge.engine.recording import Recording
+from primetime.converge.engine.report import ConvergeReport, Failure
+from primetime.inventory import converge_record, local_state
+from primetime.machines.provider import Plan
+from primetime.machines.providers import provider_for
+from primetime.workflows.unapplied_changes import with_unapplied_changes
+from tests.support.settings_files import declare
+
+GROUPS = {"cache": "redis", "edge": "collector"}
+
+
+@pytest.fixture
+def state(tmp_path, monkeypatch):
+    """The folder of an existing local cluster."""
+    monkeypatch.setattr(local_state, "state_folder", lambda _: tmp_path / "state")
+    (tmp_path / "state").mkdir()
+    return tmp_path / "state"
+
+
+def converge(topology, limit=(), failed=()):
+    recording = Recording(topology, limit)
+    recording.begin()
+    recording.end(ConvergeReport(0, 0, (), tuple(Failure(host, "Redis | Start", "") for host in failed)))
+
+
+def plan(topology):
+    return with_unapplied_changes(Plan(steps=[], lines=["no changes"]), provider_for(topology))
+
+
+def test_settings_keys_and_files_are_named_until_they_are_converged(project, state):
+    project.write("templates/redis/redis.conf.j2", "old")
+    converge(declare(project, GROUPS, {"all": {"colours": {"red", "blue"}}}, settings={"base_journal_burst": 5}))
+    project.write("templates/redis/redis.conf.j2", "new")
+    project.write("README.md", "no input")
+    files = {"cache": {"redis_maxmemory_mb": 48, "db_password": "hunter2"}}
+    edited = declare(project, GROUPS, files, settings={"base_journal_burst": 6}, shows=["a", "b"])
+    planned = plan(edited)
+    *lines, advice = planned.lines
+    assert lines == [
+        "no hosts to change",
+        "these differ from the last converge:",
+        "  setting base_journal_burst: 5 -> 6",
+        "  setting db_password: added (on cache-1)",
+        "  setting redis_maxmemory_mb: default -> 48",
+        "  key shows: changed",
+        "  file group_data/cache.py: added",
+        "  file templates/redis/redis.conf.j2: changed",
+    ]
+    assert advice.endswith("--dry-run") and not (planned.steps or planned.is_blocked)
+    assert "no hosts to change" in markdown.report("Plan", 0, [], planned.details)
+    converge(edited)
+    assert plan(edited).lines == ["no changes"]
+    assert "hunter2" not in str(converge_record.read(edited))
+
+
+def test_a_second_converge_does_not_write_the_record(project, state, monkeypatch):
+    converge(topology := declare(project, GROUPS, {}))
+    written = []
+    monkeypatch.setattr(local_state.LocalState, "write", lambda *call: written.append(call))
+    converge(topology)
+    assert written == []
+
+
+@pytest.mark.parametrize("options", [{"limit": ["cache-1"]}, {"failed": ["edge-1"]}])
+def test_a_host_that_was_left_out_or_has_failed_still_differs(project, state, options):
+    converge(declare(project, GROUPS, {}))
+    converge(edited := declare(project, GROUPS, {}, settings={"base_journal_burst": 6}), **options)
+    assert "  setting base_journal_burst: default -> 6 (on edge-1)" in plan(edited).lines
+
+
+def test_an_interrupted_converge_is_named_also_after_the_edit_is_undone(project, state):
+    converge(original := declare(project, GROUPS, {}))
+    Recording(declare(project, GROUPS, {}, settings={"base_journal_burst": 6}), ()).begin()
+    assert "the last converge did not finish on cache-1, edge-1" in plan(original).lines
+    converge(original)
+    assert plan(original).lines == ["no changes"]
+
+
+@pytest.mark.parametrize("record", ["", "{", '{"format": 1, "inputs": "AAAA"}', '{"format": 2}'])
+def test_without_a_readable_record_nothing_is_called_unchanged(project, state, record):
+    (state / "records").mkdir()
+    (state / "records" / converge_record.NAME).write_text(record)
+    planned = plan(declare(project, GROUPS, {}))
+    assert planned.lines[0] == "no hosts to change" and "settings and files were not compared" in planned.lines[1]
+    assert planned.details["unapplied"]["not_compared"] == ["cache-1", "edge-1"]
+
+
+def test_a_cluster_that_does_not_exist_has_nothing_to_compare(project, state):
+    state.rmdir()
+    assert plan(declare(project, GROUPS, {})).lines == ["no changes"]
