@@ -189,6 +189,8 @@ class Review:
         if name.startswith(SHOW):
             show = name.partition(PART)[0]
             return f"{'change' if show in values else 'remove'} the {show}"
+        if name == "parked":
+            return "park the cluster" if self.topology.is_parked else "wake the cluster"
         if record.values.get(name) is True:
             return f"turn {'on' if name in values else 'off'} {name}"
         verb = "undo" if name.startswith(_COMMIT) else "change" if name in values else "remove"

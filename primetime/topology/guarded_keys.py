@@ -1,4 +1,4 @@
-"""The keys of a topology that stay as they were applied when earlier software is: access, protections and shows."""
+"""The keys of a topology that keep their applied values under earlier software: access, parking, protections, shows."""
 
 from __future__ import annotations
 
@@ -12,6 +12,9 @@ from primetime.topology import yaml_source
 GUARDED = {
     "operators": "has_operators",
     "controllers": "",
+    "public_controllers": "",
+    "access": "",
+    "parked": "",
     "protect_data": "protect_data",
     "protect_shows": "protect_shows",
     "shows": "",  # recorded one by one, like the operators' keys

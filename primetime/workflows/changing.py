@@ -163,7 +163,10 @@ class Change:
             way = f"copy the applied {', '.join(keys)} into {self._topology.given} and {way}"
         if not review.lacking:
             return CheckoutBehind(f"a hotfix cannot {review.describe(review.readmitted)}", way)
-        hint = f"{review.remedy}, or {way}, which keeps the keys, protections, shows and retention, and undoes the rest"
+        kept = "keeps the keys, protections, shows and retention"
+        if "parked" in review.outdated_keys:
+            kept += ", neither parks nor wakes"
+        hint = f"{review.remedy}, or {way}, which {kept}, and undoes the rest"
         return CheckoutBehind(review.problem, hint)
 
     def preview(self) -> tuple[list[str], list[PrimetimeError]]:
