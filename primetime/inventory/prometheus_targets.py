@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 from primetime.inventory import phones
 from primetime.rolespec.dependencies import label
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 PROBED = {"http": "http", "redis": "redis", "tls": "tls"}
 # Such a name is left over from the manual, and leads to no host of the team (RFC 2606).
 _PLACEHOLDER = re.compile(r"(.+\.)?example\.(com|net|org)")
+_IS_ADDRESS = re.compile(r"[\d.]+")
+ADDRESS_JOB = "addresses of "  # followed by a public name
 
 
 def jobs(inventory: Inventory, nodes: Sequence[NodeSpec] | None = None) -> list[dict[str, Any]]:
@@ -77,6 +80,26 @@ def public_probes(topology: Topology, node: str) -> list[dict[str, Any]]:
         for name, port in places
         if not _PLACEHOLDER.fullmatch(name)
     ]
+
+
+def address_probes(probes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """For each public name among a host's probes, the values of a job that probes all addresses of that name.
+
+    The prober tries only a name's first address, but a load balancer has one in each zone.
+    """
+    found = []
+    for probe in probes:
+        labels, url = probe["labels"], probe["targets"][0]
+        if labels.get("group") != PUBLIC:
+            continue
+        parts = urlsplit(url)
+        if not parts.hostname or _IS_ADDRESS.fullmatch(parts.hostname):
+            continue
+        port = parts.port or (443 if parts.scheme == "https" else 80)
+        job = {"name": f"{ADDRESS_JOB}{parts.hostname}", "host": parts.hostname, "port": port, "url": url}
+        job["labels"] = {**labels, "job": "probe", "__param_hostname": parts.hostname}
+        found.append(job)
+    return found
 
 
 def probe_labels(group: str, endpoint: Endpoint) -> dict[str, str]:

@@ -12,6 +12,7 @@ import pytest
 from primetime.core import http_client
 from primetime.core.paths import REPO
 from primetime.core.waiting import scale_by_load, wait_while
+from primetime.inventory.prometheus_targets import ADDRESS_JOB
 from primetime.rolespec import alerts
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.incidents import PUBLIC
@@ -66,7 +67,8 @@ def test_scrape_targets_match_the_declaration(node: LiveNode) -> None:
         found: dict[bool, set[tuple[str, str]]] = {True: set(), False: set()}
         for each in _active_targets(node):
             labels = each["labels"]
-            if labels["job"] != "prober":
+            is_from_dns = each["scrapePool"].startswith(ADDRESS_JOB)
+            if labels["job"] != "prober" and not is_from_dns:
                 found[each["scrapePool"] in discovery_jobs].add((labels["instance"], labels["node"]))
         return sorted(f"{name} ({target})" for target, name in (listed ^ found[False]) | (discovered - found[True]))
 

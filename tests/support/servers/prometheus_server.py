@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -15,8 +15,13 @@ from tests.support.waiting import wait_for
 
 
 @contextmanager
-def prometheus_server(folder: Path, config: str = "", history: str = "") -> Iterator[Prometheus]:
-    """A server with this configuration. `history` has its earlier samples, as OpenMetrics."""
+def prometheus_server(
+    folder: Path, config: str = "", history: str = "", prefix: Sequence[str] = ()
+) -> Iterator[Prometheus]:
+    """A server with this configuration. `history` has its earlier samples, as OpenMetrics.
+
+    `prefix` is a command that executes it.
+    """
     (folder / "prometheus.yml").write_text(config)
     if history:
         (folder / "history").write_text(history)
@@ -24,6 +29,7 @@ def prometheus_server(folder: Path, config: str = "", history: str = "") -> Iter
         subprocess.run(backfill, check=True, capture_output=True)
     port = free_port()
     command = [
+        *prefix,
         "prometheus",
         f"--config.file={folder / 'prometheus.yml'}",
         f"--storage.tsdb.path={folder / 'data'}",

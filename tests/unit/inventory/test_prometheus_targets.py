@@ -8,7 +8,7 @@ import yaml
 from primetime.core.paths import REPO
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.inventory.prometheus_targets import PROBED, checks, jobs, probes, public_probes
+from primetime.inventory.prometheus_targets import PROBED, address_probes, checks, jobs, probes, public_probes
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import parse
 from roles.base.outgoing import declared_urls
@@ -171,4 +171,5 @@ def test_the_names_of_a_balancer_outside_the_hosts_are_probed_through_the_firewa
     data["settings"] = data.get("settings", {}) | settings
     found = public_probes(parse(yaml.safe_dump(data), "t.yml"), "watch-1")
     assert [each["targets"][0] for each in found] == urls
+    assert [job["url"] for job in address_probes(found)] == urls
     assert list(filter(None, declared_urls(["monitoring"], {"probes": found}, None, {}))) == urls
