@@ -182,13 +182,17 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
     topology, since = load(arguments.topology), arguments.since or datetime.now(UTC)
+    until = show_calendar.end_of_period(since, arguments.days)
     if topology.timed and not (topology.scaling_collectors or arguments.measured):
         shows = show_calendar.list_dates(topology, since, arguments.days)
         rows = [(show["show"], show["local"]) for show in shows]
-        console.print(table(rows, ("show", "begins")) if rows else "no shows in this period")
+        console.print(table(rows, ("show", "begins")) if rows else _describe_empty_period(since, until))
     else:
         shows, changes, size = show_calendar.upcoming(topology, since, arguments.days)
-        _print_calendar(console, shows, changes, size)
+        if shows:
+            _print_calendar(console, shows, changes, size)
+        else:
+            console.print(_describe_empty_period(since, until))
         for line in web_hosts.text_lines(topology):
             console.print(line)
     if is_parked := topology.is_parked:
@@ -196,6 +200,10 @@ def _calendar(arguments: argparse.Namespace, console: Console) -> int:
     measured = _launch_times(topology, console) if arguments.measured else {}
     console.result({"topology": topology.name, "shows": shows, "parked": is_parked, **measured})
     return 0
+
+
+def _describe_empty_period(since: datetime, until: datetime) -> str:
+    return f"no shows from {since:%Y-%m-%d} to {until:%Y-%m-%d}: --days and --from choose another period"
 
 
 def _launch_times(topology: Topology, console: Console) -> dict[str, Any]:
@@ -222,18 +230,13 @@ def _print_calendar(console: Console, shows: list[dict[str, Any]], changes: Iter
         for show in shows
     ]
     head = ("show", "begins", "lead", "collectors", "cost", "warning")
-    console.print(table(rows, head) if rows else "no shows in this period")
-    if rows:
-        console.print(
-            f"\ncost: on-demand price in US dollars for {size} collectors and the other groups that follow shows, "
-            "including lead time and longest overrun"
-        )
-        console.print(
-            table(
-                [(f"{change.at:%a %Y-%m-%d %H:%M}Z", str(change.collectors)) for change in changes],
-                ("from", "collectors"),
-            )
-        )
+    console.print(table(rows, head))
+    console.print(
+        f"\ncost: on-demand price in US dollars for {size} collectors and the other groups that follow shows, "
+        "including lead time and longest overrun"
+    )
+    sizes = [(f"{change.at:%a %Y-%m-%d %H:%M}Z", str(change.collectors)) for change in changes]
+    console.print(table(sizes, ("from", "collectors")))
 
 
 def _parse_time(text: str) -> datetime:

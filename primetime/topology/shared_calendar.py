@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import math
+from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
-from itertools import groupby
+from itertools import groupby, islice
 
 from primetime.core.plurals import plural
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2_cluster import CloudGroup
 from primetime.topology.ec2_schedule import PUT_DAYS, Calendar, calendar
+from primetime.topology.schedule import Change
 
 _ENDLESS = timedelta(days=8)  # every series has repeated by then
+_SHORTEST_GAP_MIN = 10  # a member leaves after a late action, the balancer's delay and its hook: up to nine minutes
 
 
 def shared_collectors(topology: Topology, now: datetime) -> dict[str, int]:
@@ -27,7 +30,7 @@ def shared_collectors(topology: Topology, now: datetime) -> dict[str, int]:
 
 
 def warnings(topology: Topology, now: datetime) -> Iterator[str]:
-    """A sentence for each group whose `max` is too low, and for each one that never shrinks."""
+    """A sentence for each group whose `max` is too low, that never shrinks, or that shrinks too briefly."""
     for group in topology.scaling_groups:
         changes = _coming_year(topology, group, now).changes
         peak = max(changes, key=lambda change: change.needed, default=None)
@@ -41,9 +44,24 @@ def warnings(topology: Topology, now: datetime) -> Iterator[str]:
                 yield (
                     f"group {group.name} never shrinks from {run[0].at:%Y-%m-%d} on, and keeps up to "
                     f"{plural(run[-1].collectors, 'member')}, because some show is always on air: leave a gap between "
-                    "one show's overrun and the next one's lead"
+                    f"one show's overrun and the next one's lead, of at least {_SHORTEST_GAP_MIN} minutes"
                 )
                 break
+        yield from islice(_describe_short_gaps(group, changes), 1)
+
+
+def _describe_short_gaps(group: CloudGroup, changes: Sequence[Change]) -> Iterator[str]:
+    """Members that still drain count against the quota, and so do those that start for the next show."""
+    for before, gap, after in zip(changes, changes[1:], changes[2:], strict=False):
+        minutes = math.ceil((after.at - gap.at) / timedelta(minutes=1))
+        is_dip = not gap.broadcasts and gap.collectors < min(before.collectors, after.collectors)
+        if is_dip and minutes < _SHORTEST_GAP_MIN:
+            yield (
+                f"group {group.name} shrinks from {before.collectors} to {plural(gap.collectors, 'member')} at "
+                f"{gap.at:%Y-%m-%d %H:%M} UTC, and grows to {after.collectors} after {plural(minutes, 'minute')}, so "
+                f"the draining and the new members both need quota: lengthen the overrun of {before.broadcasts[-1]} by "
+                f"{plural(minutes, 'minute')}, and its members stay"
+            )
 
 
 def _coming_year(topology: Topology, group: CloudGroup, now: datetime) -> Calendar:

@@ -176,6 +176,12 @@ def _check_series(place: Place) -> Iterator[Problem]:
             yield Problem(f"{at} has {key}, but does not repeat", "add repeat: weekly or repeat: daily")
         elif key == "until" and not any(instants(show.start, "UTC", 1, (), show.weekdays, show.last_date)):
             yield Problem(f"{at} ends on {show.last_date}, before its first broadcast", "write a later date")
+        elif key == "weekdays" and show.start.weekday() not in show.weekdays:
+            first = next(instants(show.start, "UTC", 1, (), show.weekdays))[0]
+            notices.send(  # no refusal, since the series works from its first weekday on
+                f"warning: {at} has no broadcast on its start, {show.start:%A %Y-%m-%d}: add that day to weekdays, or "
+                f"start on {first:%Y-%m-%d}"
+            )
 
 
 def _check_skipped_dates(place: Place) -> Iterator[Problem]:

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from primetime.core.errors import UsageError
-from primetime.machines.ec2.prices import cost
+from primetime.machines.ec2.broadcast_costs import broadcast_costs
 from primetime.topology import Topology, cloud_of
-from primetime.topology.ec2_schedule import calendar, size_at
+from primetime.topology.ec2_schedule import calendar
 from primetime.topology.schedule import Broadcast, Change, broadcasts
 from primetime.workflows.changing import changing
 
 if TYPE_CHECKING:
     from primetime.machines.ec2.launch_times import Launches
+
+LAST_DAY = datetime(9998, 12, 31, tzinfo=UTC)  # Python's dates end a year later, and a series looks ahead
 
 
 def upcoming(topology: Topology, since: datetime, days: int) -> tuple[list[dict[str, Any]], Iterable[Change], str]:
@@ -23,33 +25,34 @@ def upcoming(topology: Topology, since: datetime, days: int) -> tuple[list[dict[
     group = topology.scaling_collectors
     if group is None:
         raise UsageError(f"{topology.name} has no collectors that scale", hint="choose a topology on EC2 with -t")
-    cloud, until = cloud_of(topology), since + timedelta(days=days)
-    following = [
-        each for each in topology.scaling_groups if each != group and calendar(cloud, each, since, until).changes
-    ]
-    planned = calendar(cloud, group, since, until)
-    size = group.sizes[0]
+    planned = calendar(cloud_of(topology), group, since, end_of_period(since, days))
+    costs = broadcast_costs(topology, planned)
     shows, most_during = [], _peak_changes(planned.changes)
     for broadcast in planned.broadcasts:
         most = most_during[broadcast.name]
-        hours = (broadcast.until - broadcast.since).total_seconds() / 3600
-        others = [each.sizes[0] for each in following for _ in range(size_at(cloud, each, broadcast.begins))]
-        price = cost([size] * most.collectors + others, topology.region)
         shows.append(
             {
                 **_describe(broadcast),
                 "collectors": most.collectors,
                 "needed": most.needed,
-                "cost": None if price.unknown else round(price.per_hour * hours, 2),
+                "cost": round(costs[broadcast.name], 2) if costs else None,
                 "short": most.needed > most.collectors,
             }
         )
-    return shows, planned.changes, size
+    return shows, planned.changes, group.sizes[0]
 
 
 def list_dates(topology: Topology, since: datetime, days: int) -> list[dict[str, Any]]:
     """The broadcasts as JSON, without sizes and costs."""
-    return [_describe(each) for each in broadcasts(topology.timed, since, since + timedelta(days=days))]
+    return [_describe(each) for each in broadcasts(topology.timed, since, end_of_period(since, days))]
+
+
+def end_of_period(since: datetime, days: int) -> datetime:
+    """UsageError if that is beyond the calendar."""
+    if days > (LAST_DAY - since).days:
+        problem = f"--days {days} from {since:%Y-%m-%d} ends after {LAST_DAY:%Y-%m-%d}, the calendar's last day"
+        raise UsageError(problem, hint="choose a shorter period, such as --days 365")
+    return since + timedelta(days=days)
 
 
 def recent_launches(topology: Topology) -> Launches:

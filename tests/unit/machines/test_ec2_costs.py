@@ -77,3 +77,10 @@ def test_members_that_stay_for_a_following_show_are_priced():
     costs, kept = estimate(topology("groups:", f"  - {talk}\ngroups:"), world(), NOW), 4 * (1 + EXTRAS) * 2
     assert costs.to_json()["month"] == pytest.approx(730 * IDLE + 4 * SHOW + kept)
     assert f"    of that, for members that stay until no show is on air: {kept:.2f}" in costs.text_lines()
+
+
+def test_overlapping_shows_share_the_cost_of_their_common_time():
+    talk = '{name: talk, start: "2026-11-28 22:05", time_zone: Europe/Berlin, lasts: 1h, updates: 9, within: 5s}'
+    shows, changes, _ = show_calendar.upcoming(topology("groups:", f"  - {talk}\ngroups:"), NOW, 7)
+    assert [change.collectors for change in changes] == [6, 8, 8, 2]  # for 90, 60 and 60 minutes
+    assert [show["cost"] for show in shows] == [6 * 1.5 + 6, 2 + 8]

@@ -106,6 +106,25 @@ def test_plan_s_sentences_have_the_sum_of_shows_and_name_a_group_that_never_shri
     assert len(scheduled) < 125 and {(action.min_size, action.desired) for action in scheduled} == {(12, None)}
 
 
+@pytest.mark.parametrize(("lasts", "warnings"), [("59m", 1), ("60m", 0), ("50m", 0)])
+def test_a_group_that_shrinks_for_a_few_minutes_gets_a_warning(lasts: str, warnings: int) -> None:
+    found = list(shared_calendar.warnings(daily(18, 20, lasts=lasts), NOW))
+    assert len(found) == warnings
+    assert all("from 6 to 2 members at 2026-11-25 19:29 UTC, and grows to 6 after 1 minute" in each for each in found)
+
+
+@pytest.mark.parametrize("name", ["production", "fixed"])
+def test_an_empty_calendar_names_its_period(name: str, capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+    fixed = {"name": "t", "provider": "nspawn", "image": "bookworm", "shows": yaml.safe_load(PRODUCTION)["shows"]}
+    fixed["groups"] = {"redis": {"roles": ["redis"], "count": 1, "memory_mb": 256}}
+    file = tmp_path / "t.yml"
+    file.write_text(yaml.safe_dump(fixed) if name == "fixed" else PRODUCTION)
+    parser = argparse.ArgumentParser()
+    show.add(parser)
+    show.run(parser.parse_args(["calendar", "-t", str(file), "--from", "2020-01-01"]), Console())
+    assert "no shows from 2020-01-01 to 2020-01-08: --days" in capsys.readouterr().out
+
+
 def test_show_ready_counts_no_collectors_that_are_still_starting_for_the_next_show() -> None:
     topology = daily(18, 19)
     first = broadcast_of(topology, "at18", NOW)

@@ -6,6 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
+from primetime.core import notices
 from primetime.core.errors import UsageError
 from primetime.inventory import guard_record
 from primetime.topology import cloud_of, ec2_schedule, real_viewers, series
@@ -48,6 +49,16 @@ def test_a_single_show_can_be_skipped():
 def test_a_date_without_a_broadcast_is_refused(dates, says):
     with pytest.raises(UsageError, match=says):
         skipping(dates)
+
+
+def test_a_start_on_a_day_that_weekdays_leaves_out_gets_a_warning():
+    sent = []
+    notices.listen(sent.append)
+    topology("weekly", "weekly, weekdays: sat-mon")
+    assert sent == []
+    topology("weekly", "weekly, weekdays: mon-fri")
+    [warning] = sent
+    assert warning.endswith("on its start, Saturday 2026-11-28: add that day to weekdays, or start on 2026-11-30")
 
 
 def test_the_guard_record_keeps_the_skipped_dates():

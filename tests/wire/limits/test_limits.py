@@ -27,6 +27,7 @@ from primetime.storage.hbase import encoding
 from primetime.topology import yaml_source
 from primetime.topology.capacity import Load
 from primetime.workflows import rehearse
+from primetime.workflows.show_calendar import end_of_period
 from tests.support import limit_probes as probes
 from tests.support import shipping
 from tests.support.aws.topologies import topology
@@ -322,6 +323,7 @@ LIMITS: dict[str, tuple[Probe, Any, Any, str]] = {
     "end of a rehearsal": (rehearsal("start_pos_ms"), DAY_MS - 1000, DAY_MS - 999, "exceeds the 24 h"),
     "shortest report": (call(report), 1, 0, "is empty"),
     "longest report": (call(report), 172_800, 172_801, "more than 2 days"),
+    "days of a calendar": (call(lambda days: end_of_period(NOW, days)), 2_911_746, 2_911_747, "ends after 9998-12-31"),
     "smallest scale": (call(parsed_scale), "1:1", "1:0", "--scale 1:0"),
     "largest scale": (call(parsed_scale), "1:999999", "1:1000000", "--scale 1:1000000"),
     "name of a table": (call(lambda length: table.names(letters(length))), 63, 64, letters(20)),
