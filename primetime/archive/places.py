@@ -24,7 +24,10 @@ _S3 = re.compile(r"s3://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(?:/(.*))?")
 _ENCRYPTION = "x-amz-server-side-encryption"
 _COLD_CLASSES = ("GLACIER", "DEEP_ARCHIVE")
 _EXPIRY = re.compile(r'expiry-date="([^"]+)"')
-THAW_HINT = "thaw with `aws s3api restore-object`, which can take hours, then run the command again"
+THAW_HINT = (
+    "thaw with `aws s3api restore-object`, which needs the permission s3:RestoreObject and can take hours, then run "
+    "the command again"
+)
 VERSIONS_END = "until a lifecycle rule expires its noncurrent versions"
 
 

@@ -12,6 +12,7 @@ APP = "primetime:app"  # on launch templates: the topology has queues, and which
 CERTIFIED = "primetime:certified"  # on a load balancer: the names for which certificates were requested
 QUEUE = "primetime:queue"  # on a group: the queue that it follows
 DECLARED_MIN = "primetime:min"  # on a group: its minimum as it is declared
+LAUNCH_IMAGE = "primetime:launch-image"  # on a group: the image of its launch template, which hosts may not read
 FROZEN = "primetime:frozen"  # on a group: who has suspended, or let go on, what would take members away
 FROZEN_AT = "primetime:frozen-at"  # on a group: the start of a freeze by hand, in seconds since 1970
 SCALED = "primetime:scaled"  # on a group: the size that was set by hand, and until when

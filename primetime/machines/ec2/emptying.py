@@ -15,15 +15,18 @@ def obstacles(group: AutoScaleGroup, region: str, lifts_protection: bool = True)
     """Errors for members that would never leave. `lifts_protection`: its members end their own protection."""
     standby = [member.id for member in group.members if member.state.endswith("Standby")]
     protected = [member.id for member in group.members if member.protected and not lifts_protection]
-    for members, state, action in (
-        (standby, "in Standby", "exit-standby"),
-        (protected, "protected from scaling in", "set-instance-protection --no-protected-from-scale-in"),
+    for members, state, command in (
+        (standby, "in Standby", "aws autoscaling exit-standby"),
+        (
+            protected,
+            "protected from scaling in",
+            "aws autoscaling set-instance-protection --no-protected-from-scale-in",
+        ),
     ):
         if ids := " ".join(members):
             yield PrimetimeError(
                 f"group {group.name} cannot be emptied while it has members {state}",
-                f"run aws autoscaling {action} --region {region} --auto-scaling-group-name {group.name} "
-                f"--instance-ids {ids}",
+                f"run {command} --region {region} --auto-scaling-group-name {group.name} --instance-ids {ids}",
             )
 
 

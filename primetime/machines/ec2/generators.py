@@ -127,7 +127,8 @@ def _wait_until_ready(
         if not late:
             return [_parse_machine(listed[name], group) for name in launched]
         progress(f"waiting: {len(launched) - len(late)} of {plural(len(launched), 'generator')} started")
-    hint = f"see `aws ec2 get-console-output --instance-id {late[0]}`, or leave out --generators"
+    console_log = f"aws ec2 get-console-output --region {topology.region} --instance-id {late[0]}"
+    hint = f"see `{console_log}`, or leave out --generators"
     raise PrimetimeError(f"generator {late[0]} has not started within {READY_S:.0f} s", hint=hint)
 
 

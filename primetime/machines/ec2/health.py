@@ -78,9 +78,10 @@ def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress)
     while nodes := [node for node in nodes if not has_host_key(services, topology, node)]:
         sentence = f"node {nodes[0].name} ({nodes[0].id}) has not uploaded its host key"
         if time.monotonic() > until:
+            console_log = f"aws ec2 get-console-output --region {topology.region} --instance-id {nodes[0].id}"
             hint = (
-                f"its user-data has not run, or cannot reach S3: see `aws ec2 get-console-output --instance-id "
-                f"{nodes[0].id}`. Fix the cause, terminate the instance, then run {topology.command('up', '--yes')}"
+                f"its user-data has not run, or cannot reach S3: see `{console_log}`. Fix the cause, terminate the "
+                f"instance, then run {topology.command('up', '--yes')}"
             )
             raise PrimetimeError(sentence, hint=hint)
         progress(f"waiting: {sentence}")

@@ -28,6 +28,7 @@ from primetime.machines.ec2 import health, launch_failures, preview, stacks, up_
 from primetime.machines.ec2.resources.step_context import StepContext
 from primetime.machines.ec2.restored_bundle import restore_user_data
 from primetime.machines.ec2.roll_plan import Move, Next, Part, decide
+from primetime.machines.ec2.show_risks import record_image
 from primetime.topology import Topology
 
 TAG = "primetime:roll"
@@ -308,6 +309,7 @@ class Roll:
         context = StepContext(self._aws, self._topology, {}, self._progress)
         user_data = restore_user_data(context, earlier.get("userData", ""), latest.get("userData", ""))
         data = earlier | {"userData": user_data} if user_data else earlier
+        record_image(self._aws.scaling, self._observe(), data["imageId"])
         if data == latest:
             return
         version = self._aws.ec2.ex_copy_launch_template_version(

@@ -8,9 +8,11 @@ from datetime import datetime
 from primetime.core import notices
 from primetime.core.errors import Problem
 from primetime.core.plurals import plural
+from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup, ScheduledAction
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import AwsError, ImageNotFound
+from primetime.drivers.aws.tags import LAUNCH_IMAGE
 from primetime.inventory.ec2.resources import STACK
 from primetime.topology.ec2_schedule import LONGEST_LEAD, TOLERANCE, due_until, scheduled_size
 from primetime.topology.schedule import broadcasts
@@ -41,11 +43,25 @@ def check_actions(
             return
 
 
-def check_images(ec2: Ec2Driver, groups: Iterable[AutoScaleGroup], command: Callable[..., str]) -> Iterator[Problem]:
-    """A problem for each group whose launch template has a withdrawn image. A refused read is only a warning."""
+def record_image(scaling: AutoScalingDriver, group: AutoScaleGroup, image: str) -> None:
+    """Tell the monitoring host which image a group launches."""
+    if group.tags.get(LAUNCH_IMAGE) != image:
+        scaling.ex_tag_auto_scale_group(group.name, {LAUNCH_IMAGE: image})
+
+
+def check_images(
+    ec2: Ec2Driver, groups: Iterable[AutoScaleGroup], command: Callable[..., str], is_on_host: bool = False
+) -> Iterator[Problem]:
+    """A problem for each group whose launch template has a withdrawn image. A refused read is only a warning.
+
+    A host goes by the group's tag, because the right to read one template covers the user-data of all. Without that
+    tag, its role is still that of version 0.9.0, which has this right.
+    """
     for group in groups:
+        recorded = group.tags.get(LAUNCH_IMAGE) if is_on_host else None
         try:
-            if (image := _launch_image(ec2, group)) and not _is_available(ec2, image):
+            image = recorded or _launch_image(ec2, group)
+            if image and not _is_available(ec2, image):
                 yield Problem(
                     f"group {group.name} can launch no member, because its image {image} has been withdrawn",
                     f"{_how_to_apply(group, command, '--newest-image')}. If the topology has that id, replace it first",

@@ -8,7 +8,7 @@ from datetime import datetime
 from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
-from primetime.drivers.aws.autoscaling_types import NEEDED_PROCESSES
+from primetime.drivers.aws.autoscaling_types import NEEDED_PROCESSES, AutoScaleGroup
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.machines.ec2 import show_risks
 from primetime.shows.ready.declared import Occasion, Scaling
@@ -42,7 +42,7 @@ def check_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[datet
     )
     if show_risks.GROWING_PROCESSES.intersection(suspended):
         raise PrimetimeError(problem, resume)
-    for withdrawn in show_risks.check_images(Ec2Driver(region=scaling.region), groups, occasion.command):
+    for withdrawn in _check_image(occasion, scaling, groups[0]):
         raise PrimetimeError(withdrawn)
     actions = driver.ex_list_scheduled_actions(scaling.group).values()
     starts = [action.start for action in actions if action.start]
@@ -78,7 +78,11 @@ def _risks_of_group(occasion: Occasion, scaling: Scaling, needed_at: Callable[[d
     driver, shows, command = AutoScalingDriver(region=scaling.region), occasion.declared.shows, occasion.command
     for group in driver.list_auto_scale_groups([scaling.group]):
         actions = list(driver.ex_list_scheduled_actions(group.name).values())
-        yield from show_risks.check_images(Ec2Driver(region=scaling.region), [group], command)
+        yield from _check_image(occasion, scaling, group)
         yield from show_risks.check_actions(
             group, actions, shows, lambda at: min(needed_at(at), scaling.most), occasion.now, command
         )
+
+
+def _check_image(occasion: Occasion, scaling: Scaling, group: AutoScaleGroup) -> Iterator[Problem]:
+    return show_risks.check_images(Ec2Driver(region=scaling.region), [group], occasion.command, occasion.is_on_host)

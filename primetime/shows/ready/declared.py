@@ -94,6 +94,7 @@ class Occasion:
     broadcast: Broadcast | None
     now: datetime
     command: Callable[..., str]
+    is_on_host: bool = False  # with a host's permissions at AWS, instead of an operator's
 
     def require_shippers(self) -> None:
         """PrimetimeError if a collector has no shipper, or will have none."""

@@ -66,14 +66,15 @@ def run(folder: Path, work: Path, now: datetime) -> None:
     alertmanager = Alertmanager(config.declared.topology, config.alertmanager, config.declared.routes, command)
     for name, broadcast in due.items():
         if sent.get(name) != broadcast.begins.isoformat():  # a show that was moved is checked again
-            result = _check(config, folder, Occasion(config.declared, broadcast, now, command), alertmanager)
+            occasion = Occasion(config.declared, broadcast, now, command, is_on_host=True)
+            result = _check(config, folder, occasion, alertmanager)
             for line in result.lines:
                 level = logging.ERROR if line.state == FAILED else logging.INFO
                 journal.write(f"{name}: {line.state}: {line.check}: {line.text}", level)
             alertmanager.post(_alerts(result, broadcast, alertmanager))
             sent[name] = broadcast.begins.isoformat()
             files.write_json(work / SENT, sent)
-    _report_risks(Occasion(config.declared, None, now, command), alertmanager)
+    _report_risks(Occasion(config.declared, None, now, command, is_on_host=True), alertmanager)
 
 
 def _report_risks(occasion: Occasion, alertmanager: Alertmanager) -> None:

@@ -11,7 +11,7 @@ import pytest
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.errors import AlreadyExists, NotFound
-from primetime.drivers.aws.tags import KEPT, NAME, OWNER
+from primetime.drivers.aws.tags import KEPT, LAUNCH_IMAGE, NAME, OWNER
 from primetime.inventory.ec2 import live
 from primetime.inventory.ec2.resources import NODE, ExistingResource
 from primetime.machines.ec2 import health, launch_failures, lock, orphaned_spools, plan_text, roll
@@ -117,7 +117,7 @@ def test_an_expired_lock_of_another_machine_is_removed() -> None:
 
 @pytest.mark.parametrize("tag", ["", "size=2 before=1 done"], ids=["never rolled", "restored before"])
 def test_a_rollback_adds_no_version_if_there_is_nothing_to_restore(tag: str) -> None:
-    group = SimpleNamespace(name="evening-collector", tags={roll.TAG: tag}, members=[])
+    group = SimpleNamespace(name="evening-collector", tags={roll.TAG: tag, LAUNCH_IMAGE: "ami-1"}, members=[])
     found = {("template", "collector"): ExistingResource("template", "", "lt-1", extra=SimpleNamespace(latest=3))}
     aws = services(scaling=SimpleNamespace(list_auto_scale_groups=Answers([group])))
     aws.ec2.ex_get_launch_template_data = Answers({"imageId": "ami-1"})

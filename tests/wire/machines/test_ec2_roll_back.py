@@ -5,11 +5,12 @@ import pytest
 import yaml
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.drivers.aws.tags import LAUNCH_IMAGE
 from primetime.machines.ec2 import config_bundle, restored_bundle, up_down
 from primetime.topology import parse
 from primetime.topology.guarded_keys import with_keys
 from tests.support.aws.bundles import boot_settings, bundled_topology, only_topology
-from tests.support.aws.moto_server import REGION
+from tests.support.aws.moto_server import IMAGE, OWN, REGION
 from tests.support.aws.rolling import GROUP, SimulatedGroup
 from tests.support.aws.show_day import EVENING, quiet
 from tests.support.aws.topologies import QUIET
@@ -28,6 +29,7 @@ def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(m
     monkeypatch.setattr("time.sleep", sleep_of_this_test(world.turn))
     with acting():
         later = EARLIER | KEPT | {"settings": EARLIER.get("settings", {}) | {"collector_workers": 3}}
+        later["image"] = OWN
         for data in (EARLIER, later | {"shows": [EARLIER["shows"][0] | {"lasts": "1h"}, "final"]}, later):
             topology = parse(yaml.safe_dump(data), "evening.yml")
             up_down.up(world.services, topology, quiet, wait=False)
@@ -48,6 +50,8 @@ def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(m
 
         assert len(world.roll(topology, back=True)) == 2
         assert bundled_topology(GROUP) == EARLIER | KEPT
+        [group] = world.services.scaling.list_auto_scale_groups([GROUP])
+        assert group.tags[LAUNCH_IMAGE] == IMAGE
         assert world.roll(topology, back=True) == [] and set(world.serving().values()) == {"3"}
 
 

@@ -25,7 +25,7 @@ def reported(season) -> str:
     declared, plan = declared_by(topology), Ec2Provider(topology).plan(PlanOptions())
     alertmanager = Alertmanager("season", ("127.0.0.1", 0), declared.routes, topology.command)
     recorder = SimpleNamespace(routes=declared.routes, alert=alertmanager.alert, post=alerts.extend)
-    scheduled._report_risks(Occasion(declared, None, season.now, topology.command), recorder)
+    scheduled._report_risks(Occasion(declared, None, season.now, topology.command, is_on_host=True), recorder)
     risks = [line for alert in alerts for line in alert["annotations"]["says"].splitlines()]
     assert risks == season.risks() == plan.details["shows_at_risk"] and not plan.refused
     assert all(f"warning: {risk}" in plan.lines for risk in risks)

@@ -20,7 +20,7 @@ from primetime.inventory import app_release, cluster_record, guard_record
 from primetime.inventory.cluster_state import state_of
 from primetime.inventory.ec2 import live
 from primetime.inventory.guard_record import GuardRecord
-from primetime.machines.ec2 import bootstrap
+from primetime.machines.ec2 import bootstrap, show_risks
 from primetime.topology import Topology, ec2_names
 from roles.java.deploy import WAIT_FOR
 from roles.zookeeper import deploy as zookeeper
@@ -28,13 +28,18 @@ from roles.zookeeper import ensemble_record
 from tests.support.aws.account import ADMINISTRATOR, TEXT, StrictAccount
 from tests.support.aws.answers import Answers
 from tests.support.aws.metadata_server import metadata_server
-from tests.support.aws.moto_server import REGION
+from tests.support.aws.moto_server import IMAGE, OWN, REGION
 from tests.support.guarded_cluster import KEY
 from tests.support.simulated_ec2.hooks import CONFIGURE
 
 WEB = "  web: {roles: [app/web], size: m6i.large, cores: 1, memory_mb: 512, count: 1}\n"
 WITH_APP = f"{TEXT}{WEB}app: {{name: page, source: page}}\n"
 ENSEMBLE = "  quorum: {roles: [zookeeper], size: m6i.large, cores: 2, memory_mb: 8192, count: 3, disk_gb: 20}\n"
+WATCHED = (
+    TEXT.replace("[quiz]", "[{name: quiz, start: 2099-01-01T20:00, time_zone: UTC, lasts: 1h, updates: 9, within: 5s}]")
+    + "  watch: {roles: [monitoring], size: m6i.large, cores: 2, memory_mb: 8192, count: 1, disk_gb: 20}\n"
+    + "notify: {page: mail, mail: {server: 'mail.test:25', from: a@mail.test, to: b@mail.test}}\n"
+)
 HTTPS = "settings: {collector_certificate: given}\n"
 
 
@@ -55,6 +60,19 @@ def test_a_namenode_reads_and_writes_the_records_of_its_cluster(account: StrictA
     cluster_record.write(topology, "hdfs-journal", "an id")
     assert cluster_record.read(topology, "hdfs-journal") == "an id"
     assert account.authority.refused == []
+
+
+def test_the_monitoring_host_finds_a_withdrawn_image_but_reads_no_template(account: StrictAccount) -> None:
+    account.up(WATCHED)
+    topology = account.up(WATCHED.replace(IMAGE, OWN))
+    account.as_user(ADMINISTRATOR).ec2.connection.invoke("DeregisterImage", ImageId=OWN)
+    services, _ = account.as_instance(topology, "watch")
+    groups = services.scaling.list_auto_scale_groups(["evening-collector"])
+    [risk] = show_risks.check_images(services.ec2, groups, topology.command, is_on_host=True)
+    assert f"its image {OWN} has been withdrawn" in risk.message
+    assert account.authority.refused == []
+    with pytest.raises(PermissionMissing, match="ec2:DescribeLaunchTemplateVersions"):
+        services.ec2.connection.invoke("DescribeLaunchTemplateVersions", LaunchTemplateName="evening-collector")
 
 
 def test_an_empty_zookeeper_votes_only_until_its_ensemble_has_served(account: StrictAccount, monkeypatch) -> None:

@@ -20,7 +20,7 @@ from tests.support.simulated_ec2.hooks import acting
 
 # allowed for calls that carry tags or roles, or that AWS makes in the caller's name
 BY_OTHER_CALLS = {
-    "ec2:DescribeAccountAttributes",
+    *("ec2:DescribeAccountAttributes", "ec2:DescribeAddresses", "ec2:GetSecurityGroupsForVpc"),
     *("iam:PassRole", "iam:CreateServiceLinkedRole", "iam:TagRole", "iam:TagInstanceProfile"),
     *("ssm:AddTagsToResource", "elasticloadbalancing:AddTags", "sqs:TagQueue", "cloudwatch:TagResource"),
 }
@@ -37,7 +37,10 @@ OF_REPAIRS = {  # test_console_changes.py and test_lost_zone.py make these calls
     *("ec2:ReplaceRoute", "ec2:DescribeInstanceStatus", "iam:UpdateAssumeRolePolicy"),
     *("elasticloadbalancing:SetSubnets", "elasticloadbalancing:ModifyTargetGroup"),
 }
-BY_HAND = {"elasticloadbalancing:ModifyCapacityReservation"}  # as the manual says
+BY_HAND = {  # as messages and the manual advise
+    *("ec2:GetConsoleOutput", "ec2:RebootInstances", "autoscaling:ExitStandby"),
+    *("elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:RegisterTargets"),
+}
 OF_ASSUMED_ROLES = {"iam:GetRole"}  # moto's caller is a user
 SAME_SERVICE = {"monitoring": "cloudwatch"}  # CloudWatch signs by another name than its permissions have
 SAME = {"ListObjects": "ListBucket", "HeadBucket": "ListBucket", "HeadObject": "GetObject"}  # one permission

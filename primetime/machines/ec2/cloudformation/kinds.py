@@ -10,7 +10,7 @@ from primetime.drivers.aws.iam import POLICY, Account
 from primetime.drivers.aws.load_balancer import PRESERVE_CLIENT_IP, PROXY_PROTOCOL, listener_protocol
 from primetime.drivers.aws.query_protocol import tags
 from primetime.drivers.aws.sqs import RETENTION_S
-from primetime.drivers.aws.tags import DATA_DEVICE, DECLARED_MIN, NEW, QUEUE
+from primetime.drivers.aws.tags import DATA_DEVICE, DECLARED_MIN, LAUNCH_IMAGE, NEW, QUEUE
 from primetime.inventory.ec2 import queue_policies as policies
 from primetime.inventory.ec2.queues import NONE, of_app
 from primetime.inventory.ec2.resources import NODE
@@ -151,10 +151,9 @@ def dns_alias(topology: Topology) -> dict[str, Json]:
 def _export_group(topology: Topology, resource: Resource) -> dict[str, Json]:
     values = resource.values
     made = launch_definition("TEMPLATE", values["sizes"], resource.details["spot_share"], values["min"])
-    marks = [
-        {**tag, "PropagateAtLaunch": True}
-        for tag in tag_list(topology, resource.name, **{DECLARED_MIN: str(values["min"])})
-    ]
+    image = image_id(resource.details["image"], _group_of(topology, resource.name).sizes[0])
+    own_tags = {DECLARED_MIN: str(values["min"]), LAUNCH_IMAGE: image}
+    marks = [{**tag, "PropagateAtLaunch": True} for tag in tag_list(topology, resource.name, **own_tags)]
     properties = {
         "AutoScalingGroupName": f"{topology.name}-{resource.name}",
         "MinSize": str(values["min"]),

@@ -68,7 +68,7 @@ def list_permissions(policy: Mapping[str, Any], in_full: bool = False) -> Iterat
     """
     for statement in as_list(policy["Statement"]):
         terms = [
-            f"{key} {operator if in_full else 'is'} {' '.join(map(str, as_list(value)))}"
+            _describe_term(operator, key, value, in_full)
             for operator, keys in statement.get("Condition", {}).items()
             for key, value in keys.items()
         ]
@@ -79,3 +79,12 @@ def list_permissions(policy: Mapping[str, Any], in_full: bool = False) -> Iterat
             yield from (
                 f"{effect}{action} on {on}{when}" for action in as_list(statement.get("Action", "other actions"))
             )
+
+
+def _describe_term(operator: str, key: str, value: Any, in_full: bool) -> str:
+    values = " ".join(map(str, as_list(value)))
+    if in_full:
+        return f"{key} {operator} {values}"
+    if operator == "Null":
+        return f"{key} is set" if values.lower() == "false" else f"{key} is not set"
+    return f"{key} is {values}"

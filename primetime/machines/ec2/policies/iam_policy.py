@@ -18,11 +18,11 @@ from primetime.topology.notify import READY
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 
-# AWS cannot restrict these to certain instances
+# AWS cannot restrict these to certain resources, so none of them may return user-data or another secret.
 _DESCRIBE = ["ec2:DescribeInstances"]
 _DESCRIBE_VOLUMES = ["ec2:DescribeVolumes"]
 _DESCRIBE_SCHEDULE = ["autoscaling:DescribeAutoScalingGroups", "autoscaling:DescribeScheduledActions"]
-_DESCRIBE_IMAGES = ["ec2:DescribeLaunchTemplateVersions", "ec2:DescribeImages"]
+_DESCRIBE_IMAGES = ["ec2:DescribeImages"]
 _WITH_KEYS = {"Null": {"aws:TagKeys": "false"}}  # DeleteTags without keys would delete every tag
 _DESCRIBE_GROUPS = [
     *("autoscaling:DescribeAutoScalingGroups", "autoscaling:DescribeAutoScalingInstances"),
@@ -57,13 +57,13 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         _allow(["s3:PutObject"], [f"{bucket}/{ec2_names.HOSTS}/{group.name}/*"]),
         # Without this, S3 answers 403 for a missing object. No prefix can limit it: a GET of an object has none.
         _allow(["s3:ListBucket"], [bucket]),
-        _allow(_DESCRIBE, ["*"]),
+        _allow_in_region(_DESCRIBE, region),
         _allow(["s3:GetObject"], [f"{bucket}/{ec2_names.record(member_record.NAME)}"]),
     ]
     if "monitoring" in group.roles:  # Prometheus asks for them each time it looks for members
-        statements.append(_allow(["ec2:DescribeAvailabilityZones"], ["*"]))
+        statements.append(_allow_in_region(["ec2:DescribeAvailabilityZones"], region))
     if READY in group.roles:
-        statements.append(_allow([*_DESCRIBE_SCHEDULE, *_DESCRIBE_IMAGES], ["*"]))
+        statements.append(_allow_in_region([*_DESCRIBE_SCHEDULE, *_DESCRIBE_IMAGES], region))
     if cloud_of(topology).access.kind == SSM:
         statements.append(_allow(_SSM_AGENT, ["*"]))
     if topology.operators:  # its bundle may list a key that has been revoked since
@@ -86,7 +86,7 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
         mine = [f"{scaling}/{topology.name}-{group.name}"]
         statements.append(_allow(["autoscaling:TerminateInstanceInAutoScalingGroup"], mine))
     if group.scales:
-        statements.append(_allow(_DESCRIBE_GROUPS, ["*"]))
+        statements.append(_allow_in_region(_DESCRIBE_GROUPS, region))
         statements.append(_allow(_COME_AND_GO, [f"{scaling}/{topology.name}-{group.name}"]))
         statements.append(
             _allow(["elasticloadbalancing:DeregisterTargets"], [f"{targets}/*"], _behind(topology, group))
@@ -204,7 +204,7 @@ def _formatting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[st
         "ForAllValues:StringEquals": {"aws:TagKeys": [NEW]},
         **_WITH_KEYS,
     }
-    return [_allow(_DESCRIBE_VOLUMES, ["*"]), _allow(["ec2:DeleteTags"], [f"{ec2}:volume/*"], when)]
+    return [_allow_in_region(_DESCRIBE_VOLUMES, topology.region), _allow(["ec2:DeleteTags"], [f"{ec2}:volume/*"], when)]
 
 
 def _adopting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str, Any]]:
@@ -224,6 +224,10 @@ def _adopting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str,
 def _only_itself(instances: str) -> dict[str, Any]:
     """A condition: the machine may call this only for itself."""
     return {"ArnEquals": {"ec2:SourceInstanceARN": f"{instances}/${{ec2:InstanceID}}"}}
+
+
+def _allow_in_region(actions: list[str], region: str) -> dict[str, Any]:
+    return _allow(actions, ["*"], {"StringEquals": {"aws:RequestedRegion": region}})
 
 
 def _allow(actions: list[str], resources: list[str], when: dict[str, Any] | None = None) -> dict[str, Any]:

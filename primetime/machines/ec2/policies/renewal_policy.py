@@ -15,7 +15,8 @@ RENEWER, INSTALLER = "collector/renewer", "collector/installer"
 def statements(topology: Topology, group: CloudGroup, partition: str, parameters: str) -> Iterator[dict[str, Any]]:
     """Yield the statements of a group. `parameters` is the prefix of the ARNs of the topology's secrets."""
     if RENEWER in group.roles or INSTALLER in group.roles:  # they wait while the topology is frozen
-        yield _allow("autoscaling:DescribeAutoScalingGroups", "*")
+        here = {"StringEquals": {"aws:RequestedRegion": topology.region}}
+        yield {**_allow("autoscaling:DescribeAutoScalingGroups", "*"), "Condition": here}
     if RENEWER not in group.roles:
         return
     yield _allow("ssm:PutParameter", f"{parameters}collector_certificate")

@@ -9,7 +9,7 @@ from primetime.core.waiting import wait_while
 from primetime.drivers.aws.autoscaling import LifecycleHook, launch_definition
 from primetime.drivers.aws.errors import NotFound
 from primetime.drivers.aws.query_protocol import tags
-from primetime.drivers.aws.tags import DECLARED_MIN, QUEUE
+from primetime.drivers.aws.tags import DECLARED_MIN, LAUNCH_IMAGE, QUEUE
 from primetime.inventory.ec2.kinds import Kind
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.resources import dns_record, make_certificate
@@ -104,6 +104,7 @@ def apply_group(context: StepContext, step: Step) -> str:
     resource, name = step.resource, context.resource_name(step.resource.name)
     values, share = resource.values, resource.details["spot_share"]
     marks = {**context.tags(resource.name), DECLARED_MIN: str(values["min"])}
+    marks[LAUNCH_IMAGE] = resource.details["image"]
     marks |= {QUEUE: resource.details["queue"]} if resource.details["queue"] else {}
     template = context.id_of("template", resource.name)
     targets = [context.id_of("target-group", target) for target in values["targets"]]

@@ -22,6 +22,7 @@ from primetime.machines.ec2.resources.desired_state import template as template_
 from primetime.machines.ec2.resources.make_configuration import user_data_for
 from primetime.machines.ec2.resources.resize import resize, when_stopped
 from primetime.machines.ec2.resources.step_context import Make, StepContext, is_delay, retry_until_visible
+from primetime.machines.ec2.show_risks import record_image
 from primetime.topology.ec2_cluster import CloudGroup
 
 RUNS_S = 300.0  # from the launch until a disk can be attached
@@ -42,6 +43,8 @@ def apply_template(context: StepContext, step: Step) -> str:
     if (release := release_of(existing)) != distributions.release(context.topology.image):
         _tag_release(context, name, release)
     version = context.aws.ec2.ex_create_launch_template_version(existing, data)
+    if group := context.found.get(("group", name)):  # before the digest, which marks the step as done
+        record_image(context.aws.scaling, group.extra, details["ImageId"])
     context.invoke("CreateTags", ResourceId=[existing.id], Tag=tags({**taken, DIGEST: f"{digest}@{version}"}))
     return str(existing.id)
 

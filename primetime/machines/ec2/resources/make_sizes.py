@@ -45,7 +45,7 @@ def apply_size(context: StepContext, step: Step) -> None:
     if "AddToLoadBalancer" in target.resume:
         context.progress(
             f"warning: members of group {name} that started while AddToLoadBalancer was suspended get no traffic: "
-            "register them with aws elbv2 register-targets"
+            f"register them with aws elbv2 register-targets --region {context.cloud.region}"
         )
 
 
