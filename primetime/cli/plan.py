@@ -37,7 +37,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology, fresh=True)
     topology.brand.logo_url_or_warn()
     options = PlanOptions(
-        save=arguments.save, refresh_prices=arguments.refresh_prices, newest_image=arguments.newest_image
+        save=arguments.save,
+        refresh_prices=arguments.refresh_prices,
+        newest_image=arguments.newest_image,
+        in_full=console.verbose or bool(arguments.markdown),
     )
     return print_plan(console, topology, cluster.plan(topology, options))
 

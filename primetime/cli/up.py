@@ -56,9 +56,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError("--with is remembered, so it excludes --dry-run", hint="remove one of them")
     topology = choose(load(arguments.topology, fresh=True, with_groups=groups), arguments.provider)
     if arguments.dry:
-        plan = cluster.plan(
-            topology, PlanOptions(newest_image=arguments.newest_image), overrides=overrides_of(arguments)
-        )
+        preview = PlanOptions(newest_image=arguments.newest_image, in_full=console.verbose)
+        plan = cluster.plan(topology, preview, overrides=overrides_of(arguments))
         return print_plan(console, topology, plan)
     options = UpOptions(
         yes=arguments.yes,

@@ -32,6 +32,7 @@ class PlanOptions:
     save: str | None = None
     refresh_prices: bool = False
     newest_image: bool = False
+    in_full: bool = False  # also for a new cluster on EC2, the lines have each rule and permission
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -114,6 +115,7 @@ class Quotas(NamedTuple):
 
     problems: Sequence[Problem]
     summary: str
+    warnings: Sequence[Problem] = ()  # of capacity that was reserved, but is not in force
 
 
 class LaunchProof(NamedTuple):

@@ -9,15 +9,24 @@ from primetime.core.plurals import plural
 from primetime.drivers.aws.errors import NotFound
 from primetime.inventory.ec2.kinds import Kind
 from primetime.inventory.ec2.resources import Aws, ExistingResource, Key
+from primetime.inventory.firewall import ANY
 from primetime.machines.ec2.base_images import with_root_of_image
 from primetime.machines.ec2.plan import Step
 from primetime.machines.ec2.policies import iam_policy
 from primetime.machines.ec2.policies.documents import list_permissions
 from primetime.machines.ec2.resources.make_sizes import batches
+from primetime.machines.ec2.resources.resource import Resource
 from primetime.machines.ec2.user_data import parse_settings
 from primetime.topology import Topology, cloud_of
 
 _DETAILED: tuple[Kind, ...] = ("rules", "template", "role")
+_COUNTED: dict[Kind, tuple[str, str]] = {  # in a summary: the singular and the plural
+    "parameter": ("parameter", "parameters"),
+    "addresses": ("subnet's public addresses", "subnets' public addresses"),
+    "security-group": ("security group", "security groups"),
+    "attachment": ("attachment of a disk", "attachments of disks"),
+    "protection": ("protection from termination", "protections from termination"),
+}
 _BOOT = {"version": "bundle", "source": "bootstrap program", "groups": "roles", "within_s": "configuration time (s)"}
 
 
@@ -45,6 +54,46 @@ def text_lines(
             before, after = existing and existing.values.get("boundary"), step.resource.values["boundary"]
             lines += [f"permissions boundary: {before or 'none'} → {after}"] if after and after != before else []
         yield from (f"    {line}" for line in lines or [step.why])
+
+
+def summary_lines(services: Aws, topology: Topology, steps: Sequence[Step]) -> Iterator[str]:
+    """The steps of a new cluster. Those that only accompany a host, a group or a zone are counted."""
+    counted = set[Kind]()
+    for batch in batches(steps):
+        step, kind = batch[0], batch[0].resource.kind
+        if batch[1:]:
+            yield batch_line(batch)
+        elif step.verb != "make" or kind not in (*_COUNTED, *_DETAILED):
+            yield str(step)
+        elif kind == "template":
+            details = step.resource.details
+            yield f"+ template {step.resource.name} (image {details['ImageId']}, size {details['InstanceType']})"
+        elif kind not in counted:
+            counted.add(kind)
+            resources = [each.resource for each in steps if (each.verb, each.resource.kind) == ("make", kind)]
+            yield f"+ {_count(services, topology, resources)}"
+    yield f"{topology.command('plan', '-v')} lists each resource, rule and permission"
+
+
+def _count(services: Aws, topology: Topology, resources: Sequence[Resource]) -> str:
+    """Words for new resources of one kind."""
+    kind = resources[0].kind
+    if kind == "role":
+        statements = sum(len(_policy(services, topology, role.name)["Statement"]) for role in resources)
+        return f"{plural(len(resources), 'role')} with {plural(statements, 'statement')}"
+    if kind == "rules":
+        return _count_rules(resources)
+    return plural(len(resources), *_COUNTED[kind])
+
+
+def _count_rules(resources: Sequence[Resource]) -> str:
+    """The rules that admit the whole internet are too important to be only counted."""
+    count, public = 0, []
+    for resource in resources:
+        rules = resource.values["rules"]
+        count += len(rules)
+        public += [f"{transport} {port} of {resource.name}" for transport, port, source in rules if source == ANY]
+    return f"{plural(count, 'rule')} (open to everyone: {', '.join(public) or 'none'})"
 
 
 def batch_line(steps: Sequence[Step]) -> str:

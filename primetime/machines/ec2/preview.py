@@ -156,10 +156,13 @@ def check_preflight(services: Aws, topology: Topology, planned: PlanWithCost) ->
     return replace(checked, warned=(*checked.warned, *company_account.changed_controllers(topology, planned.found)))
 
 
-def explain_steps(services: Aws, topology: Topology, planned: PlanWithCost) -> list[str]:
-    """The steps in detail, for review."""
+def explain_steps(services: Aws, topology: Topology, planned: PlanWithCost, in_full: bool = True) -> list[str]:
+    """The steps in detail, for review. Without `in_full`, a new cluster gets a summary instead."""
     from primetime.machines.ec2 import plan_text
 
+    is_new = not any(kind in ("role", "security-group") for kind, _ in planned.found)  # secrets may come first
+    if is_new and not in_full:
+        return list(plan_text.summary_lines(services, topology, planned.plan.steps))
     return list(plan_text.text_lines(services, topology, planned.found, planned.plan.steps))
 
 

@@ -160,7 +160,7 @@ class Ec2Provider(Provider):
             return planned, [], None
         return (
             planned,
-            preview.explain_steps(services, topology, planned),
+            preview.explain_steps(services, topology, planned, options.in_full),
             preview.check_preflight(services, topology, planned),
         )
 

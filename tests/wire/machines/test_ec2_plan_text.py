@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
@@ -10,6 +11,8 @@ from typing import Any
 
 import pytest
 
+from primetime import cli
+from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.machines.ec2 import preview, prices, up_down
@@ -136,12 +139,26 @@ def test_a_check_that_fails_to_run_stops_nothing(aws: Proxy) -> None:
     assert refused == "" and "could not be checked in advance: servicequotas:GetServiceQuota" in warned
 
 
+def test_a_first_plan_fits_two_screens_and_v_lists_what_it_counts(aws: Proxy, capsys: pytest.CaptureFixture) -> None:
+    def plan(*words: str) -> str:
+        cli._run(["plan", "-t", "production", *words], Console(verbose="-v" in words))
+        return capsys.readouterr().out
+
+    short, full = plan(), plan("-v")
+    assert len(short.splitlines()) <= 80
+    assert re.search(r"\+ \d roles with \d+ statements", short)
+    rules = re.findall(r"    \+ (?:tcp|udp) \d+ from", full)
+    assert f"+ {len(rules)} rules (open to everyone: tcp 8080 of collector)" in short
+    assert "+ node store-1" in short
+    assert "ec2:DeleteVolume" in full and "primetime:shipped is set" in full
+
+
 def test_changes_are_described_in_words(aws: Proxy) -> None:
     first = topology()
     services = preview.services(first)
     up_down.up(services, first, quiet, wait=False)
     changed = topology(("203.0.113.7/32", "198.51.100.7/32"), (IMAGE, NEWER))
-    told = "\n".join(preview.explain_steps(services, changed, preview.make_plan(services, changed)))
+    told = "\n".join(preview.explain_steps(services, changed, preview.make_plan(services, changed), in_full=False))
     assert "~ rules cache\n    + tcp 22 from 198.51.100.7/32\n" in told
     assert "    - tcp 22 from 203.0.113.7/32" in told
     assert f"~ template cache\n    image: {IMAGE} → {NEWER}" in told
