@@ -66,6 +66,14 @@ class Listener:
     policy: str = ""  # with TLS: the versions and ciphers
 
 
+@dataclass(frozen=True)
+class Reservation:
+    """The capacity units that were requested for a load balancer. AWS provides them zone by zone."""
+
+    units: int
+    states: Mapping[str, str]  # zone → provisioned, pending, rebalancing or failed
+
+
 class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """Network load balancers of a region. Without a key, credentials come from the environment, a profile or a role."""
 
@@ -196,8 +204,19 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_reserved_units(self, balancer: str) -> int:
         """The capacity units that are reserved at the balancer with this ARN."""
+        return self.ex_reservation(balancer).units
+
+    def ex_reservation(self, balancer: str) -> Reservation:
+        """The reservation of the balancer with this ARN, which has no units if none was requested."""
         found = self._invoke("DescribeCapacityReservation", LoadBalancerArn=balancer)
-        return int((found.get("MinimumLoadBalancerCapacity") or {}).get("CapacityUnits") or 0)
+        requested = found.get("MinimumLoadBalancerCapacity") or {}
+        states = {}
+        for part in found.get("CapacityReservationState") or []:
+            zone = part.get("AvailabilityZone")
+            state = (part.get("State") or {}).get("Code")
+            if zone and state:  # AWS's interface requires neither
+                states[zone] = state
+        return Reservation(int(requested.get("CapacityUnits") or 0), states)
 
     def ex_target_health(self, target_group: str | TargetGroup) -> dict[str, str]:
         """Instance → healthy, unhealthy, initial, draining, unused."""

@@ -206,6 +206,9 @@ class _Run:
         if quotas.problems:
             hints = listed(problem.hint for problem in quotas.problems)
             raise PrimetimeError(listed(problem.message for problem in quotas.problems), hints)
+        if quotas.warnings:
+            doubts = listed(warning.message for warning in quotas.warnings)
+            raise Warned(quotas.summary, doubts, listed(warning.hint for warning in quotas.warnings))
         return quotas.summary
 
     def _launch(self) -> str:

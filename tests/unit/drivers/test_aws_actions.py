@@ -347,6 +347,13 @@ VERBS = [
     balancing(
         "ex_reserved_units", ("arn:lb-1",), "DescribeCapacityReservation", {"LoadBalancerArn": "arn:lb-1"}, is_(8250)
     ),
+    balancing(
+        "ex_reservation",
+        ("arn:lb-1",),
+        "DescribeCapacityReservation",
+        {"LoadBalancerArn": "arn:lb-1"},
+        lambda found: found.states == {"eu-central-1a": "provisioned", "eu-central-1b": "pending"},
+    ),
     balancing("ex_delete_listener", ("arn:l-1",), "DeleteListener", {"ListenerArn": "arn:l-1"}),
     balancing(
         "ex_target_health",

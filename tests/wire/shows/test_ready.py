@@ -40,6 +40,7 @@ from roles.hbase.settings import HbaseThrift
 from roles.monitoring.ready import monitoring_ready
 from roles.monitoring.settings import Monitoring
 from tests.support.aws.account import StrictAccount
+from tests.support.aws.wire import FIXTURES
 from tests.support.docs.shown_output import assert_shown
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts import noted_hosts
@@ -276,6 +277,17 @@ def test_a_group_that_replaces_no_member_is_a_warning(cluster: ReadyCluster) -> 
         cluster.administrator.scaling.ex_resume(GROUP, ["Terminate"])
     [line] = [line for line in result["checks"] if line["check"] == "calendar"]
     assert code == 0 and f"warning: group {GROUP} has suspended Terminate" in line["detail"]
+
+
+def test_a_reservation_that_is_not_in_force_is_a_warning(cluster: ReadyCluster) -> None:
+    pending = (FIXTURES / "DescribeCapacityReservation.xml").read_bytes()
+    with mock.patch.dict(cluster.account.proxy.answers, DescribeCapacityReservation=lambda _: (200, pending)):
+        code, result = cluster.run()
+    [line] = [line for line in result["checks"] if line["check"] == "quotas"]
+    assert code == 0
+    assert line["detail"].endswith(
+        "warning: the 8,250 reserved units of balancer collector are pending in eu-central-1b"
+    )
 
 
 def test_a_stream_that_is_not_read_is_a_no_go(cluster: ReadyCluster) -> None:

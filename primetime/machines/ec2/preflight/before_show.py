@@ -11,8 +11,8 @@ from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, PermissionMissing
 from primetime.inventory.ec2 import live
-from primetime.inventory.ec2.resources import Aws
-from primetime.machines.ec2 import preview
+from primetime.inventory.ec2.resources import Aws, find_balancers
+from primetime.machines.ec2 import preview, reservations
 from primetime.machines.ec2.preflight import core_quotas, limits, refusals
 from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.machines.provider import Quotas
@@ -37,12 +37,13 @@ def quotas(services: Aws, topology: Topology, collectors: int | None) -> Quotas:
             problem for market in core_quotas.CODES for _, problem in refusals.check_cores(services, sized, market)
         ]
         lacking += limits.lacking_addresses(services, topology)
+        balancers = find_balancers(services, topology.name)
     except AwsError as error:
         hint = f"compare your permissions with {topology.command('export', 'iam-policy')}"
         raise PrimetimeError(f"the quotas cannot be read: {error.message}", error.hint or hint) from None
     cores = {market: core_quotas.needed(groups, market)[1] for market in core_quotas.CODES}
     summary = f"the quotas cover {' and '.join(f'{count} {market}' for market, count in cores.items() if count)} vCPUs"
-    return Quotas(lacking, summary)
+    return Quotas(lacking, summary, reservations.find_unprovisioned(services, topology, balancers))
 
 
 def differences(
