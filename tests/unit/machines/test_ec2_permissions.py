@@ -1,5 +1,6 @@
 """The operator's policy allows what we advise, and a host's policy reveals no secret of others."""
 
+import fnmatch
 import re
 from collections.abc import Iterator
 from functools import cache
@@ -53,6 +54,21 @@ def test_each_advised_command_is_allowed_or_its_permission_is_named_beside_it() 
     assert (REPO / "primetime/machines/ec2/emptying.py", "autoscaling:ExitStandby") in advice
     refused = [(file, action) for file, action in advice if action not in allowed]
     assert [(file.name, action) for file, action in refused if action not in file.read_text()] == []
+
+
+@pytest.mark.parametrize("wildcard", documents.WILDCARDS)
+def test_a_wildcard_matches_only_the_actions_that_it_replaces(wildcard: str) -> None:
+    prefix = wildcard.partition(":")[0]
+    services = ("elb", "elbv2") if prefix == PREFIXES["elbv2"] else (prefix,)
+    actions = [f"{prefix}:{name}" for service in services for name in service_model(service).operation_names]
+    assert set(fnmatch.filter(actions, wildcard)) == documents.WILDCARDS[wildcard]
+
+
+def test_a_topology_with_https_and_a_longer_name_fits_into_one_managed_policy() -> None:
+    data = yaml.safe_load(PRODUCTION) | {"name": "tv-production"}
+    data["settings"] = {"collector_certificate": "given", "collector_plain": False}
+    policy = operator_policy.policy(parse(yaml.safe_dump(data), "t.yml"), ACCOUNT)
+    assert documents.characters(documents.shorten_to_fit(policy)) <= documents.MANAGED_CHARACTERS
 
 
 def list_statements_of_hosts() -> Iterator[dict]:

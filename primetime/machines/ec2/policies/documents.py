@@ -9,6 +9,20 @@ from typing import Any
 from primetime.drivers.aws.iam import as_list
 
 MANAGED_CHARACTERS, INLINE_CHARACTERS = 6144, 10240
+# A wildcard → all actions of AWS that it matches.
+WILDCARDS = {
+    "autoscaling:Batch*": {"autoscaling:BatchDeleteScheduledAction", "autoscaling:BatchPutScheduledUpdateGroupAction"},
+    "ec2:DescribeLaunchTemplate*": {"ec2:DescribeLaunchTemplates", "ec2:DescribeLaunchTemplateVersions"},
+    "elasticloadbalancing:DescribeTarget*": {
+        "elasticloadbalancing:DescribeTargetGroupAttributes",
+        "elasticloadbalancing:DescribeTargetGroups",
+        "elasticloadbalancing:DescribeTargetHealth",
+    },
+    "elasticloadbalancing:ModifyTargetGroup*": {
+        "elasticloadbalancing:ModifyTargetGroup",
+        "elasticloadbalancing:ModifyTargetGroupAttributes",
+    },
+}
 
 
 def characters(document: Mapping[str, Any]) -> int:
@@ -19,8 +33,19 @@ def characters(document: Mapping[str, Any]) -> int:
 def shorten_to_fit(document: dict[str, Any]) -> dict[str, Any]:
     """The document, or a shorter form with the same meaning if only that fits into one managed policy."""
     unnamed = [{key: value for key, value in each.items() if key != "Sid"} for each in document["Statement"]]
-    forms = (document | {"Statement": each} for each in (document["Statement"], unnamed, _merge_statements(unnamed)))
+    merged = _merge_statements(unnamed)
+    abbreviated = [_with_wildcards(statement) for statement in merged]
+    forms = (document | {"Statement": each} for each in (document["Statement"], unnamed, merged, abbreviated))
     return next((form for form in forms if characters(form) <= MANAGED_CHARACTERS), document)
+
+
+def _with_wildcards(statement: dict[str, Any]) -> dict[str, Any]:
+    actions = statement["Action"]
+    for wildcard, matched in WILDCARDS.items():
+        if matched <= set(actions):
+            others = [action for action in actions if action not in matched]
+            actions = [*others, wildcard]
+    return statement | {"Action": actions}
 
 
 def _merge_statements(statements: list[dict[str, Any]]) -> list[dict[str, Any]]:
