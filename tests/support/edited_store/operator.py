@@ -89,5 +89,5 @@ class Operator:
         for name in names:
             self.commands.hosts.by_name[name].fails_to = ""
 
-    def __str__(self):
+    def __repr__(self):
         return "\n".join(self.typed)
