@@ -20,6 +20,7 @@ RELEASES = {
     "0.6.0": "7d84633a",
     "0.7.0": "3ed879ba",
     "0.8.0": "ac9be9c3",
+    "0.9.0": "e5f9570b",
 }
 *_OLDER, LAST_RELEASE = RELEASES
 UPGRADES = [*_OLDER, pytest.param(LAST_RELEASE, marks=pytest.mark.gate)]
