@@ -25,7 +25,7 @@ def set_aside(group: str) -> str:
     return f"test ! -e {path} || {{ rm -rf {path}.left && mv {path} {path}.left; }}"
 
 
-def _fail_over(source: str, target: str) -> str:
+def fail_over(source: str, target: str) -> str:
     """The command for a NameNode's host that makes `target` the active one. A new ZKFC needs a moment to agree."""
     once = f"{TOOL} hdfs-namenode org.apache.hadoop.hdfs.tools.DFSHAAdmin -failover {source} {target}"
     return f"{once} || {{ sleep 10; {once}; }} || {{ sleep 30; {once}; }}"
@@ -51,7 +51,7 @@ def take_over(
 
     roll = f"{TOOL} hdfs-journalnode org.apache.hadoop.hdfs.tools.DFSAdmin -rollEdits"
     is_active = f"{WAIT_FOR} 0 hdfs:{node.name}:{port} 2>/dev/null"  # then it need not even know the other one
-    activate = [f"{is_active} || {_fail_over(name, node.name)}" for name in leaving]
+    activate = [f"{is_active} || {fail_over(name, node.name)}" for name in leaving]
     commands = {
         ZOOKEEPER: [wait("zookeeper")],  # a member serves only after it has caught up with the leader
         JOURNALNODE: [roll, roll, wait("journal", "/primetime")],  # as after a restart
