@@ -62,6 +62,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         cluster = status(topology, print_overview)
         for line in maintenance.status_lines(topology):
             console.print(line)
+            if line.startswith(maintenance.UNKNOWN):
+                problems.append(maintenance.UNKNOWN)
     if slow:
         console.print(f"\n{', '.join(slow)} answered late, so all hosts are asked again with longer time limits")
         cluster = status(topology, print_overview)

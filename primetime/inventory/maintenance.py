@@ -14,6 +14,7 @@ from primetime.inventory.model import IN_MAINTENANCE, Inventory
 from primetime.topology import NodeSpec, Topology
 
 RECORD = "maintenance"
+UNKNOWN = "hosts in maintenance are unknown"
 
 
 @dataclass(frozen=True)
@@ -54,7 +55,7 @@ def status_lines(topology: Topology) -> list[str]:
     try:
         return [f"{name} {window}" for name, window in windows(topology).items()]
     except PrimetimeError as error:
-        return [f"hosts in maintenance are unknown: {error.message}"]
+        return [f"{UNKNOWN}: {error.message}"]
 
 
 def announce(skipped: Mapping[str, Window]) -> None:

@@ -33,8 +33,10 @@ def of_overview(overview: Overview, in_maintenance: Collection[str] = ()) -> lis
 
 
 def of_cluster(cluster: Status) -> list[str]:
-    """The provider's findings: missing hosts, events in the spools of terminated instances, and all warnings."""
+    """The provider's findings: missing or outdated hosts, the spools of terminated instances, and all warnings."""
     problems = [] if cluster.is_complete else ["not all hosts are up"]
+    if cluster.details.get("behind"):
+        problems.append("some hosts do not run the release of image")
     if cluster.details.get("spools"):
         problems.append("spools of terminated instances wait")
     problems += [line.removeprefix(WARNING) for line in cluster.lines if line.startswith(WARNING)]

@@ -38,7 +38,10 @@ class Cluster:
 
     def __init__(self, file, capsys):
         self.file, self._capsys = str(file), capsys
-        self.faults, self.windows, self.lines = {}, {}, []
+        self.faults = {}
+        self.windows = {}
+        self.lines = []
+        self.details = {}
         self.alerts = [("none", "Watchdog", "")]
         self.lag_s = 0
         self.unsent_s = 0
@@ -50,6 +53,9 @@ class Cluster:
         answers |= {vote_flow.SHIPPER: shipper, firing_alerts.PAGE: self._alerts_page()}
         texts = {backlog.METRICS: f"{backlog.OLDEST} {self.unsent_s}\n"}
         return Health(node, faults=self.faults.get(node.name, ()), pages=answers, files=texts)
+
+    def with_findings(self, result, _):
+        return replace(result, lines=self.lines, details=self.details)
 
     def _alerts_page(self):
         alerts = [
@@ -72,7 +78,7 @@ def cluster(tmp_path, monkeypatch, capsys, no_local_hosts):
     inventory = Inventory(topology, located, "", ())
     monkeypatch.setattr(notices, "_listeners", [])
     monkeypatch.setattr(status, "examine", cluster.examine)
-    monkeypatch.setattr(status, "with_hosts_behind", lambda result, _: replace(result, lines=cluster.lines))
+    monkeypatch.setattr(status, "with_hosts_behind", cluster.with_findings)
     monkeypatch.setattr(maintenance, "windows", lambda _: cluster.windows)
     monkeypatch.setattr(driver_provider, "live", lambda _: inventory)
     monkeypatch.setattr(driver_provider, "mark_silent_hosts", lambda inventory, _: inventory)
@@ -94,6 +100,8 @@ def test_a_cluster_without_a_problem_is_healthy(cluster):
         ("alerts", [("none", "Watchdog", ""), ("ticket", "DiskNearlyFull", "cache-1")], "DiskNearlyFull is firing"),
         ("unsent_s", 60, "logs of cache-1 are behind"),
         ("alerts", [], "the alerts are unknown"),
+        ("details", {"behind": ["edge-1"]}, "some hosts do not run the release of image"),
+        ("details", {"spools": ["spool vol-1"]}, "spools of terminated instances wait"),
         ("lines", ["warning: quiz will lack 3 collectors"], "quiz will lack 3 collectors"),
     ],
 )
