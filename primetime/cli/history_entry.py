@@ -15,7 +15,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.workflows.history_entry import PendingEntry
 
 HIDDEN = "..."
-_OPTION = re.compile(r"--[a-z][a-z-]*|-[a-z]")
+_OPTION = re.compile(r"--[a-z][a-z-]*|-[a-zA-Z]|-[qv]+|-auto-approve")
 _HOST = re.compile(r"[a-z][a-z0-9-]*-\d{1,3}")
 # Quantities, names of snapshots and backups, and ids of AWS.
 _HARMLESS = re.compile(r"\d[\d.e]{,3}[a-z]?|[\d-]{8,10}T\d{6}Z|(i|vol)-[0-9a-f]{17}")

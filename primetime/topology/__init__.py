@@ -241,7 +241,7 @@ class Topology:
         names = [node.name for node in self.nodes]
         for name in wanted:
             if name not in names:
-                hint = suggestion(name, names) or f"choose one of {', '.join(names)}"
+                hint = suggestion(name, names, 0.75) or f"choose one of {', '.join(names)}"
                 raise UsageError(f"no node {name} in {self.given}", hint=hint)
 
     def all_groups(self) -> list[str]:

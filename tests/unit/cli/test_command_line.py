@@ -77,6 +77,7 @@ def test_an_invalid_command_is_refused(
     [
         ("converge --limit cahce-1", "no node cahce-1 in {topology}: did you mean cache-1?"),
         ("converge --limit cache-1,x", "no node x in {topology}: choose one of cache-1, cache-2"),
+        ("ssh watch-1", "no node watch-1 in {topology}: choose one of cache-1, cache-2"),
         ("ssh store-9", "no node store-9 in {topology}: choose one of cache-1, cache-2"),
         ("ssh cache-1", "test-nowhere-up: cache-1 is not running: start it with bin/primetime up -t {topology} --yes"),
         ("verify", "test-nowhere-up: no host is up: start them with bin/primetime up -t {topology} --yes"),
