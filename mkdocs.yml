@@ -3,7 +3,7 @@ site_name: primetime
 use_directory_urls: false
 hooks: [mkdocs_hooks.py]
 plugins: [search]
-extra_css: [tables.css]  # from mkdocs_hooks.py
+extra_css: [site.css]  # from mkdocs_hooks.py
 theme:
   name: mkdocs
   highlightjs: false  # it would load from another site

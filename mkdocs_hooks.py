@@ -23,6 +23,14 @@ OUTSIDE = {
 }
 LINK = re.compile(r"\[([^\]]*)\]\((?!https?:)([^)#\s]+)(#[^)\s]*)?\)")
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
+# Commands are light on dark, as in a terminal. Their output has a label, and a bar instead of a box.
+STYLE = """\
+table { display: block; overflow-x: auto; }
+pre:has(> .language-sh, > .language-bash, > .language-console) { background: #212529; border-radius: 4px; }
+pre > .language-sh, pre > .language-bash, pre > .language-console { background: none; color: #f8f9fa; }
+pre:has(> .language-output) { background: none; border: 0; border-left: 3px solid #adb5bd; border-radius: 0; }
+pre > .language-output::before { content: "output"; display: block; color: #6c757d; font: italic 1em sans-serif; }
+"""
 
 
 def on_config(config: MkDocsConfig) -> None:
@@ -40,7 +48,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
         files.append(File.generated(config, name, abs_src_path=str(DOCS / path)))
     links = "".join(f"- [{page.stem}]({page.name})\n" for page in sorted((DOCS / "runbooks").glob("*.md")))
     files.append(File.generated(config, "runbooks/README.md", content=f"# Runbooks\n\n{links}"))
-    files.append(File.generated(config, "tables.css", content="table { display: block; overflow-x: auto; }\n"))
+    files.append(File.generated(config, "site.css", content=STYLE))
 
 
 def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
@@ -48,9 +56,14 @@ def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
     in_repo = next(((DOCS / path).parent for path, name in OUTSIDE.items() if name == page.file.src_uri), in_site)
     parts = FENCED.split(markdown)
     parts[::2] = [_tables(LINK.sub(lambda link: _link(link, in_repo, in_site), text)) for text in parts[::2]]
-    # Python-Markdown knows neither indented blocks nor a second word after the language (`sh example`).
-    parts[1::2] = [re.sub(r"\A(```\w+) .*", r"\1", textwrap.dedent(block)) for block in parts[1::2]]
+    parts[1::2] = [_block(block) for block in parts[1::2]]
     return "".join(parts)
+
+
+def _block(block: str) -> str:
+    """Python-Markdown knows neither indented blocks nor a second word after the language (`sh example`)."""
+    block = textwrap.dedent(block).replace("```text output", "```output", 1)
+    return re.sub(r"\A(```\w+) .*", r"\1", block)
 
 
 def _github_anchor(heading: str, separator: str) -> str:

@@ -47,6 +47,12 @@ def test_blocks_and_tables_are_rendered(site: Path) -> None:
     assert "<code>bash|zsh|fish</code>" in (site / "options.html").read_text()
 
 
+def test_commands_and_their_output_have_styles_of_their_own(site: Path) -> None:
+    kinds = set(re.findall(r'<code class="(language-\w+)">', (site / "start" / "first-cluster.html").read_text()))
+    assert kinds == {"language-sh", "language-output"}
+    assert all(f".{kind}" in (site / "site.css").read_text() for kind in kinds)
+
+
 def test_the_site_has_the_readme_the_runbooks_and_the_clients(site: Path) -> None:
     assert 'href="develop/clients.html"' in (site / "start.html").read_text()
     assert '<a href="SpoolOld.html">SpoolOld</a>' in (site / "runbooks" / "index.html").read_text()
