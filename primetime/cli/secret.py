@@ -74,7 +74,7 @@ def _rotate(topology: Topology, arguments: argparse.Namespace, console: Console)
     for name, reason in rotation.not_rotated.items():
         console.print(f"not rotated: {name}, because {reason}", colour="yellow")
     if rotation.not_rotated:
-        console.print(f"to replace these, see {page('repair/troubleshooting.md')}#rotate-secrets")
+        console.print(f"to replace these, see {page('run/security.md')}#rotate-secrets")
     return {"key": arguments.key, **result, "not_rotated": rotation.not_rotated}
 
 

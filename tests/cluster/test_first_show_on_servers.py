@@ -56,7 +56,7 @@ from tests.support.workstation import Workstation
 
 pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)]
 
-SERVERS, REPAIR = "docs/hosts/servers.md", "docs/repair/troubleshooting.md"
+SERVERS, SECURITY = "docs/hosts/servers.md", "docs/run/security.md"
 DOCTOR, PLAN, BUCKET_KEYS, LOG_KEYS = own_commands(PAGE, "primetime doctor")
 STOPPED, ABANDONED, REPLACED = "master-1", "collector-3", "store-1"
 REMAINING = [node for node in ADDRESSES if node != ABANDONED]
@@ -285,7 +285,7 @@ def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
     assert "first can still log in" in team.second.run(f"primetime converge --node {REPLACED} --role base", code=1)
     for node in REMAINING:
         team.console(node, f"sed -i '\\|^{team.first.key}$|d' {KEYS}")
-    rotate, converge = block_with(REPAIR, "secret rotate --all")
+    rotate, converge = block_with(SECURITY, "secret rotate --all")
     team.second.run(rotate, "primetime secret rotate --key")
     assert team.second.json("primetime ledger reconcile")["different"] == 0
     with team.voting():

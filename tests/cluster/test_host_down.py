@@ -32,7 +32,7 @@ RECOVERY_S = 600
 AT_ONCE = 12
 COSTLY = ("verify", "converge")  # of the page's commands
 BESIDE_THE_STORE = tuple(host for host in EVERY_HOST if host != STORE)
-REPLACE_ONE = (["up"], ["converge"], ["verify"], ["ledger"])  # as the page has it
+REPLACE_ONE = (["up", "--yes"], ["converge"], ["verify"], ["ledger"])  # as the page has it
 
 versions = itertools.count(time.time_ns())
 

@@ -77,6 +77,7 @@ TEST_RELEASE = {
     "firefox-esr": "firefox-esr",
     "WebKitWebDriver": "webkit2gtk-driver",
     "Xvfb": "xvfb",
+    "ansible": "ansible-core",
 }
 BOX_BUILDER = {
     **{name: name for name in ("genimage", "fakeroot", "jq", "arch-test")},
@@ -89,7 +90,6 @@ TEST_ALL = {
     "prometheus-blackbox-exporter": "prometheus-blackbox-exporter",
     **BOX_BUILDER,
     "pipx": "pipx",
-    "ansible": "ansible-core",
     "rsync": "rsync",
     "clang": "clang",
     "npm": "npm",  # Debian's nodejs does not include it

@@ -54,6 +54,7 @@ TYPED = {
     "docs/hosts/ec2.md": "tests/machine/test_first_show_on_ec2.py",
     "docs/hosts/servers.md": "tests/machine/test_servers.py",
     "docs/run/store.md": "tests/cluster/test_first_show_on_servers.py",
+    "docs/run/security.md": "tests/cluster/test_first_show_on_servers.py",
     "docs/run/debian.md": "tests/cluster/test_new_debian.py",
     "docs/repair/total-loss.md": "tests/cluster/test_second_screen.py",
     "docs/hosts/ec2-company.md": "tests/wire/repo/test_ec2_company_page.py",
