@@ -57,7 +57,7 @@ class Hours:
     def write(self) -> list[ArchivedPart]:
         """Each line is stored once, so the same lines can be added again at any time."""
         self._pack()
-        parts = []
+        parts: list[ArchivedPart] = []
         for (host, hour), runs in self._runs.items():
             entries = heapq.merge(*map(_unpack, runs))
             parts += _Hour(self._to, host, hour).add(entries)

@@ -60,7 +60,7 @@ def _find_doubts(topology: Topology) -> list[Problem]:
 def _find_overlaps(topology: Topology) -> list[Overlap]:
     if not topology.in_group("logs_store"):
         return []
-    by_text = {}
+    by_text: dict[str, Overlap] = {}
     for node in host_groups.nodes_and_models(topology):
         sent = files_of(node.groups, topology.settings_on(node))
         of_roles = [Origin(f"the role {label(group)}", files_of([group], {})) for group in node.groups]
