@@ -36,7 +36,7 @@ def find_unprovisioned(services: Aws, topology: Topology, found: Iterable[Existi
 def _check_each(
     services: Aws, topology: Topology, found: Iterable[ExistingResource], check: Check
 ) -> Iterator[Problem]:
-    if topology.region not in RESERVING_REGIONS:
+    if cloud_of(topology).region not in RESERVING_REGIONS:
         return
     for balancer in (thing for thing in found if thing.kind == "balancer"):
         try:
