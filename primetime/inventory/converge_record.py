@@ -22,7 +22,11 @@ from primetime.rolespec.settings import setting_names
 from primetime.topology import NodeSpec, Topology, host_groups
 
 NAME, FORMAT = "converged", 1
-SETTING, KEY, FILE, PROGRAM, UNFINISHED = "setting", "key", "file", "version", "unfinished"
+SETTING = "setting"
+KEY = "key"
+FILE = "file"
+PROGRAM = "version"
+UNFINISHED = "unfinished"
 # The keys of a topology that reach hosts. `up` or the guards apply the others, or they become settings.
 _KEYS = ("shows", "polls", "flows", "app", "operators", "audiences", "suggestions", "hardened", "keep_days")
 
@@ -65,7 +69,11 @@ def note_converged(topology: Topology, inputs: ByHost) -> None:
 
 def forget(topology: Topology, names: Collection[str]) -> None:
     """Drop the entries of hosts that were deleted, or that got files from elsewhere."""
-    _update(topology, lambda recorded: {name: inputs for name, inputs in recorded.items() if name not in names})
+
+    def drop(recorded: ByHost) -> ByHost:
+        return {name: inputs for name, inputs in recorded.items() if name not in names}
+
+    _update(topology, drop)
 
 
 def _update(topology: Topology, change: Callable[[ByHost], ByHost]) -> None:
@@ -81,8 +89,9 @@ def _update(topology: Topology, change: Callable[[ByHost], ByHost]) -> None:
 
 
 def _encode(hosts: ByHost) -> str:
-    first = next(iter(hosts.values()), {})
-    common = {key: value for key, value in first.items() if all(each.get(key) == value for each in hosts.values())}
+    common = next(iter(hosts.values()), {})
+    for inputs in hosts.values():
+        common = dict(common.items() & inputs.items())
     own = {name: dict(inputs.items() - common.items()) for name, inputs in hosts.items()}
     packed = zlib.compress(json.dumps({"all": common, "hosts": own}, sort_keys=True).encode())
     return json.dumps({"format": FORMAT, "inputs": base64.b64encode(packed).decode()})

@@ -37,14 +37,16 @@ class Setting:
 def find_host(topology: Topology, name: str) -> NodeSpec:
     """The host of this name, or one of this group: they all have the same settings. Raises UsageError."""
     nodes = host_groups.nodes_and_models(topology)
-    found = [node for node in nodes if node.name == name] or [node for node in nodes if topology.group_of(node) == name]
-    scaling_group = topology.group_of(NodeSpec(name, (), 0))
-    found = found or [node for node in nodes[len(topology.nodes) :] if node.name == scaling_group]
-    if not found:
-        names = [node.name for node in nodes]
-        hint = suggestion(name, names) or f"choose one of {', '.join(names)}"
-        raise UsageError(f"no host or group {name} in {topology.given}", hint)
-    return found[0]
+    by_name = {topology.group_of(node): node for node in reversed(nodes)}
+    by_name |= {node.name: node for node in nodes}
+    scaling_group, is_member, _ = name.rpartition("-i-")
+    if name in by_name:
+        return by_name[name]
+    if is_member and scaling_group in by_name:
+        return by_name[scaling_group]
+    names = [node.name for node in nodes]
+    hint = suggestion(name, names) or f"choose one of {', '.join(names)}"
+    raise UsageError(f"no host or group {name} in {topology.given}", hint)
 
 
 def list_settings(topology: Topology, node: NodeSpec, *, with_defaults: bool = False) -> list[Setting]:

@@ -245,7 +245,7 @@ def _fetch_debs(steps: list[Step], image: Any, progress: Progress) -> None:
 
 def stop(topology: Topology, progress: Progress) -> None:
     """Shut every host of a topology down. Their data, addresses and network stay."""
-    driver = driver_for(topology)
+    driver: Any = driver_for(topology)
     nodes = [node for node in driver.list_nodes() if node.state != "stopped"]
     progress(f"stop {', '.join(node.name for node in nodes)}")
     if isinstance(driver, MakesMany):
