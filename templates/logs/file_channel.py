@@ -53,7 +53,7 @@ class FileChannel:
         declared: Path,
         saved: Path,
         most: int,
-        send: Callable[[bytes, Callable[[], None]], None],
+        send: Callable[[bytes | bytearray, Callable[[], None]], None],
         report: Report,
     ) -> None:
         declarations = json.loads(declared.read_bytes())
@@ -154,7 +154,9 @@ class FileChannel:
         self._note_losses()
         self._request.parts += self._table.notices
         self._table.notices = []
-        encoded = b"".join(map(self._encoder.encode, self._request.parts))
+        encoded = bytearray()
+        for records in self._request.parts:
+            self._encoder.append(records, encoded)
         if not self._save(encoded) or not encoded:
             return
         self._request.parts = []
@@ -163,7 +165,7 @@ class FileChannel:
         self._room.note_sent(max(len(encoded), self._request.size))
         self._request = Request()
 
-    def _save(self, encoded: bytes) -> bool:
+    def _save(self, encoded: bytearray) -> bool:
         try:
             self._saved.save(encoded)
         except OSError as error:
@@ -227,7 +229,8 @@ class Encoder:
         self._boot_id = boot_id.strip().replace(b"-", b"")
         self._next_us = 0
 
-    def encode(self, records: Records) -> bytes:
+    def append(self, records: Records, encoded: bytearray) -> None:
+        """Joining the entries first would cost a quarter more, for the pages of its large buffers."""
         now_us = time.time_ns() // 1000
         boot_us = now_us - time.monotonic_ns() // 1000
         is_just_ahead = 0 < self._next_us - now_us < 1_000_000  # and not after the clock was set back
@@ -235,10 +238,8 @@ class Encoder:
         self._next_us = first_us + len(records.texts)
         shared = self._encode_shared_fields(records)
         entry = b"__REALTIME_TIMESTAMP=%d\n__MONOTONIC_TIMESTAMP=%d\n%bMESSAGE\n%b%b\n\n"
-        return b"".join(
-            entry % (at_us, at_us - boot_us, shared, len(text).to_bytes(8, "little"), text)
-            for at_us, text in enumerate(records.texts, first_us)
-        )
+        for at_us, text in enumerate(records.texts, first_us):
+            encoded += entry % (at_us, at_us - boot_us, shared, len(text).to_bytes(8, "little"), text)
 
     def _encode_shared_fields(self, records: Records) -> bytes:
         path = os.fsencode(records.path)
