@@ -25,7 +25,7 @@ from primetime.machines.maintenance import (
 )
 from primetime.machines.maintenance.drain import drain
 from primetime.topology import parse
-from primetime.topology.membership import ZOOKEEPER
+from primetime.topology.membership import ZOOKEEPER, Membership
 from tests.support.steps import Refused, Steps
 
 TOPOLOGY = parse(
@@ -65,7 +65,7 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> Steps:
     steps.replace(hosts, "existing_states", dict.fromkeys(NAMES, "running"))
     steps.replace(changes, "read_records", {})
     steps.replace(changes, "find_unstarted", {})
-    steps.replace(member_record, "present", Mock(members={}))
+    steps.replace(member_record, "present", Membership())
     steps.replace(health, "await_health", "")
     for owner, names in (
         (decommission, ["_require_copies", "resume"]),
@@ -118,7 +118,7 @@ def test_no_host_is_removed_while_an_undeclared_one_has_unknown_roles(steps: Ste
 @pytest.mark.parametrize(("known", "may_leave"), [(2, 0), (3, 1), (4, 1), (5, 2), (6, 2)])
 def test_more_than_half_of_a_quorum_must_stay(known: int, may_leave: int) -> None:
     names = tuple(f"store-{number}" for number in range(known))
-    present = Mock(members={ZOOKEEPER: names})
+    present = Membership(names, {ZOOKEEPER: names})
     leaving_members.require_spare(TOPOLOGY, present, names[:may_leave], names)
     with pytest.raises(UsageError, match=f"of its {known} hosts left"):
         leaving_members.require_spare(TOPOLOGY, present, names[: may_leave + 1], names)
