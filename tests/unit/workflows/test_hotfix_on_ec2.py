@@ -22,7 +22,7 @@ PARKED = {"parked": True}
 CONFIGURATION = {
     *("name", "provider", "extends", "region", "zones", "network", "vpc", "subnets", "ssh"),
     *("tags", "ebs_key", "permissions_boundary", "dns", "acm_certificate", "hardened", "partial"),
-    *("image", "groups", "settings", "app", "flows", "notify", "audiences", "suggestions", "brand"),
+    *("image", "groups", "roles", "settings", "app", "flows", "notify", "audiences", "suggestions", "brand"),
 }
 
 
