@@ -73,7 +73,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     for role in topology.lone_roles:
         console.print(role.warning)
     for message in idle_settings.warnings(topology):
-        console.print_wrapped(message)
+        if message.startswith("warning"):  # the notes are for `plan`
+            console.print_wrapped(message)
     limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
     limited += ["--hotfix"] if arguments.hotfix else []
     if not arguments.save:
