@@ -25,7 +25,10 @@ _SYNONYMS = {
         "deploy": "converge for the roles, or app deploy for your application",
         "undo revert": "git revert and then converge",
         "rollback": "app rollback, or for a converge git revert and then converge",
-        "install setup new": "init for a project folder, or doctor for this machine",
+        "setup new": "init for a project folder, or doctor for this machine",
+        "install": "init for a project folder, doctor for this machine, or the setting base_extra_packages for hosts",
+        "package packages apt": "the setting base_extra_packages and then converge, or patch for updates",
+        "user users": "a role for all hosts, which init --role NAME starts and `roles: [NAME]` in the topology applies",
         "restart service systemctl": "ssh HOST -- systemctl restart primetime-ROLE",
         "reboot": "ssh HOST -- systemctl reboot",
         "update upgrade": "patch for packages, or converge for changed roles",
@@ -55,6 +58,7 @@ _SYNONYMS = {
         "status": "status",
         "open --port": "stage, which serves the live page and takes --port",
     },
+    "plan": {"--check --diff --dry-run --limit -l": "converge --dry-run, which shows the changes on the hosts"},
     "poll": {
         "start begin create": "poll open",
         "stop end finish": "poll close",
@@ -99,10 +103,11 @@ def guess_command(word: str, commands: Mapping[str, Command]) -> str:
 
 
 def _as_role(word: str) -> str:
+    roles = sorted(role_files("settings.py"))
     if word in ("role", "roles", "galaxy", "doc"):
-        return f"{page('roles.md')} lists the roles, and init --role NAME starts your own"
-    if word in role_files("settings.py"):
-        return f"{word} is a role: {page('settings.md')} lists its settings, and --role {word} selects its hosts"
+        return f"the roles are {', '.join(roles)} (see {page('roles.md')}), and init --role NAME starts your own"
+    if word in roles:
+        return f"{word} is a role: export settings HOST --defaults lists its settings, and --role selects its hosts"
     return ""
 
 
