@@ -88,6 +88,9 @@ class Listing:
             return True
         if file.state is State.NEW and file.location != entry.location:
             return False  # nothing but its name was known
+        if not file.name and file.source.excludes(entry.path):  # format 1 had it under a neighbour's path
+            self._table.forget(file)
+            return False
         if file.name != entry.path or file.state not in (State.NEW, State.ACTIVE, State.QUIET):
             self._rename(file, entry.path)
         if file.source is UNDECLARED:

@@ -52,15 +52,16 @@ def install(modules, project, folder):
 
 def test_positions_and_a_request_of_version_0_9_0_stay_valid(host):
     host.stop()
-    for name in ("a.log.1", "a.log.2", "a.log", "a-6380.log"):
+    for name in ("a.log.1", "a.log.2", "a.log", "a-6380.log", "a-6381.log"):
         host.write(f"sent of {name}\n".encode(), name)
     host.pack("a.log.2")
     install({name: f"templates/logs/0.9.0/{name}.txt" for name in OLD_MODULES}, host.root, host.root / "old")
     subprocess.run([sys.executable, "-c", OLD_SENDER, host.root], cwd=host.root / "old", check=True)
     assert (host.root / "saved").read_bytes().startswith(b'{"format": 1')
     host.write(b"new\n", "a-6380.log")
+    host.write(b"excluded\n", "a-6381.log")
     host.log.rename(host.folder / "a.log.3")
-    host.restart()
+    host.declare(exclude="a-6381.log")
     assert host.origins() == {b"unconfirmed": ("shop", "a.log"), b"new": ("shop", "a-6380.log")}
 
 
