@@ -22,6 +22,7 @@ from primetime.core.waiting import wait_until
 QUIET_FILES = 10_000
 BUSY_LINES = 600
 LINE_EVERY_S = 0.1
+LISTED_S = 5  # within this time, the sender lists a large folder again
 
 
 class QuietCost(NamedTuple):
@@ -61,16 +62,18 @@ def compare_quiet_files(other: Path | None) -> str:
 def _ship_beside_quiet_files(checkout: Path, count: int) -> QuietCost:
     with servers.folder() as root:
         programs = LogPrograms(root, {"shop": {"path": "*.log"}}, checkout)
-        for number in range(count):
-            (programs.logs / f"job{number}.log").write_text(f"job {number} is done\n")
         with programs.receiver(), programs.sender() as sender:
-            _wait_until_sent(programs)
+            _wait_until_sent(programs, sender)  # version 0.9.0 cannot start with so many files
+            for number in range(count):
+                (programs.logs / f"job{number}.log").write_text(f"job {number} is done\n")
+            time.sleep(LISTED_S)
+            _wait_until_sent(programs, sender)
             before_s = sender.cpu_seconds()
             with (programs.logs / "busy.log").open("w", buffering=1) as busy:
                 for number in range(BUSY_LINES):
                     busy.write(f"order {number} was paid\n")
                     time.sleep(LINE_EVERY_S)
-            _wait_until_sent(programs)
+            _wait_until_sent(programs, sender)
             descriptors = list(Path(f"/proc/{sender.process.pid}/fd").iterdir())
             cpu_s = sender.cpu_seconds() - before_s
             cost = QuietCost(cpu_s, log_files.read_memory_kb(sender) / 1024, len(descriptors))
@@ -78,11 +81,17 @@ def _ship_beside_quiet_files(checkout: Path, count: int) -> QuietCost:
         return cost
 
 
-def _wait_until_sent(programs: LogPrograms) -> None:
+def _wait_until_sent(programs: LogPrograms, sender: servers.Server) -> None:
     """The sender may have looked at the files just before now, so it has to catch up twice."""
+
+    def is_caught_up(since_s: float) -> bool:
+        if sender.process.poll() is not None:
+            raise PrimetimeError("the sender has ended", hint="see above")
+        return programs.is_caught_up(since_s)
+
     for _ in range(2):
-        is_caught_up = partial(programs.is_caught_up, time.time())
-        wait_until(is_caught_up, log_files.TIMEOUT_S, lambda: "the sender has not sent all lines", every_s=0.2)
+        has_sent = partial(is_caught_up, time.time())
+        wait_until(has_sent, log_files.TIMEOUT_S, lambda: "the sender has not sent all lines", every_s=0.2)
 
 
 def _require_each_once(programs: LogPrograms, count: int) -> None:

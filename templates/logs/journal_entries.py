@@ -37,12 +37,11 @@ class Stream:
         self.wait_s = wait_s
         self._pipe = pipe
         self._buffer = b""
+        self._poll = select.poll()  # select() fails if many log files were open before the pipe
+        self._poll.register(pipe, select.POLLIN)
 
     def is_ready(self) -> bool:
-        if self._buffer:
-            return True
-        readable, _, _ = select.select([self._pipe], [], [], self.wait_s)
-        return bool(readable)
+        return bool(self._buffer or self._poll.poll(self.wait_s * 1000))
 
     def read_line(self) -> bytes:
         """Empty at the end of the pipe."""

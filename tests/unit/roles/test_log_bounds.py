@@ -181,6 +181,30 @@ def test_a_gap_and_its_position_are_saved_together(host, dies):
     assert host.gaps() == f"gap: {host.log} was truncated before it was sent: at least 4 bytes are lost"
 
 
+def test_an_unconfirmed_request_survives_a_crash_during_its_repetition(host):
+    host.write(b"one\n")
+    host.dies = "before"
+    for step in (host.channel.forward, host.restart):
+        with pytest.raises(Killed):
+            step()
+    host.dies = ""
+    host.restart()
+    assert host.sent() == [b"one"]
+
+
+def test_settled_positions_do_not_outlive_the_recent_ones(host, monkeypatch):
+    monkeypatch.setattr("saved_positions.MIN_REPEATS", 0)
+    host.write(b"quiet\n", "b.log")
+    for _ in range(9):
+        host.write(b"line\n")
+        host.sent(1)
+    assert (host.root / "saved.settled").exists()
+    (host.root / "saved").write_text("damaged")
+    host.entries.clear()
+    host.restart()
+    assert sorted(host.sent()) == [*[b"line"] * 9, b"quiet"]
+
+
 def test_a_crash_between_the_two_files_of_positions_sends_nothing_twice(host, monkeypatch):
     monkeypatch.setattr("saved_positions.MIN_REPEATS", 0)
     jobs = write_files(host, 3)

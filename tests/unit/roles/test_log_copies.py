@@ -7,6 +7,7 @@ import shutil
 import time
 
 import file_content
+import file_copies
 import log_folders
 import pytest
 
@@ -116,6 +117,18 @@ def test_a_truncation_is_noticed_although_only_unsent_bytes_differ(host):
     host.channel.scan()
     host.log.write_bytes(BANNER + b"\nsecond run, which is longer\n")
     assert host.sent() == [BANNER, b"first run", BANNER, b"second run, which is longer"]
+
+
+def test_a_copy_waits_if_its_original_is_truncated_during_the_scan(host, monkeypatch):
+    def truncate_and_place(table):
+        os.truncate(host.log, 0)
+        file_copies.place_new_files(table)
+
+    host.write(b"one\n")
+    host.sent()
+    host.copy("a.log.1")
+    monkeypatch.setattr("log_files.place_new_files", truncate_and_place)
+    assert (host.sent(), host.gaps()) == ([b"one"], "")
 
 
 def test_no_bytes_are_taken_from_a_file_that_was_truncated_since_the_last_scan(host):

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import fcntl
 import http.server
 import importlib.util
 import os
+import resource
 import signal
 import subprocess
 import sys
@@ -55,6 +57,18 @@ def test_a_message_that_looks_like_the_next_entry_is_one_message() -> None:
     trap = b"first\n\n__CURSOR=s=a;i=ff;b=0\nMESSAGE=second\n\n"
     whole = [entry(1, trap), entry(2)]
     assert [content for _, content in read(b"".join(whole))] == whole
+
+
+def test_the_journal_is_read_although_many_log_files_were_opened_before_its_pipe() -> None:
+    limits = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(limits[0], 2048), limits[1]))
+    inner, outer = os.pipe()
+    os.write(outer, entry(1))
+    with os.fdopen(fcntl.fcntl(inner, fcntl.F_DUPFD, 1024), "rb", buffering=0) as pipe:
+        assert Stream(pipe, 0).is_ready()
+    os.close(inner)
+    os.close(outer)
+    resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
 def test_half_an_entry_is_not_sent() -> None:
