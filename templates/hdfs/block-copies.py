@@ -1,10 +1,10 @@
 #!/usr/bin/python3 -IS
 # Managed by primetime (roles/hdfs); edits are lost
-"""block-copies ACTION ADDRESS,ADDRESS HTTP_PORT FSCK_PORT COPIES [DEBUG...]: counts the copies of blocks that exist.
+"""block-copies ACTION ADDRESS,ADDRESS HTTP_PORT FSCK_PORT COPIES [JAVA...]: counts the copies of blocks that exist.
 
 all     exits with 3, and says why, if a block has fewer than COPIES
 logs    the same for the logs that HBase is writing, unless they ask for fewer: a new log would be no better
-renew   closes those logs, with the command DEBUG for `hdfs debug`. HDFS copies them, and HBase opens new ones
+renew   closes those logs, with the command JAVA. HDFS then copies them, and HBase continues in new files
 
 An open block stays on the DataNodes that it got first, and no metric shows that they are too few. HBase replaces a log
 that loses a DataNode, but keeps one that began with too few for an hour.
@@ -31,6 +31,7 @@ POLL_S = 1
 LOG_BYTES = 256 << 20  # HDFS reserves this for a new log
 LOG_FOLDERS = ("/hbase/WALs/", "/hbase/MasterData/WALs/")
 APPLIED_LOG_FOLDERS = ("/hbase/oldWALs/", "/hbase/MasterData/oldWALs/")
+DEBUG_ADMIN = "org.apache.hadoop.hdfs.tools.DebugAdmin"
 
 FILE = re.compile(r"(/.*) \d+ bytes, (?:replicated: replication=(\d+)|erasure-coded)")
 BLOCK = re.compile(r"\d+\. \S+ len=\d+ (Live|Expected)_repl=(\d+)")
@@ -138,17 +139,18 @@ def check(namenode: NameNode, copies: int, only_logs: bool) -> int:
     return TOO_FEW
 
 
-def renew(namenode: NameNode, copies: int, debug: Sequence[str]) -> int:
+def renew(namenode: NameNode, copies: int, java: Sequence[str]) -> int:
     """A recovery of the lease keeps all that was acknowledged. The writer sees the same as when a DataNode fails.
 
     A roll by HBase would not do: HDFS lets no writer close a file that has fewer copies than the minimum.
     """
     copies = min(copies, namenode.count_in_service(LOG_BYTES))
     short = {log.path for log in namenode.list_short_logs(copies)}
+    file_system = f"hdfs://{namenode.read_bean('NameNodeStatus')['HostAndPort']}"
     for path in sorted(short):
         print(f"closing {path}, which has fewer than {copies} copies", flush=True)
-        # It exits with 1 while the recovery is under way.
-        subprocess.run([*debug, "recoverLease", "-path", path], stdout=subprocess.DEVNULL, check=False)
+        recover = [*java, DEBUG_ADMIN, "-fs", file_system, "recoverLease", "-path", path]
+        subprocess.run(recover, stdout=subprocess.DEVNULL, check=False)  # it fails while the recovery is under way
     deadline = time.monotonic() + CLOSED_S
     while short and time.monotonic() < deadline:
         time.sleep(POLL_S)
@@ -159,12 +161,12 @@ def renew(namenode: NameNode, copies: int, debug: Sequence[str]) -> int:
     return 0
 
 
-def main(action: str, addresses: str, http_port: str, fsck_port: str, copies: str, *debug: str) -> int:
+def main(action: str, addresses: str, http_port: str, fsck_port: str, copies: str, *java: str) -> int:
     namenode = find_active([NameNode(address, int(http_port), int(fsck_port)) for address in addresses.split(",")])
     if namenode is None:
         return 0
     if action == "renew":
-        return renew(namenode, int(copies), debug)
+        return renew(namenode, int(copies), java)
     return check(namenode, int(copies), only_logs=action == "logs")
 
 

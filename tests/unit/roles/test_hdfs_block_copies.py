@@ -45,7 +45,8 @@ class Hdfs:
     def _answer(self, page):
         if page.startswith("/jmx"):
             live = {"a": {"xferaddr": FIRST, "adminState": "In Service", "remaining": 1 << 30}, "b": self.second}
-            return json.dumps({"beans": [{"State": "active", "LiveNodes": json.dumps(live)}]})
+            bean = {"State": "active", "HostAndPort": "store-1:8020", "LiveNodes": json.dumps(live)}
+            return json.dumps({"beans": [bean]})
         folder = page.removeprefix("/fsck?path=").partition("&")[0]
         return (self.file if self.file.startswith(folder) else "") + self.last_line
 
