@@ -19,8 +19,9 @@ FIRST, SECOND, DEAD = "10.0.0.1:9866", "10.0.0.2:9866", "10.0.0.3:9866"
 def listing(path, *datanodes, is_open=True, requested=2):
     locations = ", ".join(f"DatanodeInfoWithStorage[{each},DS-315a7380,DISK]" for each in datanodes)
     state, count = (", OPENFORWRITE", "Expected") if is_open else ("", "Live")
+    heading = "\nUnder Construction Block:\n" if is_open else ""
     return (
-        f"{path} 0 bytes, replicated: replication={requested}, 1 block(s){state}:  OK\n\n"
+        f"{path} 0 bytes, replicated: replication={requested}, 1 block(s){state}:  OK\n{heading}"
         f"0. BP-1-10.0.0.1-1:blk_1073741834_1010 len=0 {count}_repl={len(datanodes)}  [{locations}]\n\n"
     )
 
