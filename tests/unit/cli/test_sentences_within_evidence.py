@@ -1,7 +1,7 @@
 """A command's sentence of success claims no more than the command has done or looked at."""
 
 import subprocess
-from argparse import Namespace
+from argparse import ArgumentParser, Namespace
 from collections import Counter
 from contextlib import nullcontext
 from dataclasses import replace
@@ -46,6 +46,12 @@ groups:
 )
 
 
+def parsed(command, *words):
+    parser = ArgumentParser()
+    command.add(parser)
+    return parser.parse_args(words)
+
+
 def inventory_of(topology):
     located = {node.name: HostAccess("127.0.0.1", "", "", "") for node in topology.nodes}
     return Inventory(topology, located, "127.0.0.0/24", ())
@@ -84,7 +90,7 @@ def test_replayed_letters_are_not_counted_without_redis(monkeypatch, capsys):
 def test_forget_erases_nothing_from_a_redis_that_the_topology_lacks(monkeypatch, capsys):
     monkeypatch.setattr(forget, "load", lambda _: LONE)
     monkeypatch.setattr(forget, "forget", lambda *_, **__: ViewerData(Counter(quiz=2), 0, 0))
-    forget.run(Namespace(topology="lone", user=["ann"], file=None, yes=False, dry=True), Console(False))
+    forget.run(parsed(forget, "ann", "--dry-run"), Console(False))
     assert capsys.readouterr().out.startswith("quiz: 2 events would be erased from HBase\n")
 
 
@@ -93,11 +99,11 @@ def test_a_drill_speaks_only_of_the_backup_that_it_has_restored(capsys):
     assert capsys.readouterr().out.endswith("this backup would lack what was stored in the last 86400 s\n")
 
 
-@pytest.mark.parametrize(("no_wait", "words"), [(False, "now has 5 hosts"), (True, "is set to 5 hosts")])
-def test_a_group_has_its_hosts_only_if_scale_has_waited(monkeypatch, capsys, no_wait, words):
+@pytest.mark.parametrize(("options", "words"), [([], "now has 5 hosts"), (["--no-wait"], "is set to 5 hosts")])
+def test_a_group_has_its_hosts_only_if_scale_has_waited(monkeypatch, capsys, options, words):
     monkeypatch.setattr(scale, "scale", Mock())
     monkeypatch.setattr(scale, "Ec2Provider", Mock())
-    scale.run(Namespace(topology="production", group="collector", members=5, no_wait=no_wait), Console(False))
+    scale.run(parsed(scale, "collector", "5", "-t", "production", *options), Console(False))
     assert f"group collector {words}," in capsys.readouterr().out
 
 
@@ -120,8 +126,7 @@ def test_a_replaced_key_is_not_called_useless(monkeypatch):
 def test_a_dry_down_speaks_only_of_hosts(monkeypatch, capsys):
     monkeypatch.setattr(down, "find_by_name", lambda _: LONE)
     monkeypatch.setattr(down.cluster, "plan_down", lambda *_: DeletionPlan(would_remove=[]))
-    options = dict.fromkeys(("yes", "purge", "leave_spools", "take_over"), False)
-    down.run(Namespace(topology="lone", node=None, dry=True, **options), Console(False))
+    down.run(parsed(down, "-t", "lone", "--dry-run"), Console(False))
     assert capsys.readouterr().out == "lone: no hosts to delete\n"
 
 
