@@ -31,7 +31,9 @@ def choose(state: State, parts: Mapping[str, str]) -> dict[Host, list[str]]:
         if not new:
             continue
         own = {name: part for name, part in parts.items() if name in state.ops[host]}
-        chosen[host] = [] if working else [name for name, part in own.items() if part == "base"]
+        chosen[host] = []
+        if not working:
+            chosen[host] += [name for name, part in own.items() if part == "base"]
         for group in new:
             chosen[host] += _up_to_jars(state, host, [name for name, part in own.items() if part == group])
     return chosen

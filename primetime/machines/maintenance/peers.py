@@ -28,6 +28,7 @@ def peers_of(topology: Topology, node: NodeSpec, leaving: Collection[str]) -> To
     peers = []
     for other in topology.nodes:
         needed = of_leaving if other.name in leaving else own | store
-        if groups := tuple(group for group in other.groups if group in needed):
+        groups = tuple(group for group in other.groups if group in needed)
+        if groups:
             peers.append(replace(other, groups=groups))
     return replace(topology, nodes=tuple(peers))
