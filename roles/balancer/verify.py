@@ -48,7 +48,8 @@ def test_every_collector_is_a_healthy_backend(node: LiveNode) -> None:
     backends = ["collectors", "collectors_https"] if settings.certificate else ["collectors"]
     backends = backends if "collector" in settings.passes_to else []
     wanted = {(backend, peer.name): "1" for backend in backends for peer in node.serving_peers("collector")}
-    assert {(backend, name): state for backend, name, state in found if name not in node.in_maintenance} == wanted
+    states = {(backend, name): state for backend, name, state in found}  # a team may have added backends
+    assert {server: states.get(server) for server in wanted} == wanted
 
 
 @awaited

@@ -12,7 +12,6 @@ import pytest
 from primetime.core import http_client
 from primetime.core.paths import REPO
 from primetime.core.waiting import scale_by_load, wait_while
-from primetime.inventory.prometheus_targets import ADDRESS_JOB
 from primetime.rolespec import alerts
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.incidents import PUBLIC
@@ -51,39 +50,41 @@ def _targets(jobs: list[dict[str, Any]]) -> set[tuple[str, str]]:
     return {(target, job["labels"]["node"]) for job in jobs for target in job["targets"]}
 
 
+def _declared_targets(node: LiveNode) -> set[tuple[str, str]]:
+    return _targets([*node.data["scrapes"], *node.data["probes"], *node.data["discovery"]["now"]])
+
+
 def _active_targets(node: LiveNode) -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = _query(node, "targets", state="active")["activeTargets"]
-    return found
+    """The targets with the label `node`, which a team's own ones may lack."""
+    found = _query(node, "targets", state="active")["activeTargets"]
+    return [each for each in found if "node" in each["labels"]]
 
 
 def test_scrape_targets_match_the_declaration(node: LiveNode) -> None:
-    """Groups that scale may have new members meanwhile."""
-    listed = _targets(node.data["scrapes"]) | _targets(node.data["probes"])
-    members = node.data["discovery"]
-    discovery_jobs = {job["name"] for job in (*members["scrapes"], *members["probes"])}
-    discovered = _targets(members["now"])
+    """A team may have added targets, and groups that scale may have new members meanwhile."""
+    declared = _declared_targets(node)
 
-    def differing() -> list[str]:
-        found: dict[bool, set[tuple[str, str]]] = {True: set(), False: set()}
-        for each in _active_targets(node):
-            labels = each["labels"]
-            is_from_dns = each["scrapePool"].startswith(ADDRESS_JOB)
-            if labels["job"] != "prober" and not is_from_dns:
-                found[each["scrapePool"] in discovery_jobs].add((labels["instance"], labels["node"]))
-        return sorted(f"{name} ({target})" for target, name in (listed ^ found[False]) | (discovered - found[True]))
+    def list_missing() -> list[str]:
+        found = {(each["labels"]["instance"], each["labels"]["node"]) for each in _active_targets(node)}
+        return sorted(f"{name} ({target})" for target, name in declared - found)
 
-    assert not (wrong := _remaining_problems(node, differing)), f"missing or undeclared targets: {wrong}"
+    assert not (wrong := _remaining_problems(node, list_missing)), f"missing targets: {wrong}"
 
 
 def test_scrapes_every_reachable_target(node: LiveNode, network: Any) -> None:
     """Leaves out targets that do not listen or hang, or are blocked: those fail other checks."""
     hosts = {peer.name: peer for peer in node.peers("base")}
+    declared = _declared_targets(node)
+
+    def is_ours(labels: dict[str, str]) -> bool:
+        return labels.get("job") == "prober" or (labels["instance"], labels["node"]) in declared
 
     def unread() -> list[str]:
         return [
             f"{each['labels']['node']} {each['scrapePool']} ({each['lastError'] or each['health']})"
             for each in _active_targets(node)
             if each["health"] != "up"
+            and is_ours(each["labels"])
             and "deadline exceeded" not in each["lastError"]
             and _listens(network, hosts, each["labels"])
         ]
@@ -104,7 +105,7 @@ def test_probes_every_endpoint_open_to_it(node: LiveNode) -> None:
     wanted = _targets([job for job in (*node.data["probes"], *members) if job["labels"]["group"] != PUBLIC])
 
     def list_unprobed() -> list[str]:
-        probed = {each["metric"]["instance"] for each in _query(node, "query", query="probe_success")["result"]}
+        probed = {each["metric"].get("instance") for each in _query(node, "query", query="probe_success")["result"]}
         return sorted(f"{name} ({target})" for target, name in wanted if target not in probed)
 
     assert not (wrong := _remaining_problems(node, list_unprobed)), f"no probes of {', '.join(wrong)}"
@@ -115,8 +116,10 @@ def test_alerting_rules_match_the_declaration(node: LiveNode) -> None:
     overrides = node.settings(Monitoring).alerts
     wanted = {(alert.name, alert.lasts_s) for alert in alerts.of(node.data["cluster"], overrides)}
     groups = _query(node, "rules")["groups"]
-    assert {(rule["name"], rule["duration"]) for group in groups for rule in group["rules"]} == wanted
-    assert [rule["name"] for group in groups for rule in group["rules"] if rule["health"] == "err"] == []
+    loaded = [rule for group in groups for rule in group["rules"]]
+    ours = [rule for rule in loaded if (rule["name"], rule.get("duration")) in wanted]  # a team may have added rules
+    assert wanted - {(rule["name"], rule["duration"]) for rule in ours} == set()
+    assert [rule["name"] for rule in ours if rule["health"] == "err"] == []
 
 
 def test_alerts_reach_alertmanager(node: LiveNode) -> None:

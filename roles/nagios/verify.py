@@ -68,14 +68,15 @@ def test_the_configuration_is_valid(host: Host) -> None:
 
 @awaited
 def test_lists_every_host(host: Host, node: LiveNode) -> None:
-    assert set(_query(host, node, "hostlist")["hostlist"]) == {peer.name for peer in node.peers("base")}
+    listed = _query(host, node, "hostlist")["hostlist"]
+    assert [peer.name for peer in node.peers("base") if peer.name not in listed] == []
 
 
 @awaited
 def test_service_checks_match_the_declaration(host: Host, node: LiveNode) -> None:
     wanted = {(check["node"], check["service"]) for check in node.data["checks"]}
-    differing = sorted(f"{name} {service}" for name, service in wanted ^ set(_services(host, node)))
-    assert not differing, f"missing or undeclared checks: {', '.join(differing)}"
+    missing = sorted(f"{name} {service}" for name, service in wanted - set(_services(host, node)))
+    assert not missing, f"missing checks: {', '.join(missing)}"
 
 
 def test_listening_services_are_reported_as_ok(host: Host, node: LiveNode, network: Any) -> None:
@@ -131,7 +132,9 @@ def test_stores_passwords_as_hashes_only(host: Host, node: LiveNode) -> None:
     file = host.file(f"{WEB}/users")
     assert (file.mode, file.user, file.group) == (0o640, "root", "nagios-web")
     wanted = f"{USER}:{hashed(_password(node), USER, node.secret('nagios_salt').text)}"
-    assert [line for line in file.content_string.splitlines() if not line.startswith("#")] == [wanted]
+    accounts = [line for line in file.content_string.splitlines() if line and not line.startswith("#")]
+    assert wanted in accounts
+    assert [line.partition(":")[0] for line in accounts if not line.partition(":")[2].startswith(("$", "{SHA}"))] == []
 
 
 def test_nagios_and_its_web_server_run_as_their_own_users(host: Host) -> None:

@@ -91,7 +91,8 @@ def test_offers_tls(node: LiveNode) -> None:
 def test_the_database_schema_is_up_to_date(node: LiveNode) -> None:
     files = {path.stem for path in (search_path()[0] / "templates" / "warehouse" / "schema").glob("*.sql")}
     with _connect_as(node, "controller") as connection:
-        assert files == {row[0] for row in connection.execute("SELECT name FROM schema_versions")}
+        applied = {row[0] for row in connection.execute("SELECT name FROM schema_versions")}
+    assert files - applied == set()  # a team may have added files
 
 
 def test_commits_are_synced_to_disk(node: LiveNode) -> None:

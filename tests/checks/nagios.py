@@ -33,8 +33,9 @@ BREAKS = {
     "the configuration is valid": changed(OBJECTS, "$ a nonsense", *WRITTEN),
     "lists every host": changed(
         OBJECTS,
-        "$ a define host {\\n    use node\\n    host_name stranger\\n    address 127.0.0.1\\n}",
+        "s/host_name  */&stranger-/",
         *WRITTEN,
+        *SHOWN[1:3],
         reload=RESTART,
     ),
     "service checks match the declaration": changed(
