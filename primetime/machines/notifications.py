@@ -108,7 +108,7 @@ class Alertmanager:
     def alert(self, name: str, severity: str, says: str) -> dict[str, Any]:
         """Alertmanager drops an alert with the labels of a recent one, so each gets an id."""
         labels = {"alertname": name, "severity": severity, "topology": self.topology, "id": secrets.token_hex(4)}
-        return {"labels": labels, "annotations": {"says": says}}
+        return {"labels": labels, "annotations": {"says": says, "summary": says}}
 
     def post(self, alerts: list[dict[str, Any]]) -> None:
         """Hand alerts over. PrimetimeError if Alertmanager does not answer."""

@@ -111,6 +111,7 @@ def rules(alerts: Iterable[Alert]) -> str:
             "labels": _labels(alert),
             "annotations": {
                 "says": _message(alert),
+                "summary": _message(alert),  # the name that amtool and other tools read
                 "runbook": alert.runbook,
                 "runbook_url": f"{RUNBOOKS}#{alert.name}",
                 "start_with": SELECT,

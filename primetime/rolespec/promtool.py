@@ -8,6 +8,7 @@ import shlex
 from primetime.rolespec import alerts
 
 _INVALID = re.compile(r'rule \d+, "(.*?)": (.*)')
+_COPY_OF_SAYS = 'annotation "summary"'
 
 
 def check_command(rules: str, promtool: str = "promtool") -> str:
@@ -23,5 +24,6 @@ def find_problems(output: str) -> list[str]:
     files = {
         alert.name: f"roles/{role}/alerts.py: " for role, every in alerts.alerts_by_role().items() for alert in every
     }
-    named = [f"{files.get(name, '')}the alert {name} is invalid: {why}" for name, why in _INVALID.findall(failure)]
+    invalid = [(name, why) for name, why in _INVALID.findall(failure) if not why.startswith(_COPY_OF_SAYS)]
+    named = [f"{files.get(name, '')}the alert {name} is invalid: {why}" for name, why in invalid]
     return named or [f"an alert is invalid: {' '.join(failure.split())}"]

@@ -28,7 +28,7 @@ def configuration(settings: Monitoring, address: str, topology: str, node: str) 
         "period_s": period_s,
         "silent_s": max(lasts_s, BLIND.lasts_s) + period_s,  # a Prometheus that still runs reports itself first
         "hold_s": RESTORED_S + 3 * period_s,
-        "page": {"labels": labels, "annotations": {"says": says, "runbook": BLIND.runbook}},
+        "page": {"labels": labels, "annotations": {"says": says, "summary": says, "runbook": BLIND.runbook}},
     }
 
 

@@ -10,9 +10,9 @@ primetime_warehouse:
     (SELECT coalesce(extract(epoch FROM max(now() - coalesce(changed, made))), 0)
     FROM shows LEFT JOIN settled USING (show_id) WHERE dropped IS NULL AND (at IS NULL OR at < changed)) AS unsettled_seconds
   metrics:
-    - arrived_total: {usage: COUNTER, description: "Events that have arrived, resends included."}
-    - resent_total: {usage: COUNTER, description: "Events that were there before."}
+    - arrived_total: {usage: COUNTER, description: "Events that have arrived at the warehouse, resends included."}
+    - resent_total: {usage: COUNTER, description: "Events that were sent again, and that the warehouse already had."}
     - odd_events: {usage: GAUGE, description: "Events that PostgreSQL cannot hold as rows."}
-    - gaps: {usage: GAUGE, description: "Parts of spools that were gone before they were taken."}
-    - shows: {usage: GAUGE, description: "Shows whose events are here."}
-    - unsettled_seconds: {usage: GAUGE, description: "Since when a show that has no file of its events has not changed."}
+    - gaps: {usage: GAUGE, description: "Parts of spools that were deleted before the warehouse had their events."}
+    - shows: {usage: GAUGE, description: "Shows whose events are in the warehouse."}
+    - unsettled_seconds: {usage: GAUGE, description: "Time since the last change of a show that has no file of its events yet."}

@@ -20,22 +20,22 @@ _ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 _SINK = {
     "lag_seconds": ("lag_seconds", "Age of the oldest event that the sink has yet to take; 0 when there is none."),
     "lag_bytes": ("lag_bytes", "Bytes in the spool that the sink has yet to take."),
-    "lag_events": ("lag_events", "Events that these are, estimated."),
-    "failing_s": ("failing_seconds", "For how long every attempt has failed; 0 when the last one did not."),
+    "lag_events": ("lag_events", "Estimated events in the spool that the sink has yet to take."),
+    "failing_s": ("failing_seconds", "Time for which every write to the sink has failed; 0 after a success."),
 }
 _LANE = {
     "batches": ("batches_total", "Batches that the sink has taken."),
-    "events": ("events_total", "Events in them."),
-    "retries": ("retries_total", "Attempts that failed and were made again."),
+    "events": ("events_total", "Events that the sink has taken."),
+    "retries": ("retries_total", "Writes to the sink that failed and were repeated."),
     "dead_letters": ("dead_letters_total", "Events that HBase cannot store as they are, kept as dead letters."),
-    "resent": ("resent_total", "Events that a sink with a position had had before."),
+    "resent": ("resent_total", "Events that were sent again, and that the sink already had."),
 }
 _CLIENT = {
-    "reports": "Reports of clients.",
-    "failing_reports": "Reports with an error or a refusal.",
-    "retries": "Requests of these clients that failed and were repeated.",
-    "refusals": "Their events that were refused for good.",
-    "errors": "Errors of the app.",
+    "reports": "Reports that phones have sent about their own requests.",
+    "failing_reports": "Reports of phones with an error or a refusal.",
+    "retries": "Requests that failed and were repeated, as phones report them.",
+    "refusals": "Events that collectors refused for good, as phones report them.",
+    "errors": "Errors of the app, as phones report them.",
 }
 
 
@@ -62,11 +62,11 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
     for name, kind, help_text, value in (
         ("covered_spools", "gauge", "Spools with segments below a mount.", len(status.get("covered", ()))),
         ("spool_segments", "gauge", "Segments in the spool.", status["segments"]),
-        ("spool_bytes", "gauge", "What they take on the disk.", status["spool_bytes"]),
+        ("spool_bytes", "gauge", "Disk space of the segments in the spool.", status["spool_bytes"]),
         ("lane_deaths_total", "counter", "Lanes that died and were started again.", status["restarts"]),
         ("trouble", "gauge", "1 while dead writers' segments cannot be closed.", int(bool(status["trouble"]))),
-        ("start_time_seconds", "gauge", "When it started.", status["started_ms"] / 1000),
-        ("report_timestamp_seconds", "gauge", "When all this was true.", status["at_ms"] / 1000),
+        ("start_time_seconds", "gauge", "When the shipper started.", status["started_ms"] / 1000),
+        ("report_timestamp_seconds", "gauge", "When the shipper last updated its metrics.", status["at_ms"] / 1000),
     ):
         yield from _family(name, kind, help_text, [({}, value)])
     votes = [
@@ -92,9 +92,9 @@ def _client_lines(lanes: Mapping[str, Any]) -> Iterator[str]:
         for lane, report in lanes.items()
         for reason, count in report.get("skipped_reports", {}).items()
     ]
-    yield from _family("client_skipped_reports_total", "counter", "Reports that were late or invalid.", skipped)
+    yield from _family("client_skipped_reports_total", "counter", "Reports of phones that were late or invalid.", skipped)
     if every:
-        yield f"# HELP {PREFIX}client_ack_seconds Time from send() to the acknowledgement."
+        yield f"# HELP {PREFIX}client_ack_seconds Time from a phone's send() to the acknowledgement."
         yield f"# TYPE {PREFIX}client_ack_seconds histogram"
     for labels, sums in every:
         for bound, count in zip((*BOUNDS_S, "+Inf"), accumulate(sums["acked"]), strict=True):

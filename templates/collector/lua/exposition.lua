@@ -42,7 +42,7 @@ local function one(lines, name, kind, help, value)
 end
 
 local function requests(lines)
-    family(lines, "requests_total", "counter", "Requests answered, by what they asked for and the answer's status.")
+    family(lines, "requests_total", "counter", "Requests that the collector has answered, by route and status.")
     local keys = shared:get_keys(0)
     table.sort(keys)
     for _, key in ipairs(keys) do
@@ -109,24 +109,24 @@ end
 
 local function writing(lines)
     one(lines, "events_total", "counter", "Events written and synced to the spool.", get("written events"))
-    one(lines, "event_bytes_total", "counter", "Their bytes.", get("written bytes"))
+    one(lines, "event_bytes_total", "counter", "Bytes of the events written to the spool.", get("written bytes"))
     one(lines, "unverified_events_total", "counter", "Events written as unverified.", get("written unverified"))
-    histogram(lines, "commit_seconds", "How long a group took to be on disk.", "by_seconds", counters.SECONDS,
+    histogram(lines, "commit_seconds", "Time to write and sync a group of events.", "by_seconds", counters.SECONDS,
               get("written micros") / 1e6)
     histogram(lines, "commit_events", "Events in a group that one sync put on disk.", "by_events", counters.EVENTS,
               get("written events"))
-    one(lines, "commit_failures_total", "counter", "Groups that could not be written.", get("written failed"))
+    one(lines, "commit_failures_total", "counter", "Groups of events not written to the spool.", get("written failed"))
 end
 
 local function spool(lines)
-    one(lines, "spool_budget_bytes", "gauge", "What the spool may take; then requests get 503.", config.budget_bytes)
+    one(lines, "spool_budget_bytes", "gauge", "Size of the spool at which requests get 503.", config.budget_bytes)
     local looked_ms, oldest_ms = get("spool looked_ms"), get("spool oldest_ms")
     if looked_ms == 0 then return end
-    one(lines, "spool_bytes", "gauge", "What the spool takes, reserved space included.", get("spool bytes"))
+    one(lines, "spool_bytes", "gauge", "Size of the spool, with its reserved space.", get("spool bytes"))
     local sealed = shared:get("spool sealed_bytes")
-    if sealed then one(lines, "spool_sealed_bytes", "gauge", "The same without open and prepared segments.", sealed) end
+    if sealed then one(lines, "spool_sealed_bytes", "gauge", "Size of the spool's sealed segments.", sealed) end
     one(lines, "spool_segments", "gauge", "Segments that have not been shipped and removed.", get("spool segments"))
-    one(lines, "spool_oldest_seconds", "gauge", "Age of the oldest event in them; 0 when there is none.",
+    one(lines, "spool_oldest_seconds", "gauge", "Age of the spool's oldest event; 0 when it is empty.",
         oldest_ms > 0 and math.max(0, clock.wall_ms() - oldest_ms) / 1000 or 0)
     one(lines, "spool_looked_timestamp_seconds", "gauge", "When the spool was last looked at.", looked_ms / 1000)
 end
@@ -155,7 +155,7 @@ local function ready()
 end
 
 local function tokens(lines)
-    family(lines, "tokens_total", "counter", "Requests by what their token was worth.")
+    family(lines, "tokens_total", "counter", "Requests, by the result of their token's check.")
     for _, word in ipairs { "good", "none", "wrong", "ended", "stray", "limited" } do
         sample(lines, ('tokens_total{result="%s"}'):format(word), get("tokens " .. word))
     end
@@ -167,7 +167,7 @@ function M.get()
     counters.tell()
     local lines = {}
     one(lines, "ready", "gauge", "1 when every worker takes traffic.", ready())
-    one(lines, "start_time_seconds", "gauge", "When it started, and counters were 0.", get("start"))
+    one(lines, "start_time_seconds", "gauge", "When the collector started, with counters at 0.", get("start"))
     requests(lines)
     invalid_requests(lines)
     local open = polls.open()

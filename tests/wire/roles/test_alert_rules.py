@@ -29,6 +29,7 @@ def expected(alert: Alert, case: Case) -> list[dict[str, Any]]:
     if not case.says:
         return []
     told = {"says": case.says, "runbook": alert.runbook, "start_with": "export PRIMETIME_TOPOLOGY=evening"}
+    told["summary"] = case.says
     told["runbook_url"] = f"http://watch/user/runbooks.html#{alert.name}"
     labels = {"severity": alert.severity}
     if alert.incident:
