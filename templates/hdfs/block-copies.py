@@ -20,6 +20,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import Any
@@ -154,7 +155,8 @@ def renew(namenode: NameNode, copies: int, java: Sequence[str]) -> int:
     deadline = time.monotonic() + CLOSED_S
     while short and time.monotonic() < deadline:
         time.sleep(POLL_S)
-        short &= {log.path for log in namenode.list_short_logs(copies)}
+        with suppress(OSError, ValueError, HTTPException):  # a converge may restart the NameNode meanwhile
+            short &= {log.path for log in namenode.list_short_logs(copies)}
     if short:
         print(f"HDFS has not closed {min(short)} within {CLOSED_S} s", file=sys.stderr)
         return 1

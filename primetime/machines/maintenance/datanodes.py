@@ -27,6 +27,8 @@ CLOSED_S = 60.0  # for the files that were open when the host's own writers stop
 REPORTED_S = POLL_S = 5.0
 _BIN = "/opt/primetime/bin"
 _SET_COPIES = f"{handover.TOOL} hdfs-namenode {_BIN}/SetCopies.java"
+# HBase no longer needs these logs, and leaves some of a crashed server open.
+_WITHOUT_APPLIED_LOGS = r"awk '/^(\/|The filesystem)/ { is_applied = /^\/hbase\/oldWALs\// } !is_applied'"
 _SITE = "/etc/primetime/hdfs/namenode/hdfs-site.xml"
 _MINIMUM = "dfs.namenode.replication.min"
 
@@ -114,7 +116,8 @@ def _require_no_last_copy(inventory: Inventory, node: NodeSpec, only_open: bool 
     """HDFS neither copies a block that is being written, nor waits for it. HBase's logs stay open for an hour."""
     address = re.escape(inventory.located[node.name].address)
     alone = rf"{'Expected' if only_open else ''}_repl=[0-9]+ +\[DatanodeInfoWithStorage\[{address}\b[^]]*\]\]"
-    script = f"{_BIN}/hdfs fsck / -openforwrite -files -blocks -locations | grep -E '{alone}|^The filesystem' || true"
+    fsck = f"{_BIN}/hdfs fsck / -openforwrite -files -blocks -locations"
+    script = f"{fsck} | {_WITHOUT_APPLIED_LOGS} | grep -E '{alone}|^The filesystem' || true"
 
     def find() -> str:
         lines = inventory.host(node.name).run(script, STEP_S).splitlines()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from subprocess import CompletedProcess
+from subprocess import CompletedProcess, run
 from types import SimpleNamespace
 
 import pytest
@@ -114,6 +114,20 @@ def test_hdfs_decides_whether_a_block_has_another_copy(rack: Rack, answer: int |
     rack.surveys = [answer]
     rack.refuses("data-3", reason)
     assert not any(f">>{EXCLUDE}" in script for script in rack.scripts)
+
+
+@pytest.mark.parametrize(("folder", "is_needed"), [("WALs/data-3", True), ("oldWALs", False)])
+def test_a_log_that_hbase_has_applied_keeps_no_datanode(rack: Rack, folder: str, is_needed: bool) -> None:
+    report = (
+        f"/hbase/{folder}/log 0 bytes, replicated: replication=1, 1 block(s), OPENFORWRITE:  OK\n\n"
+        "Under Construction Block:\n"
+        "0. BP-1:blk_1_1 len=0 Expected_repl=1  [DatanodeInfoWithStorage[127.0.0.1:9866,DS-1,DISK]]\n\n"
+        "The filesystem under path '/' is HEALTHY\n"
+    )
+    leave(rack.topology, ["data-3"], len)
+    filters = next(script for script in rack.scripts if "fsck" in script).partition(" | ")[2]
+    *blocks, last = run(["sh", "-c", filters], input=report, capture_output=True, text=True).stdout.splitlines()
+    assert (len(blocks), last.endswith("HEALTHY")) == (is_needed, True)
 
 
 def test_a_datanode_that_got_a_last_copy_before_its_stop_serves_again(rack: Rack) -> None:
