@@ -1,5 +1,6 @@
 """The README's `small` grows to the recommended roles while phones send, retires its first host, and loses another.
 
+On the way, Ctrl-C interrupts the removal of a DataNode and the move of a NameNode, and a disk is destroyed after each.
 The tests change one cluster in turn. With `--on`, a walk can continue at the test that has failed.
 """
 
@@ -20,9 +21,11 @@ from primetime.inventory import member_record
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
 from primetime.inventory.redis_client import client_of
+from primetime.rolespec.datanode_lists import EXCLUDE
 from primetime.shows import firing_alerts
 from primetime.topology import load
 from tests.support.docs.documented import fenced
+from tests.support.hosts import interruptions
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import Document
 from tests.support.hosts.steady_phones import sending
@@ -71,6 +74,19 @@ def require_stored(cluster: Edited, acknowledged: set[str]) -> None:
 
     wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S)
     print(f"all {len(ids)} acknowledged events are stored")
+
+
+def require_new_events_stored(cluster: Edited, acknowledged: set[str]) -> None:
+    before = len(acknowledged)
+    wait_for(lambda: len(acknowledged) > before + 10, "further events are acknowledged")
+    require_stored(cluster, acknowledged)
+
+
+def count_copies_of_open_logs(cluster: Edited) -> set[int]:
+    """By Hadoop's own command, and so independently of `verify`."""
+    report = cluster.ssh("store-1", "hdfs fsck /hbase -openforwrite -files -blocks -locations")
+    open_log = r"/WALs/.*OPENFORWRITE.*\s+Under Construction Block:\n.* Expected_repl=(\d+)"
+    return {int(copies) for copies in re.findall(open_log, report)}
 
 
 def edit(cluster: Edited, **groups: Document | None) -> list[str]:
@@ -122,6 +138,60 @@ def test_the_small_cluster_has_events_and_counts(cluster: Edited, phones: set[st
     require_stored(cluster, phones)
 
 
+def test_a_second_datanode_gives_the_open_logs_two_copies(cluster: Edited, phones: set[str]) -> None:
+    edit(cluster, extra=documented("docs/run/change.md", "extra:")["extra"])
+    cluster.run("up", "--yes")
+    cluster.run("converge")
+    assert count_copies_of_open_logs(cluster) == {2}
+    assert cluster.json("converge")["changes"] == []
+    require_stored(cluster, phones)
+
+
+def test_a_datanode_that_is_kept_after_ctrl_c_has_its_copies_again(cluster: Edited, phones: set[str]) -> None:
+    extra = cluster.document["groups"]["extra"]
+    edit(cluster, extra=None)
+    assert "to keep the host, declare it again and run" in interruptions.interrupt_removal(cluster, "extra-1")
+    wait_for(lambda: 1 in count_copies_of_open_logs(cluster), "a new log has a single copy", CLUSTER_S)
+    require_new_events_stored(cluster, phones)
+
+    edit(cluster, extra=extra)
+    cluster.run("converge")
+    assert count_copies_of_open_logs(cluster) == {2}
+    assert interruptions.open_steps(cluster) == []
+    cluster.require_checks()
+
+
+def test_the_disk_that_had_the_single_copy_is_destroyed(cluster: Edited, phones: set[str]) -> None:
+    """The RegionServer of the kept host dies at the same time, so its latest events are only in its log."""
+
+    def has_logged_events() -> bool:
+        logs = "hdfs dfs -ls -C '/hbase/WALs/extra-1,*'"
+        return "column=e:" in cluster.ssh("extra-1", f"hbase wal --tables events $({logs}) 2>/dev/null || true")
+
+    wait_for(has_logged_events, "the balancer has given it regions", CLUSTER_S)
+    cluster.ssh("extra-1", "systemctl kill -s STOP primetime-hbase-regionserver")
+    cluster.ssh("store-1", "systemctl stop primetime-hdfs-datanode && rm -r /var/lib/hdfs/data/current")
+    cluster.ssh("extra-1", "systemctl kill -s KILL primetime-hbase-regionserver")
+    cluster.ssh("store-1", "systemctl start primetime-hdfs-datanode")
+    require_new_events_stored(cluster, phones)
+    cluster.require_checks()
+
+
+def test_a_timer_replaces_such_a_log_too_and_the_advised_command_ends_the_removal(
+    cluster: Edited, phones: set[str]
+) -> None:
+    edit(cluster, extra=None)
+    step = interruptions.interrupt_removal(cluster, "extra-1")
+    wait_for(lambda: 1 in count_copies_of_open_logs(cluster), "a new log has a single copy", CLUSTER_S)
+    cluster.ssh("store-1", f"truncate -s 0 {EXCLUDE} && hdfs dfsadmin -refreshNodes")  # as a failed removal does
+    wait_for(lambda: count_copies_of_open_logs(cluster) == {2}, "the timer has replaced that log", CLUSTER_S)
+
+    cluster.run(*interruptions.ending_command(step))
+    assert interruptions.open_steps(cluster) == []
+    cluster.run("converge")
+    require_new_events_stored(cluster, phones)
+
+
 def test_one_edit_leads_to_the_recommended_roles(cluster: Edited, phones: set[str]) -> None:
     plan = edit(
         cluster,
@@ -132,7 +202,10 @@ def test_one_edit_leads_to_the_recommended_roles(cluster: Edited, phones: set[st
     )
     assert any(line.endswith(": hdfs/namenode leaves store-1 and joins on master-2") for line in plan)
     cluster.run("up", "--yes")
-    cluster.run("converge")
+    step = interruptions.interrupt_move_of_namenode(cluster, staying="master-1")
+    require_new_events_stored(cluster, phones)
+    cluster.run(*interruptions.ending_command(step))
+    assert interruptions.open_steps(cluster) == []
     assert cluster.ssh("store-1", "cat /var/lib/zookeeper/myid") == "1\n"
     assert counted(cluster) == 1000
     require_stored(cluster, phones)
@@ -165,9 +238,7 @@ def test_nothing_is_left_from_the_changes(cluster: Edited) -> None:
 def test_a_host_is_destroyed_with_its_disk(cluster: Edited, phones: set[str]) -> None:
     driver = driver_for(load(str(cluster.topology)))
     driver.destroy_node(next(node for node in driver.list_nodes() if node.name == "data-1"))
-    before = len(phones)
-    wait_for(lambda: len(phones) > before + 10, "events are acknowledged without the host")
-    require_stored(cluster, phones)
+    require_new_events_stored(cluster, phones)
     assert "is HEALTHY" in cluster.ssh("master-1", "hdfs fsck /")
 
 
