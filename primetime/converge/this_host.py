@@ -17,7 +17,7 @@ from pyinfra.facts.server import Command
 
 from primetime.converge import masked_secrets
 from primetime.core import distributions
-from primetime.rolespec import RoleSettings, project_variables
+from primetime.rolespec import RoleSettings, allowed_networks, project_variables
 from primetime.rolespec.settings import from_data, packages_of
 from primetime.topology import Cloud, Topology, cloud_of, load
 from primetime.topology.abilities import Ability
@@ -147,9 +147,13 @@ def address() -> str:
     return str(_data("address"))
 
 
-def network() -> list[str]:
-    """Networks that services may communicate with: the cluster's, and those of the control machines."""
-    return [str(_data("network")), *map(str, _data("controllers"))]
+def network(*ports: int, outgoing: bool = False) -> list[str]:
+    """Networks that a service may communicate with: the cluster's, and those of the control machines.
+
+    `base_allow` adds the networks of its `in` rules for the service's `ports`, and with `outgoing` of its `out` rules.
+    """
+    usual = [str(_data("network")), *map(str, _data("controllers"))]
+    return [*usual, *allowed_networks.for_service(host.data, ports, outgoing, usual[0])]
 
 
 def spool_volume() -> str:

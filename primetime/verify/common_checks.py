@@ -7,6 +7,7 @@ from typing import Any
 
 from primetime.drivers.ssh import kernel
 from primetime.inventory.service_probe import explain
+from primetime.rolespec import allowed_networks
 from primetime.rolespec.settings import value
 from primetime.verify import sandbox, server_owner
 from primetime.verify.collect import Skipped
@@ -81,7 +82,10 @@ def test_cannot_leave_its_sandbox(host: Host, node: Any, unit: str) -> None:
 def test_cannot_reach_undeclared_networks(host: Host, node: Any, unit: str) -> None:
     """Tested with port 53, which the host's firewall lets out to any address."""
     if sandbox.restricts_network(host, node, unit):
-        assert sandbox.run_probe(host, node, unit, value("base", "ssh_port", node.data)).beyond == []
+        reached = sandbox.run_probe(host, node, unit, value("base", "ssh_port", node.data)).beyond
+        if reached and allowed_networks.includes(node.data, sandbox.OUTSIDE_ADDRESS):
+            raise Skipped(f"base_allow includes {sandbox.OUTSIDE_ADDRESS}, with which this is tested")
+        assert reached == []
 
 
 def test_has_a_system_call_filter(host: Host, node: Any, unit: str) -> None:

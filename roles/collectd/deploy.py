@@ -18,6 +18,7 @@ PACKAGED_UNIT = "/etc/systemd/system/collectd.service"  # masked before the inst
 @deploy("Collectd receiver")
 def collectd_receiver() -> None:
     service = "primetime-collectd-receiver"
+    settings = this_host.settings(CollectdReceiver)
     apt.packages(name="Install the receiver's packages", packages=this_host.packages(CollectdReceiver))
     system_user(name="Create the receiver's user", user="collectd-receiver")
     program = files.put(
@@ -33,9 +34,9 @@ def collectd_receiver() -> None:
         new="program or unit",
         reads=RECEIVER,
         program=f"{RECEIVER}/receiver",
-        receiver=this_host.settings(CollectdReceiver),
+        receiver=settings,
         address=this_host.address(),
-        within=this_host.network(),
+        within=this_host.network(settings.port, settings.http_port),
     )
 
 
@@ -67,5 +68,5 @@ def collectd_agent() -> None:
         new="configuration",
         reads=CONFIG,
         config=CONFIG,
-        within=this_host.network(),
+        within=this_host.network(outgoing=True),
     )

@@ -50,7 +50,7 @@ def moto() -> None:
         port=settings.port,
         declared=DECLARED,
         loaded=RELOAD_STAMP,
-        within=this_host.network(),
+        within=this_host.network(settings.port),
     )
     systemd.service(  # existing messages and objects stay
         name="Create the changed queues and buckets",

@@ -70,7 +70,7 @@ def _daemon(settings: Nagios) -> None:
         new="configuration",
         reads=FOLDER,
         config=CONFIG,
-        within=this_host.network(),
+        within=this_host.network(outgoing=True),
     )
 
 
@@ -127,5 +127,5 @@ def _page(settings: Nagios) -> None:
         reads=WEB,
         config=f"{WEB}/lighttpd.conf",
         account=WEB_USER,
-        within=this_host.network(),
+        within=this_host.network(settings.port),
     )

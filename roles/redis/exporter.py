@@ -41,7 +41,7 @@ def redis_exporter() -> None:
         redis=this_host.settings(Redis),
         address=this_host.address(),
         passwords=PASSWORDS,
-        within=this_host.network(),
+        within=this_host.network(settings.port),
     )
 
 

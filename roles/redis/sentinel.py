@@ -136,5 +136,5 @@ def redis_sentinel() -> None:
         reads=CONFIG,
         data=DATA,
         script=SCRIPT,
-        within=this_host.network(),
+        within=this_host.network(settings.port),
     )

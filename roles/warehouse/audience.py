@@ -78,7 +78,7 @@ def warehouse_audience() -> None:
         address=this_host.address(),
         token=TOKEN,
         runs_as=API_USER,
-        within=[*this_host.network(), *settings.outside()],
+        within=[*this_host.network(settings.port), *settings.outside()],
     )
     remove_other_versions(name="Remove earlier programs of the warehouse", current=bundle)
 

@@ -106,7 +106,7 @@ def warehouse() -> None:
         start=f"{SERVER}/start",
         prepare=f"{DATABASE}/prepare",
         loaded=RELOAD_STAMP,
-        within=[*this_host.network(), *settings.outside()],
+        within=[*this_host.network(settings.port), *settings.outside()],
     )
     systemd.daemon_reload(name="Read the warehouse's changed unit", _if=reload_due("primetime-warehouse", unit))
     restarted = systemd.service(
@@ -231,5 +231,5 @@ def warehouse_exporter() -> None:
         port=this_host.settings(Warehouse).port,
         socket=RUN,
         address=this_host.address(),
-        within=this_host.network(),
+        within=this_host.network(settings.port),
     )

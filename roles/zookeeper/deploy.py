@@ -133,5 +133,5 @@ def zookeeper_exporter() -> None:
         exporter=this_host.settings(ZookeeperExporter),
         zookeeper=this_host.settings(Zookeeper),
         address=this_host.address(),
-        within=this_host.network(),
+        within=this_host.network(this_host.settings(ZookeeperExporter).port),
     )
