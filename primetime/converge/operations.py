@@ -227,12 +227,13 @@ def remove_other_versions(current: str) -> Generator[StringCommand]:
 
 @operation()
 def secret_file(
-    content: Value, dest: str, mode: str, user: str = "root", group: str = "root"
+    content: Value, dest: str, mode: str, user: str = "root", group: str = "root", tested_by: str = ""
 ) -> Generator[StringCommand]:
     """Write a secret to a file without exposing it elsewhere.
 
     files.put would print a diff, write in place, and leave the file readable until its mode is set. This operation
     passes the content by standard input, since arguments are visible in /proc, to a private file that it then renames.
+    `tested_by` is a command that gets the path of that file, and keeps the old one in place by failing.
     """
     masked_secrets.refuse_in(content.text)
     text = content.text if content.text.endswith("\n") else f"{content.text}\n"
@@ -245,6 +246,8 @@ def secret_file(
         return
     yield StringCommand("mkdir", "-p", shlex.quote(str(Path(dest).parent)))
     yield StringCommand(f"umask 077 && rm -f {new} && cat >{new}", _stdin=text)
+    if tested_by:
+        yield StringCommand(f"{tested_by} {new} || {{ rm {new}; false; }}")
     yield StringCommand(f"chown {user}:{group} {new} && chmod {mode} {new} && mv {new} {place}")
 
 

@@ -57,6 +57,28 @@ NFT = Parser("nft", 'nft --check --file "$1"', r"line:\d+:.*Error: .*\n.*", has_
 NGINX = Parser("nginx", 'runuser -u collector -- nginx -t -e stderr -c "$1"', r'\[emerg](?!.*"/tmp/).* in line:\d+')
 HAPROXY = Parser("HAProxy", 'haproxy -c -f "$1"', r"\[ALERT].*")
 PROMETHEUS = Parser("promtool", 'promtool check config --syntax-only "$1"', r"(?s)(?<=FAILED:).*")
+PROBER = Parser("the prober", 'prometheus-blackbox-exporter --config.check --config.file="$1"', r"Error loading config.*")
+POSTGRESQL = Parser(
+    "PostgreSQL",
+    'runuser -u postgres -- "$(ls -v /usr/lib/postgresql/*/bin/postgres | tail -n 1)" -C port -D /tmp '
+    '--config-file="$1" 2>&1 | grep -v "skipping missing"',
+    r"(?<=LOG:  ).*|(?<=FATAL:  ).*",
+    has_free_values=True,
+)
+COLLECTD = Parser(
+    "collectd",
+    'said=$(runuser -u collectd-agent -- collectd -t -C "$1" 2>&1) || echo "refused: $said" | grep -v successfully',
+    r"(?s)(?<=refused: ).*|.*(?:Could not find plugin|Parse error).*",
+    has_free_values=True,
+)
+NAGIOS = Parser("Nagios", 'runuser -u nagios -- nagios4 -v "$1"', r"Error.*")
+NAGIOS_OBJECTS = Parser(
+    "Nagios",
+    'sed "s|^cfg_file=/etc/primetime/nagios/objects.cfg|cfg_file=$1|" /etc/primetime/nagios/nagios.cfg >"$1.cfg"; '
+    'chmod 644 "$1.cfg"; runuser -u nagios -- nagios4 -v "$1.cfg"; rm "$1.cfg"',
+    r"Error.*",
+)
+LIGHTTPD = Parser("lighttpd", 'said=$(lighttpd -t -f "$1" 2>&1) || echo "refused: $said"', r"(?s)(?<=refused: ).*")
 REDIS = Parser("Redis", f'(cat "$1"; echo; echo {_LAST_LINE}) | runuser -u redis -- redis-server -', r"(?s)(?<=>>> ).*")
 
 
@@ -65,7 +87,7 @@ def template(parser: Parser, /, *, src: str, dest: str, **arguments: Any) -> Ope
     written: OperationMeta = files.template(src=src, dest=dest, **arguments)  # first, to report an error of Jinja
     is_replaced = project() != REPO and (project() / src).is_file()
     if (is_replaced or parser.has_free_values) and written.will_change and (old := host.get_fact(Sha1File, path=dest)):
-        text = get_template(f"{state.cwd}/{src}").render(arguments, host=host, state=state, inventory=state.inventory)
+        text = render(src, **arguments)
         if hashlib.sha1(text.encode()).hexdigest() != old:
             output = str(host.get_fact(Command, command=parser.test_command(text)) or "")
             if problem := parser.find_problem(output):
@@ -73,3 +95,9 @@ def template(parser: Parser, /, *, src: str, dest: str, **arguments: Any) -> Ope
                 hint = f"correct {origin}; no file was replaced"
                 raise UsageError(f"{host.name}: {parser.name} refuses the new {dest}: {problem}", hint)
     return written
+
+
+def render(src: str, /, **values: Any) -> str:
+    """The text that files.template writes."""
+    template = get_template(f"{state.cwd}/{src}")
+    return str(template.render(values, host=host, state=state, inventory=state.inventory))

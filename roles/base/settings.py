@@ -26,7 +26,7 @@ class Base(RoleSettings):
         Secret(
             "base_proxy_password",
             "the password of the user in `base_proxy`",
-            "Alertmanager restarts, and other services use it for their next request",
+            "Alertmanager reloads, and other services use it for their next request",
             random_bytes=0,
             when="has_proxy_login",
         ),

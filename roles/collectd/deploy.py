@@ -4,7 +4,7 @@ from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, systemd_unit, this_host
+from primetime.converge import server_owner, systemd_unit, tested, this_host
 from primetime.converge.metrics_module import install_metrics_module
 from primetime.converge.operations import system_user
 from primetime.rolespec.settings import from_data
@@ -50,7 +50,8 @@ def collectd_agent() -> None:
     if not server_owner.keeps("collectd"):
         systemd.service(name="Stop the distribution's collectd", service="collectd", running=False)
     system_user(name="Create the agent's user", user="collectd-agent")
-    config = files.template(
+    config = tested.template(
+        tested.COLLECTD,
         name="Write the agent's configuration",
         src="templates/collectd/agent.conf.j2",
         dest=CONFIG,

@@ -8,7 +8,7 @@ from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
 
 
 def _secret(name: str, purpose: str, when: str) -> Secret:
-    return Secret(f"monitoring_{name}", purpose, "Alertmanager restarts", random_bytes=0, when=when)
+    return Secret(f"monitoring_{name}", purpose, "Alertmanager reloads", random_bytes=0, when=when)
 
 
 @dataclass(frozen=True)

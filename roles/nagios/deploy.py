@@ -3,7 +3,7 @@
 from pyinfra.api import deploy
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, systemd_unit, this_host, tls
+from primetime.converge import server_owner, systemd_unit, tested, this_host, tls
 from primetime.converge.operations import rendered, secret_file, system_user
 from primetime.converge.passwords import hashed
 from roles.nagios.settings import Nagios
@@ -38,7 +38,8 @@ def nagios() -> None:
 
 
 def _daemon(settings: Nagios) -> None:
-    config = files.template(
+    config = tested.template(
+        tested.NAGIOS,
         name="Write nagios.cfg",
         src="templates/nagios/nagios.cfg.j2",
         dest=CONFIG,
@@ -48,7 +49,8 @@ def _daemon(settings: Nagios) -> None:
         nagios=settings,
     )
     checks = this_host.checks()
-    objects = files.template(
+    objects = tested.template(
+        tested.NAGIOS_OBJECTS,
         name="Write Nagios' checks",
         src="templates/nagios/objects.cfg.j2",
         dest=OBJECTS,
@@ -104,7 +106,8 @@ def _page(settings: Nagios) -> None:
         config=CONFIG,
         account=USER,
     )
-    config = files.template(
+    config = tested.template(
+        tested.LIGHTTPD,
         name="Write lighttpd.conf",
         src="templates/nagios/lighttpd.conf.j2",
         dest=f"{WEB}/lighttpd.conf",

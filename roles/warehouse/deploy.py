@@ -1,15 +1,13 @@
 """Warehouse: Debian's PostgreSQL, with its own unit and configuration."""
 
-import shlex
 from collections.abc import Callable
-from dataclasses import replace
 
 from pyinfra import host
 from pyinfra.api import deploy
 from pyinfra.facts.server import Command
 from pyinfra.operations import apt, files, systemd
 
-from primetime.converge import server_owner, systemd_unit, this_host, tls
+from primetime.converge import reloads, server_owner, systemd_unit, this_host, tls
 from primetime.converge.operations import data_folder, rendered, secret_file, system_user
 from primetime.converge.passwords import scram
 from primetime.converge.restart import (
@@ -21,14 +19,14 @@ from primetime.converge.restart import (
     restart_due,
     was_started,
 )
-from primetime.topology.store_limits import warehouse_cache_mb, warehouse_connections
+from primetime.topology.store_limits import warehouse_connections
+from roles.warehouse import server_files
+from roles.warehouse.server_files import RUN, SERVER, SERVICE
 from roles.warehouse.settings import Warehouse, WarehouseExporter
 
 DATA = "/var/lib/primetime-warehouse"
 CONFIG = "/etc/primetime/warehouse"
-SERVER = f"{CONFIG}/server"  # read by PostgreSQL when it starts
 DATABASE = f"{CONFIG}/database"  # schema, functions and logins, loaded without a restart
-RUN = "/run/primetime-warehouse"  # created by the unit, for the socket
 RELOAD_STAMP = f"{RUN}/loaded"
 CERTIFICATE_DAYS = 3650  # clients pin it, and each renewal restarts the server
 TIDY = "primetime-warehouse-tidy"
@@ -59,34 +57,7 @@ def warehouse() -> None:
         address=this_host.address(),
         days=CERTIFICATE_DAYS,
     )
-    derived_cache_mb = warehouse_cache_mb(this_host.declared_topology(), settings.cache_mb(*this_host.memory()))
-    connections = warehouse_connections(this_host.declared_topology())
-    config = files.template(
-        name="Write postgresql.conf",
-        src="templates/warehouse/postgresql.conf.j2",
-        dest=f"{SERVER}/postgresql.conf",
-        mode="644",
-        warehouse=replace(settings, connections=connections.total),  # a project's own template may read it there
-        address=this_host.address(),
-        connections=connections,
-        cache_mb=settings.shared_mb or derived_cache_mb,
-        server=SERVER,
-        run=RUN,
-    )
-    access = files.template(
-        name="Write pg_hba.conf",
-        src="templates/warehouse/pg_hba.conf",
-        dest=f"{SERVER}/pg_hba.conf",
-        mode="644",
-        warehouse=settings,
-        address=this_host.address(),
-    )
-    names = files.put(
-        name="Write pg_ident.conf",
-        src="templates/warehouse/pg_ident.conf",
-        dest=f"{SERVER}/pg_ident.conf",
-        mode="644",
-    )
+    written = server_files.write(settings)
     start = files.template(
         name="Write the start script of PostgreSQL",
         src="templates/warehouse/start.sh.j2",
@@ -109,14 +80,23 @@ def warehouse() -> None:
         within=[*this_host.network(settings.port), *settings.outside()],
     )
     systemd.daemon_reload(name="Read the warehouse's changed unit", _if=reload_due("primetime-warehouse", unit))
+    read_at_start = [f"{SERVER}/certificate.pem", f"{SERVER}/start", *server_files.unread_config()]
     restarted = systemd.service(
         name="Restart PostgreSQL on its new configuration",
         service="primetime-warehouse",
         restarted=True,
-        _if=restart_due("primetime-warehouse", certificate, config, access, names, start, unit, reads=SERVER),
+        _if=restart_due(SERVICE, certificate, start, unit, *written.restarting, reads=read_at_start),
     )
     kept = systemd.service(name="Keep PostgreSQL running", service="primetime-warehouse", running=True, enabled=True)
     started = was_started("primetime-warehouse", kept)
+    reloads.send_sighup(
+        name="Reload the configuration of PostgreSQL",
+        service=SERVICE,
+        test=server_files.access_test(settings.port),
+        _if=reloads.due(
+            SERVICE, *written.operations, reads=[SERVER], has_started=lambda: restarted.did_change() or started()
+        ),
+    )
     systemd.service(  # a start or restart includes this
         name="Bring the database to this version",
         service="primetime-warehouse",
@@ -134,9 +114,7 @@ def warehouse() -> None:
 
 def _have_logins_drifted(port: int) -> bool:
     """Whether a login has changed its own password or limits. They are compared on the host, where the hashes stay."""
-    query = (
-        f"PGCONNECT_TIMEOUT=10 runuser -u postgres -- psql -XAtw -h {RUN} -p {port} -c {shlex.quote(_LOGINS_AS_SQL)}"
-    )
+    query = server_files.psql(port, _LOGINS_AS_SQL)
     compare = f"grep -vxFf - {DATABASE}/logins.sql | grep -o '^ALTER ROLE [a-z]*'"
     return bool(host.get_fact(Command, command=f'{{ now=$({query}) && echo "$now" | {compare}; }} 2>/dev/null || true'))
 

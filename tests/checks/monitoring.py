@@ -29,7 +29,7 @@ BREAKS = {
         "/etc/primetime/monitoring/prometheus/rules.yml",
         "s/for: /&9/",
         f"monitoring: {CONVERGED}Write the rules of all roles' alerts",
-        f"monitoring: {CONVERGED}Restart Prometheus on its new configuration",
+        f"monitoring: {CONVERGED}Reload the configuration of Prometheus",
         reload="systemctl reload primetime-prometheus",
     ),
     "alerts reach alertmanager": commanded(
@@ -53,7 +53,7 @@ BREAKS = {
         "/etc/primetime/monitoring/prober/prober.yml",
         "$ a # by hand",
         f"monitoring: {CONVERGED}Write the prober's configuration",
-        f"monitoring: {CONVERGED}Restart the prober on its new configuration",
+        f"monitoring: {CONVERGED}Reload the configuration of the prober",
     ),
 }
 

@@ -18,6 +18,7 @@ FOLDER = "/etc/primetime/warehouse"
 LOGINS = f"{FOLDER}/server/pg_ident.conf"
 PRIVATE = f"/var/lib/primetime-warehouse {FOLDER}/server/certificate.pem"
 AS_SERVER = "runuser -u postgres -- psql -q -h /run/primetime-warehouse -v ON_ERROR_STOP=1 warehouse -c"
+RELOADED = f"warehouse: {CONVERGED}Reload the configuration of PostgreSQL"
 CONFIGURED = (
     f"warehouse: {CONVERGED}Write postgresql.conf",
     f"warehouse: {CONVERGED}Restart PostgreSQL on its new configuration",
@@ -32,7 +33,7 @@ def asked(statement: str, mended: str, *also: str) -> Break:
 def configured(line: str) -> Break:
     """Restart it with another last line of its configuration."""
     restart = "systemctl restart primetime-warehouse"
-    return changed(f"{FOLDER}/server/postgresql.conf", f"$ a {line}", *CONFIGURED, reload=restart)
+    return changed(f"{FOLDER}/server/postgresql.conf", f"$ a {line}", CONFIGURED[0], RELOADED, reload=restart)
 
 
 BREAKS = {
@@ -50,7 +51,7 @@ BREAKS = {
         f"{FOLDER}/server/pg_hba.conf",
         "s/ scram-sha-256$/ trust/",
         f"warehouse: {CONVERGED}Write pg_hba.conf",
-        f"warehouse: {CONVERGED}Restart PostgreSQL on its new configuration",
+        RELOADED,
         reload="systemctl restart primetime-warehouse",
     ),
     "the database schema is up to date": asked(
