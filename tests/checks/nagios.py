@@ -35,7 +35,7 @@ BREAKS = {
         OBJECTS,
         "s/host_name  */&stranger-/",
         *WRITTEN,
-        *SHOWN[1:3],
+        *SHOWN[1:],
         reload=RESTART,
     ),
     "service checks match the declaration": changed(
