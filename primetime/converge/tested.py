@@ -101,3 +101,11 @@ def render(src: str, /, **values: Any) -> str:
     """The text that files.template writes."""
     template = get_template(f"{state.cwd}/{src}")
     return str(template.render(values, host=host, state=state, inventory=state.inventory))
+
+
+def require_in_copy(src: str, word: str, setting: str) -> None:
+    """Raise UsageError if a project's copy of a template lacks the word by which it would apply a setting."""
+    copy = project() / src
+    if copy.is_file() and word not in copy.read_text():
+        hint = f"add the lines with {word} from {REPO / src}, or delete your copy"
+        raise UsageError(f"{setting} would have no effect, because your {src} does not read it", hint)

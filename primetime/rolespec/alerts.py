@@ -17,11 +17,12 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import role_files
 from primetime.core.suggestions import suggestion
-from primetime.rolespec import incidents, project_packages
+from primetime.rolespec import incidents, project_packages, role_folders
 
 __all__ = ["Alert"]
 
 Severity = Literal["page", "ticket", "none"]
+CHANNEL_LABEL = "own_channel"  # a broadcaster's metrics may have the label `channel`
 OVERRIDABLE = ("threshold", "lasts_s", "window_s")
 SELECT = "export PRIMETIME_TOPOLOGY={{ $externalLabels.topology }}"  # makes a runbook's commands use this cluster
 RUNBOOKS = "{{ $externalURL }}/user/runbooks.html"  # roles/monitoring/runbook_page.py
@@ -45,6 +46,8 @@ class Alert:
 
     Alerts with the same `incident` reach a pager as one incident: "{{ $labels.node }}" joins that of the host. Without
     it, all alerts of one name are one incident. `ticket_if` is a template's condition that turns a page into a ticket.
+
+    An alert with a `channel` goes only to that one of `monitoring_own_channels`, if the topology has it.
     """
 
     name: str
@@ -57,6 +60,7 @@ class Alert:
     window_s: float = 0
     incident: str = ""
     ticket_if: str = ""
+    channel: str = ""
 
     @property
     def runbook(self) -> str:
@@ -72,11 +76,14 @@ def alerts_by_role() -> dict[str, tuple[Alert, ...]]:
 
 
 def of(groups: Iterable[str], overrides: Mapping[str, Any] | None = None) -> list[Alert]:
-    """Alerts of the roles in these inventory groups. Raises UsageError for an invalid override."""
+    """Alerts of the roles in these inventory groups, and of folders that have only alerts.
+
+    Raises UsageError for an invalid override.
+    """
     every = {alert.name: alert for alerts in alerts_by_role().values() for alert in alerts}
     for name, values in (overrides or {}).items():
         _check(name, values, every)
-    there = set(groups)
+    there = {*groups, *role_folders.only_alerts()}
     return [
         replace(alert, **(overrides or {}).get(alert.name, {}))
         for role, alerts in alerts_by_role().items()
@@ -126,7 +133,8 @@ def _labels(alert: Alert) -> dict[str, str]:
     condition = incidents.name_optional_groups(alert.ticket_if)
     either = f"{{{{ if {condition} }}}}ticket{{{{ else }}}}{alert.severity}{{{{ end }}}}"
     incident = {"incident": alert.incident} if alert.incident else {}
-    return {"severity": either if alert.ticket_if else alert.severity, **incident}
+    channel = {CHANNEL_LABEL: alert.channel} if alert.channel else {}
+    return {"severity": either if alert.ticket_if else alert.severity, **incident, **channel}
 
 
 def _filled_in(alert: Alert) -> str:

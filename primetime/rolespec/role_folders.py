@@ -50,6 +50,16 @@ def without_settings() -> list[str]:
     return [folder.name for folder in folders if not (folder / "settings.py").exists() and not refusal(folder.name)]
 
 
+def only_alerts() -> list[str]:
+    """The project's folders with an alerts.py that are no role. Their alerts apply to every topology."""
+    found = []
+    for file in sorted(project().glob("roles/*/alerts.py")):
+        is_role = any(file.with_name(name).exists() for name in ("deploy.py", "settings.py"))
+        if not is_role and not refusal(file.parent.name):
+            found.append(file.parent.name)
+    return found
+
+
 def misnamed_folders() -> list[str]:
     """The project's folders that have a deploy.py, but a name that no role can have."""
     names = [file.parent.name for file in sorted(project().glob("roles/*/deploy.py"))]
@@ -112,6 +122,8 @@ def entry_point(role: str) -> str:
         return ""
     if len(unused) != 1:
         hint = f"call its operations at the top level, or in a function {role}()"
+        if file.with_name("alerts.py").exists() and not functions:
+            hint += "; for alerts alone, delete this file, and list the role in no topology"
         raise UsageError(f"{file}: the role {role} is never applied", hint)
     return unused[0]
 

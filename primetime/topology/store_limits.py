@@ -37,6 +37,7 @@ def warehouse_connections(topology: Topology) -> WarehouseConnections:
     settings, lanes = topology.settings, _lanes(topology, "warehouse")
     others = value("warehouse", "reader_connections", settings) + value("warehouse_audience", "workers", settings)
     others += OTHER_LOGINS
+    others += len(value("warehouse", "logins", settings)) * value("warehouse", "login_connections", settings)
     total = value("warehouse", "connections", settings) or _round_up(lanes * OVERLAP + others, 100)
     return WarehouseConnections(total, max(total - others, min(lanes, total - FEWEST_OTHER_LOGINS), 1), lanes + others)
 

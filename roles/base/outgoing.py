@@ -61,7 +61,13 @@ def declared_urls(
 
 
 def _receivers(settings: Monitoring, secret: Callable[[str], Value]) -> Iterator[str]:
-    yield settings.webhook
+    yield from (settings.webhook, settings.remote_write)
+    yield from (url for _, url in settings.scrape_urls())
+    for name, kind in settings.own_channels.items():
+        if kind in ("pagerduty", "opsgenie"):
+            yield settings.notify.get(kind, {}).get("url", _ANY_HTTPS)
+        else:
+            yield secret(f"monitoring_channel_{name}").text.strip()
     for channel in (*settings.channels("page", "ticket", "changes"), *["heartbeat"] * settings.has_heartbeat):
         if channel == "mail":
             yield f"smtp://{settings.notify['mail']['server']}"

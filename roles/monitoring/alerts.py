@@ -53,7 +53,7 @@ ALERTS = (
         reason="a daemon without metrics may be down, and none of its other alerts can fire",
         lasts_s=60,  # a JVM restarts within half of this time
         severity="page",
-        says="{{ $labels.job }} on {{ $labels.node }} has not answered Prometheus for a minute.",
+        says="{{ $labels.job }} on {{ or $labels.node $labels.instance }} has not answered Prometheus for a minute.",
         incident=incidents.HOST,
         ticket_if=incidents.IS_OPTIONAL_SERVICE,
     ),

@@ -10,6 +10,7 @@ import yaml
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
 from primetime.core.proxy import Proxy
+from primetime.rolespec.alerts import CHANNEL_LABEL
 from primetime.topology.notify import CHANGE, INTEGRATIONS, has_implicit_tls
 from primetime.topology.secrets.value import Value
 from roles.monitoring import messages
@@ -45,8 +46,8 @@ def configuration(settings: Monitoring, secret: Secrets, proxy: Proxy | None = N
     receivers: list[dict[str, Any]] = [{"name": "nobody"}, {"name": "people", **people}]
     routes: list[dict[str, Any]] = []
 
-    def send(name: str, channel: str, *matchers: str, ends: bool, **route: Any) -> None:
-        options = {**_with_proxy(channel, _options(channel, settings, secret), proxy), "send_resolved": ends}
+    def send(name: str, channel: str, *matchers: str, ends: bool, read: Secrets = secret, **route: Any) -> None:
+        options = {**_with_proxy(channel, _options(channel, settings, read), proxy), "send_resolved": ends}
         receivers.append({"name": name, f"{INTEGRATIONS[channel]}_configs": [options]})
         routes.append({"receiver": name, "matchers": list(matchers), "continue": True, **route})
 
@@ -58,6 +59,10 @@ def configuration(settings: Monitoring, secret: Secrets, proxy: Proxy | None = N
     for channel in settings.channels("changes"):
         send(f"{channel}-changes", channel, f'severity = "{CHANGE}"', ends=False, **at_once)
     routes.append({"receiver": "nobody", "matchers": [f'severity =~ "none|{CHANGE}"']})
+    for name, kind in settings.own_channels.items():
+        only_there = {**deepcopy(_GROUPING), "continue": False}
+        own_secret = _always(secret(f"monitoring_channel_{name}"))
+        send(f"own-{name}", kind, f'{CHANNEL_LABEL} = "{name}"', ends=True, read=own_secret, **only_there)
     if len(tickets := settings.channels("ticket")) < 2:  # the only channel for tickets cannot report its own failure
         failing = ['alertname = "NotificationsFailing"', *(f'integration = "{INTEGRATIONS[only]}"' for only in tickets)]
         for channel in (each for each in settings.channels("page", "changes") if each not in tickets):
@@ -83,6 +88,11 @@ def configuration(settings: Monitoring, secret: Secrets, proxy: Proxy | None = N
         {"route": route, "inhibit_rules": inhibitions, "receivers": receivers}, sort_keys=False, width=1000
     )
     return Value("alertmanager.yml", HEAD + text)
+
+
+def _always(value: Value) -> Secrets:
+    """Gives a team's own secret in place of the one that its kind of channel has."""
+    return lambda name: value
 
 
 def _with_proxy(channel: str, options: dict[str, Any], proxy: Proxy | None) -> dict[str, Any]:

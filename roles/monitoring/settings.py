@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
 
-from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
+from primetime.rolespec import Endpoint, RoleSettings, Secret, company_tools, text_shapes
 
 
 def _secret(name: str, purpose: str, when: str) -> Secret:
@@ -27,6 +27,13 @@ class Monitoring(RoleSettings):
         _secret("teams_url", "the URL of a workflow of Teams that posts to a channel", "uses_teams"),
         _secret("mail_password", "the password of the login at the mail server", "mail_user"),
         _secret("heartbeat_url", "a URL that raises an alarm when it gets no more requests", "has_heartbeat"),
+        Secret(
+            "monitoring_remote_write_password",
+            "the password of `monitoring_remote_write_user`",
+            "Prometheus uses it for its next request",
+            random_bytes=0,
+            when="remote_write_user",
+        ),
     )
     # Labels (a regular expression) whose value changes with time. Each change would start a new series, and an alert
     # that must hold for some time would start again. HDFS' NameNode: the time that each journal took to sync.
@@ -59,6 +66,30 @@ class Monitoring(RoleSettings):
     resend_s: int = 15
     group_wait_s: int = 10  # alerts that fire within this time are sent in one message
     repeat_h: int = 4  # how often a notification of a firing alert is repeated
+    # channel that an alert of yours names → slack, pagerduty, opsgenie or webhook; each has the secret
+    # `monitoring_channel_NAME`
+    own_channels: dict[str, Any] = field(default_factory=dict, metadata=company_tools.CHANNELS)
+
+    # job → further targets, like {encoder: ["10.0.3.7:9100"]}
+    scrape_targets: dict[str, Any] = field(default_factory=dict, metadata=company_tools.SCRAPE_TARGETS)
+    remote_write: str = field(default="", metadata=company_tools.RECEIVER)  # a URL that gets a copy of all samples
+    remote_write_user: str = field(default="", metadata=company_tools.USER)  # the login at that URL, if it has one
+    # Prometheus' address in the links of alerts, such as that of your reverse proxy; default: its private address
+    external_url: str = field(default="", metadata=company_tools.ORIGIN)
+
+    def named_secrets(self) -> tuple[Secret, ...]:
+        """The secrets whose names follow from the settings."""
+        return tuple(
+            _secret(f"channel_{name}", f"the URL or key of the channel {name}, for {kind}", "")
+            for name, kind in self.own_channels.items()
+        )
+
+    def scrape_urls(self) -> list[tuple[str, str]]:
+        """(job, URL) for each of `scrape_targets`."""
+        urls = []
+        for job, targets in self.scrape_targets.items():
+            urls += [(job, target if "://" in target else f"http://{target}") for target in targets]
+        return urls
 
     def channels(self, *kinds: str) -> list[str]:
         """The channels for any of these kinds of messages: `page`, `ticket`, `changes`."""

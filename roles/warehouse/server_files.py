@@ -35,6 +35,10 @@ class Written:
 
 def write(settings: Warehouse) -> Written:
     """Write postgresql.conf, pg_hba.conf and pg_ident.conf."""
+    if settings.properties:
+        tested.require_in_copy(_TEMPLATE, "property_lines", "warehouse_properties")
+    if settings.logins:
+        tested.require_in_copy("templates/warehouse/pg_hba.conf", "warehouse.logins", "warehouse_logins")
     values = _values(settings)
     config = tested.template(
         tested.POSTGRESQL, name="Write postgresql.conf", src=_TEMPLATE, dest=CONFIG, mode="644", **values

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import ClassVar, Literal
+from typing import Any, ClassVar, Literal
 
-from primetime.rolespec import Endpoint, RoleSettings, Secret, text_shapes
+from primetime.rolespec import Endpoint, RoleSettings, Secret, company_tools, text_shapes
 
 ROTATION_EFFECT = "the next converge loads it into PostgreSQL, without a restart"
 
@@ -58,6 +58,23 @@ class Warehouse(RoleSettings):
     reader_connections: int = 20  # limit of connections for that user
     # limit of connections for all users; 0: enough for the largest number of shippers and the other users, at least 100
     connections: int = field(default=0, metadata={"least": 0, "like": "a whole number, for example 300"})
+    # further lines of postgresql.conf, like {log_min_duration_statement: 2s}
+    properties: dict[str, Any] = field(default_factory=dict, metadata=company_tools.POSTGRESQL_PROPERTIES)
+    # further logins with the rights of `reader`; each has the secret `warehouse_login_NAME`
+    logins: tuple[str, ...] = field(default=(), metadata=company_tools.LOGINS)
+    login_connections: int = 5  # limit of connections for each of these logins
+
+    def named_secrets(self) -> tuple[Secret, ...]:
+        """The secrets whose names follow from the settings."""
+        return tuple(
+            Secret(f"warehouse_login_{name}", f"the password of the login {name}", ROTATION_EFFECT)
+            for name in self.logins
+        )
+
+    def property_lines(self) -> list[str]:
+        """`properties` as lines of postgresql.conf, which reads True and False too."""
+        escapes = str.maketrans({"'": "''", "\\": "\\\\"})
+        return [f"{name} = '{str(value).translate(escapes)}'" for name, value in self.properties.items()]
 
     def cache_mb(self, host_mb: int, shared: bool) -> int:
         """Return the size of its cache in MiB, on a host with `host_mb` that may be `shared` with JVMs."""

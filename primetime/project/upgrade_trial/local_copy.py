@@ -43,6 +43,10 @@ REPLACED: dict[str, Any] = {
     "collector_renewal": "manual",
     "logs_archive_to": "",
     "monitoring_notify": {},
+    "monitoring_own_channels": {},
+    "monitoring_remote_write": "",
+    "monitoring_remote_write_user": "",
+    "monitoring_scrape_targets": {},
     "monitoring_webhook": "",
 }
 MAX_MEMBERS = 2  # of a group that scales; one can restart while the other serves

@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING
+from typing import Any
 
 from primetime.core.errors import PrimetimeError, Problem, UsageError, joined
 from primetime.core.paths import home
@@ -63,9 +64,17 @@ def declared(topology: Topology) -> dict[str, tuple[str, Secret]]:
         secret.name: (group, secret)
         for group in groups
         if group in settings_classes()
-        for secret in settings_classes()[group].secrets
+        for secret in (*settings_classes()[group].secrets, *_named_by_settings(group, topology))
         if _is_needed(secret, group, topology)
     } | {**_shared_with_app(topology), **{secret.name: (app.ROLE, secret) for secret in of_app}}
+
+
+def _named_by_settings(group: str, topology: Topology) -> tuple[Secret, ...]:
+    """The secrets of a team's own logins and channels."""
+    if group not in ("monitoring", "warehouse"):
+        return ()
+    settings: Any = from_data(settings_classes()[group], topology.settings)
+    return tuple(settings.named_secrets())
 
 
 def _shared_with_app(topology: Topology) -> dict[str, tuple[str, Secret]]:
