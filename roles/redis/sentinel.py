@@ -70,6 +70,21 @@ def follow(config: str, data: str) -> list[OperationMeta]:
     return [password, script]
 
 
+def install_cli(port: int) -> None:
+    """Install primetime-redis-cli, which connects to `port` unless it is given another one."""
+    files.template(
+        name="Install primetime-redis-cli",
+        src="templates/redis/cli.sh.j2",
+        dest="/usr/local/bin/primetime-redis-cli",
+        mode="755",
+        redis=from_data(Redis, host.data),  # for a project's copy of the template
+        address=this_host.address(),
+        port=port,
+        sentinel_port=from_data(RedisSentinel, host.data).port,
+        sentinel_password=SENTINEL_PASSWORD,
+    )
+
+
 @deploy("Redis Sentinel")
 def redis_sentinel() -> None:
     settings, service = this_host.settings(RedisSentinel), "primetime-redis-sentinel"
@@ -138,3 +153,5 @@ def redis_sentinel() -> None:
         script=SCRIPT,
         within=this_host.network(settings.port),
     )
+    if "redis" not in host.groups:
+        install_cli(settings.port)

@@ -110,6 +110,16 @@ def warehouse() -> None:
         _if=lambda: have_drifted and not loaded() and not restarted.did_change(),
     )
     _schedule_retention(settings)
+    for program in ("psql", "pg_dump"):
+        files.template(
+            name=f"Install primetime-{program}",
+            src="templates/warehouse/client.sh.j2",
+            dest=f"/usr/local/bin/primetime-{program}",
+            mode="755",
+            program=program,
+            socket=RUN,
+            port=settings.port,
+        )
 
 
 def _have_logins_drifted(port: int) -> bool:
