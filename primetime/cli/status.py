@@ -107,6 +107,8 @@ def _print_overview(console: Console, has_table: bool, overview: Overview, away:
         console.print_wrapped(f"{severity} {name}{where}: {says}", "red" if severity == "page" else "yellow")
     if unknown or not firing:
         console.print_wrapped(f"alerts: unknown ({unknown})" if unknown else "alerts: none firing")
+    if overview.primary:
+        console.print_wrapped(overview.primary.describe(), "yellow" if overview.primary.unknown else "")
     for behind in backlog.find_behind(overview.nodes):
         console.print_wrapped(behind.describe(), "yellow")
     troubled = [health for health in overview.nodes if health.faults or health.absence]

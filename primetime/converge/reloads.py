@@ -15,6 +15,7 @@ from pyinfra.facts.server import Command
 
 from primetime.converge.restart import is_active, state_of
 
+SIGHUP = "systemctl kill --kill-who=main --signal=HUP"
 STAMPS = "/run/primetime-reloaded"  # a file for each service, from before its last reload
 
 
@@ -39,5 +40,5 @@ def due(service: str, *written: OperationMeta, reads: list[str], has_started: Ca
 def send_sighup(service: str, test: str = "true") -> Generator[StringCommand]:
     """Signal the service's main process, unless the shell command `test` fails. Needs an `_if`."""
     stamp = f"{STAMPS}/{service}"
-    signal = f"systemctl kill --kill-who=main --signal=HUP {service}"
+    signal = f"{SIGHUP} {service}"
     yield StringCommand(f"{test} && mkdir -p {STAMPS} && touch {stamp}.new && {signal} && mv {stamp}.new {stamp}")

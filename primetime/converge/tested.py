@@ -57,7 +57,9 @@ NFT = Parser("nft", 'nft --check --file "$1"', r"line:\d+:.*Error: .*\n.*", has_
 NGINX = Parser("nginx", 'runuser -u collector -- nginx -t -e stderr -c "$1"', r'\[emerg](?!.*"/tmp/).* in line:\d+')
 HAPROXY = Parser("HAProxy", 'haproxy -c -f "$1"', r"\[ALERT].*")
 PROMETHEUS = Parser("promtool", 'promtool check config --syntax-only "$1"', r"(?s)(?<=FAILED:).*")
-PROBER = Parser("the prober", 'prometheus-blackbox-exporter --config.check --config.file="$1"', r"Error loading config.*")
+PROBER = Parser(
+    "the prober", 'prometheus-blackbox-exporter --config.check --config.file="$1"', r"Error loading config.*"
+)
 POSTGRESQL = Parser(
     "PostgreSQL",
     'runuser -u postgres -- "$(ls -v /usr/lib/postgresql/*/bin/postgres | tail -n 1)" -C port -D /tmp '
@@ -65,10 +67,12 @@ POSTGRESQL = Parser(
     r"(?<=LOG:  ).*|(?<=FATAL:  ).*",
     has_free_values=True,
 )
+# `collectd -t` of 5.12 accepts any file. So it starts without syslog, and ends at a last plugin that does not exist.
 COLLECTD = Parser(
     "collectd",
-    'said=$(runuser -u collectd-agent -- collectd -t -C "$1" 2>&1) || echo "refused: $said" | grep -v successfully',
-    r"(?s)(?<=refused: ).*|.*(?:Could not find plugin|Parse error).*",
+    f'sed -i "s/^LoadPlugin syslog$//" "$1"; (echo; echo "LoadPlugin {_LAST_LINE}") >>"$1"; '
+    'runuser -u collectd-agent -- collectd -T -C "$1"',
+    r"Could not find plugin.*|Parse error.*",
     has_free_values=True,
 )
 NAGIOS = Parser("Nagios", 'runuser -u nagios -- nagios4 -v "$1"', r"Error.*")

@@ -20,6 +20,7 @@ from primetime.rehearsal.record import last_certificate
 from primetime.shows import firing_alerts, vote_flow
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
+from primetime.workflows import redis_primary
 from primetime.workflows.hosts_behind import with_hosts_behind
 
 # name in --json → (inventory group, endpoint name)
@@ -36,6 +37,7 @@ class Overview:
     nodes: list[Health]
     votes: dict[str, vote_flow.Step]
     alerts: firing_alerts.Alerts
+    primary: redis_primary.Primary | None = None
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -44,6 +46,7 @@ class Overview:
             "alerts": {"firing": [alert._asdict() for alert in self.alerts.firing], "unknown": self.alerts.unknown},
             "services": {health.node.name: str(health) for health in self.nodes},
             "logs_behind": [each._asdict() for each in backlog.find_behind(self.nodes)],
+            **({"redis_primary": self.primary._asdict()} if self.primary else {}),
         }
 
 
@@ -52,7 +55,9 @@ def status(topology: Topology, on_overview: Callable[[Overview], None] = lambda 
     provider, overviews = provider_for(topology), list[Future[Overview]]()
 
     def report(inventory: Inventory) -> Overview:
-        on_overview(overview := read_overview(inventory))
+        overview = read_overview(inventory)
+        overview = replace(overview, primary=redis_primary.find(inventory, overview.nodes))
+        on_overview(overview)
         return overview
 
     with ThreadPoolExecutor(1) as pool:

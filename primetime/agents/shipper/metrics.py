@@ -92,7 +92,9 @@ def _client_lines(lanes: Mapping[str, Any]) -> Iterator[str]:
         for lane, report in lanes.items()
         for reason, count in report.get("skipped_reports", {}).items()
     ]
-    yield from _family("client_skipped_reports_total", "counter", "Reports of phones that were late or invalid.", skipped)
+    yield from _family(
+        "client_skipped_reports_total", "counter", "Reports of phones that were late or invalid.", skipped
+    )
     if every:
         yield f"# HELP {PREFIX}client_ack_seconds Time from a phone's send() to the acknowledgement."
         yield f"# TYPE {PREFIX}client_ack_seconds histogram"

@@ -17,6 +17,7 @@ from pyinfra.api.command import PyinfraCommand
 from pyinfra.api.host import Host
 from pyinfra.api.util import get_file_io, get_file_sha256
 
+from primetime.converge.reloads import SIGHUP
 from primetime.converge.removal.deletion_command import DeletionCommand
 from primetime.core.plurals import plural
 
@@ -56,6 +57,7 @@ class Masks:
 def services(commands: Iterable[PyinfraCommand]) -> list[str]:
     """Service actions in the commands, such as `restart primetime-redis`."""
     texts = (command.get_raw_value() for command in commands if isinstance(command, StringCommand))
+    texts = (text.replace(SIGHUP, "systemctl reload") for text in texts)
     found = (f"{verb} {unit.removesuffix('.service')}" for text in texts for verb, unit in _SERVICE.findall(text))
     return list(dict.fromkeys(found))
 
