@@ -41,4 +41,4 @@ def send_sighup(service: str, test: str = "true") -> Generator[StringCommand]:
     """Signal the service's main process, unless the shell command `test` fails. Needs an `_if`."""
     stamp = f"{STAMPS}/{service}"
     signal = f"{SIGHUP} {service}"
-    yield StringCommand(f"{test} && mkdir -p {STAMPS} && touch {stamp}.new && {signal} && mv {stamp}.new {stamp}")
+    yield StringCommand(f"{test} && mkdir -p {STAMPS} && touch {stamp}.next && {signal} && mv {stamp}.next {stamp}")

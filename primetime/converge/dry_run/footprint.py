@@ -28,7 +28,7 @@ _IGNORED_PREFIXES = ("/dev/", "/tmp/pyinfra-", "/usr/bin/", "/bin/", "/proc/")
 _TEMP_FOLDERS = ("/tmp", "/var/tmp")  # pyinfra's own files
 _SYSTEMCTL_VERBS = frozenset(
     ("start", "stop", "restart", "reload", "enable", "disable", "show", "status", "is-active", "is-enabled", "cat")
-)
+) | {"kill"}
 _REDIRECTION = re.compile(r"[12]?>(?:&1| */dev/null)")
 _PROPERTIES = frozenset(("Id", "SubState", "UnitFileState"))
 # commands that do not touch the content of a folder

@@ -21,7 +21,6 @@ from roles.warehouse.server_files import changed_properties
 from roles.warehouse.settings import Warehouse
 
 
-
 def run(*words: str | Path) -> str:
     done = subprocess.run(words, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -56,6 +55,8 @@ def test_a_target_gets_labels_and_a_way_through_the_firewall() -> None:
     assert outgoing.rules(urls, ()) == [("", 8443), ("192.0.2.8", 9100)]
 
 
+@pytest.mark.long
+@pytest.mark.gate
 @pytest.mark.parametrize(("channel", "receivers"), [("video", "own-video"), ("sound", "slack,people")])
 def test_an_alert_goes_only_to_its_own_channel_if_there_is_one(tmp_path: Path, channel: str, receivers: str) -> None:
     settings = Monitoring(notify={"page": ["slack"]}, own_channels={"video": "slack"})
