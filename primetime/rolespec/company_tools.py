@@ -37,7 +37,7 @@ def _scrape_targets_problem(jobs: Mapping[Any, Any]) -> Problem | None:
         if job in _OUR_JOBS or job in settings_classes():
             return Problem(f"the cluster has its own job {job}", f"choose another name, such as company_{job}")
         if not isinstance(targets, (list, tuple)) or not all(map(_is_target, targets)):
-            hint = 'write a list like ["10.0.3.7:9100", "https://encoder.example.org:443/metrics"], without a login'
+            hint = 'write a list like ["HOST:PORT", "https://HOST:PORT/PATH"], without a login'
             return Problem(f"{job} is no list of targets", hint)
     return None
 

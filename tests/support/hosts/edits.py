@@ -51,6 +51,7 @@ OTHER_VALUES: dict[str, Any] = {
     "logs_sender_files": {"packages": {"path": "/var/log/dpkg.log"}},
     "logs_archive_to": "/srv/archive",
     "monitoring_alerts": {"RedisNearlyFull": {"threshold": 0.7}},
+    "monitoring_external_url": "https://prometheus.example.org",
     "redis_extra_lines": ["slowlog-max-len 256"],
     "redis_maxmemory_mb": 48,
     "shipper_redis_max_ids": 1_200_000,
@@ -60,6 +61,8 @@ OTHER_VALUES: dict[str, Any] = {
     "warehouse_audience_apps": ["192.0.2.0/24"],
     "warehouse_audience_memory_mb": 128,
     "warehouse_connections": 125,
+    "warehouse_logins": ["bi"],
+    "warehouse_properties": {"log_min_duration_statement": "2s"},
     "warehouse_readers": ["192.0.2.0/24"],
     "warehouse_shared_mb": 48,
 }
@@ -79,7 +82,12 @@ NOT_EDITED = {
         ("app_web_tls", "app_web_has_balancer", "app_web_public_port", "balancer_app_tls", "collector_renewer_dns"),
         "it follows from other keys",
     ),
+    **dict.fromkeys(
+        (f"monitoring_{name}" for name in ("own_channels", "scrape_targets", "remote_write", "remote_write_user")),
+        "it needs a company's server outside of the cluster",
+    ),
     "monitoring_notify": "it follows from the key notify",
+    "warehouse_login_connections": "it has no effect without warehouse_logins",
     "warehouse_engine": "it downloads Spark",
 }
 
