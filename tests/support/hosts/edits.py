@@ -26,6 +26,7 @@ OTHER_VALUES: dict[str, Any] = {
     "app_worker_slot_ports": [18111, 18112],
     "base_allow": ["in tcp 10050 from 192.0.2.0/24"],
     "base_exporter_collectors": ["cpu", "filesystem", "loadavg", "meminfo", "netdev", "textfile", "time", "uname"],
+    "base_extra_packages": ["htop"],
     "base_package_ports": [80, 443, 3142],
     "base_time_servers": ["time.invalid"],
     "base_unexposed_ports": [18999],
