@@ -75,12 +75,12 @@ COLLECTD = Parser(
     r"Could not find plugin.*|Parse error.*",
     has_free_values=True,
 )
-NAGIOS = Parser("Nagios", 'runuser -u nagios -- nagios4 -v "$1"', r"Error.*")
+NAGIOS = Parser("Nagios", 'runuser -u nagios -- nagios4 -v "$1"', r"\bError\b.*")
 NAGIOS_OBJECTS = Parser(
     "Nagios",
     'sed "s|^cfg_file=/etc/primetime/nagios/objects.cfg|cfg_file=$1|" /etc/primetime/nagios/nagios.cfg >"$1.cfg"; '
     'chmod 644 "$1.cfg"; runuser -u nagios -- nagios4 -v "$1.cfg"; rm "$1.cfg"',
-    r"Error.*",
+    r"\bError\b.*",
 )
 LIGHTTPD = Parser("lighttpd", 'said=$(lighttpd -t -f "$1" 2>&1) || echo "refused: $said"', r"(?s)(?<=refused: ).*")
 REDIS = Parser("Redis", f'(cat "$1"; echo; echo {_LAST_LINE}) | runuser -u redis -- redis-server -', r"(?s)(?<=>>> ).*")
