@@ -54,7 +54,7 @@ def test_plan_names_a_groups_setting_until_a_converge_has_applied_it(office: Pro
     assert_shown("docs/settings.md", office.shell("primetime export settings cache-1").stdout, "<hidden>")
     assert "redis.yml: primetime does not read this file" in office.shell("primetime converge").stdout
     office.shell("primetime ssh cache-1 -- grep -x 'maxmemory 48mb' /etc/primetime/redis/redis.conf")
-    assert "no changes" in office.shell("rm group_data/redis.yml; primetime plan").stdout.splitlines()
+    assert "no changes" in office.shell("primetime plan").stdout.splitlines()
 
 
 def test_a_stopped_cluster_starts_again_with_its_data(office: Project) -> None:
