@@ -51,10 +51,10 @@ def configuration(settings: Monitoring, secret: Secrets, proxy: Proxy | None = N
         receivers.append({"name": name, f"{INTEGRATIONS[channel]}_configs": [options]})
         routes.append({"receiver": name, "matchers": list(matchers), "continue": True, **route})
 
-    at_once = {"group_by": ["..."], "group_wait": "0s"}
+    at_once: dict[str, Any] = {"group_by": ["..."], "group_wait": "0s"}
     if settings.has_heartbeat:
         # A notification is repeated at the first group interval after the repeat interval.
-        every = {"group_interval": f"{HEARTBEAT_S}s", "repeat_interval": f"{HEARTBEAT_S // 2}s"}
+        every: dict[str, Any] = {"group_interval": f"{HEARTBEAT_S}s", "repeat_interval": f"{HEARTBEAT_S // 2}s"}
         send("heartbeat", "heartbeat", 'alertname = "Watchdog"', ends=False, **at_once, **every)
     for channel in settings.channels("changes"):
         send(f"{channel}-changes", channel, f'severity = "{CHANGE}"', ends=False, **at_once)
