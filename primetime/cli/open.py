@@ -27,7 +27,11 @@ SERVICES = {
     "nagios": ("nagios", "https", "https://{}/"),
     "jenkins": ("jenkins", "https", "https://{}/"),
 }
-PAGES = {"hbase": "http://{}/master-status"}  # for people, where the URL above is for programs
+# For people, where the URL above is for programs: the page, and what that URL is.
+PAGES = {
+    "hbase": ("http://{}/master-status", "metrics"),
+    "prometheus": ("http://{}/consoles/index.html", "queries and API"),
+}
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -54,13 +58,15 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise HostsDown(inventory.topology, down)
     [target] = inventory.endpoints_on([nodes[node]], group, endpoint)
     listen = f"{LOOPBACK}:{port}"
-    url, page = url.format(listen), PAGES.get(arguments.service, url).format(listen)
+    page, purpose = PAGES.get(arguments.service, (url, ""))
+    url = url.format(listen)
+    page = page.format(listen)
     try:
         login = forward(inventory.located[node].ssh_config, node, listen, target)
         with closing(login), suppress(KeyboardInterrupt):
             console.print(f"{arguments.service} of {node}: {page} (until Ctrl-C)")
             if page != url:
-                console.print(f"its metrics: {url}")
+                console.print(f"its {purpose}: {url}")
             console.result({"service": arguments.service, "node": node, "url": url, "page": page})
             while not login.has_ended:
                 pause(0.2)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
@@ -13,20 +14,30 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.alerts import spool
 from tests.conftest import Cli
-from tests.support.monitoring.grafana import FOLDER
+from tests.support.monitoring.grafana import FOLDER, SELECTOR
 from tests.support.monitoring.pages import pages
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.long
 
 THERE_S = 60  # two samples of every counter
-ASKED = sorted({expression for page in pages() for expression in page.expressions})
-DASHBOARDS = {
-    f"{path.stem}: {panel['title']}": target["expr"]
-    for path in sorted(FOLDER.glob("*.json"))
-    for panel in json.loads(path.read_text())["panels"]
-    for target in panel["targets"]
-}
+# This cluster has no warehouse, replica of Redis, open poll or client report.
+LACKING = re.compile(r"pg_|warehouse|\(redis_master_link_up\)|open_poll_votes|votes_total|client_ack")
+PAGES = [page for page in pages() if page.name != "warehouse"]
+EXPRESSIONS = {expression for page in PAGES for expression in page.expressions}
+ASKED = sorted(expression for expression in EXPRESSIONS if not LACKING.search(expression))
+
+
+def _panels() -> Iterator[tuple[str, str]]:
+    """Each panel's title and queries. Of a value's two queries, one has data."""
+    for path in sorted(FOLDER.glob("*.json")):
+        for panel in json.loads(path.read_text())["panels"]:
+            expression = " or ".join(f"({target['expr']})" for target in panel["targets"])
+            if not LACKING.search(expression.replace(f"{{{SELECTOR}}}", "")):
+                yield f"{path.stem}: {panel['title']}", expression.replace("$topology", ".+")
+
+
+DASHBOARDS = dict(_panels())
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +77,7 @@ def test_an_expression_of_a_dashboard_finds_data(watched: Cli, prometheus: str, 
     wait_for(finds, title, THERE_S)
 
 
-@pytest.mark.parametrize("name", [page.name for page in pages()])
+@pytest.mark.parametrize("name", [page.name for page in PAGES])
 def test_each_row_of_a_page_has_a_value(prometheus: str, name: str) -> None:
     shown = f"{prometheus}/consoles/{name}.html"
     wait_for(lambda: "no data" not in fetched(shown), f"{name}: each row has a number", THERE_S)

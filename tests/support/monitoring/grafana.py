@@ -7,14 +7,21 @@ date.
 from __future__ import annotations
 
 import json
+import re
 
-from grafana_foundation_sdk.builders.dashboard import Dashboard, DatasourceVariable, ThresholdsConfig
+from grafana_foundation_sdk.builders.dashboard import Dashboard, DatasourceVariable, QueryVariable, ThresholdsConfig
 from grafana_foundation_sdk.builders.prometheus import Dataquery
 from grafana_foundation_sdk.builders.stat import Panel as Stat
 from grafana_foundation_sdk.builders.timeseries import Panel as Timeseries
 from grafana_foundation_sdk.cog.encoder import JSONEncoder
-from grafana_foundation_sdk.models.common import BigValueColorMode, BigValueTextMode
-from grafana_foundation_sdk.models.dashboard import DashboardCursorSync, DataSourceRef, Threshold, ThresholdsMode
+from grafana_foundation_sdk.models.dashboard import (
+    DashboardCursorSync,
+    DataSourceRef,
+    DynamicConfigValue,
+    Threshold,
+    ThresholdsMode,
+    VariableRefresh,
+)
 
 from primetime.core.paths import REPO
 from tests.support.monitoring.pages import Graph, Page, Row, pages
@@ -22,14 +29,41 @@ from tests.support.monitoring.pages import Graph, Page, Row, pages
 FOLDER = REPO / "docs" / "grafana"
 SOURCE = DataSourceRef("prometheus", "$prometheus")  # chosen above the panels: nobody's Prometheus has our name
 # what Grafana calls our units; others are shown as they are
-UNITS = {"bytes": "bytes", "bytes per second": "Bps", "seconds": "s", "ms": "ms", "% of the time": "percent"}
+UNITS = {"bytes": "bytes", "bytes per second": "Bps", "seconds": "s", "ms": "ms"}
+UNITS |= {"% of the time": "percent", "% of the limit": "percent"}
 WIDE, HIGH = 12, 8  # of 24 columns
-ROW_WIDE, ROW_HIGH, NAME_HIGH = 6, 4, 3
-CLUSTER = "group by (topology) (up{job='prober'})"
+ROW_WIDE, ROW_HIGH = 6, 4
+CLUSTERS = "label_values(up{job='prober'}, topology)"
+# A cluster's own Prometheus adds the label only to the samples that it passes on.
+SELECTOR = "topology=~'$topology|'"
+# Text that has no metric, or else a metric with the start of its labels.
+_PARTS = re.compile(
+    r"'[^']*'|\[[^]]*\]|\b(?:by|without|on)\s*\([^)]*\)|\b(?P<metric>up|ALERTS|[a-z]\w*_\w+)\b(?!\()(?:\{(?P<labels>[^}]*)\})?"
+)
+# The first page has these as a list and as words, which Grafana's panels cannot be.
+OVERVIEW = (
+    Row("Alerts that page", "count(ALERTS{alertstate='firing',severity='page'}) or 0 * count(up)", "0", "> 0"),
+    Row("Tickets", "count(ALERTS{alertstate='firing',severity='ticket'}) or 0 * count(up)", "0"),
+    Row("Shows on air", "count(primetime_show_lead_timestamp_seconds <= time()) or 0 * count(up)", "as scheduled"),
+    Row("Daemons that do not answer", "sum(1 - up{job!='probe'})", "0", "> 0"),
+)
+
+
+def of_cluster(expression: str) -> str:
+    """The expression for only the cluster that is chosen above the panels."""
+
+    def select(found: re.Match[str]) -> str:
+        if not found["metric"]:
+            return found[0]
+        labels = ",".join(filter(None, (SELECTOR, found["labels"])))
+        return f"{found['metric']}{{{labels}}}"
+
+    return _PARTS.sub(select, expression)
 
 
 def dashboard(page: Page) -> str:
     """The JSON of one page, as Grafana imports it."""
+    cluster = QueryVariable("topology").label("Cluster").datasource(SOURCE).query(CLUSTERS)
     made = (
         Dashboard(f"primetime: {page.title}")
         .uid(f"primetime-{page.name}")
@@ -38,40 +72,39 @@ def dashboard(page: Page) -> str:
         .time("now-15m", "now")
         .tooltip(DashboardCursorSync.CROSSHAIR)
         .with_variable(DatasourceVariable("prometheus").label("Prometheus").type("prometheus"))
+        .with_variable(cluster.refresh(VariableRefresh.ON_TIME_RANGE_CHANGED))
     )
-    made = made.with_panel(_cluster_name())
-    for row in page.rows:
+    for row in OVERVIEW if page.name == "index" else page.rows:
         made = made.with_panel(_stat(row))
     for graph in page.graphs:
         made = made.with_panel(_timeseries(graph))
     return json.dumps(json.loads(JSONEncoder(sort_keys=True).encode(made.build())), indent=1) + "\n"
 
 
-def _cluster_name() -> Stat:
-    query = Dataquery().ref_id("A").expr(CLUSTER).legend_format("{{topology}}").instant()
-    panel = Stat().title("Cluster").datasource(SOURCE).text_mode(BigValueTextMode.NAME)
-    return panel.color_mode(BigValueColorMode.NONE).with_target(query).span(2 * WIDE).height(NAME_HIGH)
-
-
 def _stat(row: Row) -> Stat:
-    query = Dataquery().ref_id("A").expr(row.expression).instant()
+    """Query A has the value while it is normal, and the red query B while it is not. A limit may itself be a query."""
     panel = Stat().title(row.title).description(f"Normal: {row.well}").datasource(SOURCE)
-    steps = [Threshold(color="text")]
-    if row.abnormal.startswith(">"):  # a step of Grafana includes its value
-        steps.append(Threshold(value=float(row.abnormal[1:]) + 0.001, color="red"))
-    panel = panel.thresholds(ThresholdsConfig().mode(ThresholdsMode.ABSOLUTE).steps(steps))
-    return panel.with_target(query).span(ROW_WIDE).height(ROW_HIGH)
+    panel = panel.thresholds(ThresholdsConfig().mode(ThresholdsMode.ABSOLUTE).steps([Threshold(color="text")]))
+    queries = {"A": row.expression}
+    if row.abnormal:
+        abnormal = f"({row.expression}) {row.abnormal}"
+        queries = {"A": f"({row.expression}) unless ({abnormal})", "B": abnormal}
+        panel = panel.override_by_query("B", [DynamicConfigValue("color", {"mode": "fixed", "fixedColor": "red"})])
+    for name, expression in queries.items():
+        panel = panel.with_target(Dataquery().ref_id(name).expr(of_cluster(expression)).instant())
+    return panel.span(ROW_WIDE).height(ROW_HIGH)
 
 
 def _timeseries(graph: Graph) -> Timeseries:
     legend = graph.line.replace("[[", "{{").replace("]]", "}}")
-    query = Dataquery().ref_id("A").expr(graph.expression).legend_format(legend)
+    query = Dataquery().ref_id("A").expr(of_cluster(graph.drawn)).legend_format(legend)
     panel = Timeseries().title(graph.title).datasource(SOURCE).min(0).unit(UNITS.get(graph.unit, "short"))
+    panel = panel.interval("5s")  # Grafana's default of 15 s would skip two scrapes of three, and so most bursts
     return panel.axis_label(graph.unit).with_target(query).span(WIDE).height(HIGH)
 
 
 def written() -> dict[str, str]:
-    """File → its content. The page of alerts is a list that Grafana has its own of."""
+    """File → its content. The page of daemons has only lists."""
     return {f"{page.name}.json": dashboard(page) for page in pages() if page.graphs}
 
 

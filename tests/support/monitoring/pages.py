@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 from primetime.core.paths import REPO
+from primetime.rolespec.alerts import Alert
+from roles.monitoring import runbook_page
 
-FOLDER = REPO / "templates" / "monitoring" / "consoles"
+TEMPLATES = REPO / "templates" / "monitoring"
+FOLDER = TEMPLATES / "consoles"
 _TITLE = re.compile(r'\{\{ template "head" "([^"]+)" ')
 _SHOWN = re.compile(r'\{\{ template "(row|graph)" \(args ((?:"[^"]*" ?)+)\) \}\}')
+SUMMARIES = {"total": ("sum", "total"), "highest": ("max", "highest host"), "lowest": ("min", "lowest host")}
 
 
 @dataclass(frozen=True)
@@ -24,12 +30,23 @@ class Row:
 
 @dataclass(frozen=True)
 class Graph:
-    """Lines over time, in `unit`; `line` names one, with `[[ label ]]` in it."""
+    """Lines over time, in `unit`; `line` names one, with `[[ label ]]` in it. `summary` has words of SUMMARIES."""
 
     title: str
     unit: str
     expression: str
     line: str
+    summary: str = ""
+
+    @property
+    def drawn(self) -> str:
+        """The expression that the graph draws at first, as page.lib makes it."""
+        lines = [
+            f"label_replace({function} without (node, instance) ({self.expression}), 'node', '{name}', '', '')"
+            for word, (function, name) in SUMMARIES.items()
+            if word in self.summary
+        ]
+        return " or ".join(lines) or self.expression
 
 
 @dataclass(frozen=True)
@@ -43,7 +60,7 @@ class Page:
 
     @property
     def expressions(self) -> list[str]:
-        return [each.expression for each in (*self.rows, *self.graphs)]
+        return [row.expression for row in self.rows] + [graph.drawn for graph in self.graphs]
 
 
 def page(name: str, text: str) -> Page:
@@ -60,3 +77,16 @@ def page(name: str, text: str) -> Page:
 def pages() -> list[Page]:
     """All of them, in order of their names."""
     return [page(path.stem, path.read_text()) for path in sorted(FOLDER.glob("*.html"))]
+
+
+def page_options(folder: Path, watched: Sequence[Alert] = ()) -> list[str]:
+    """Prometheus' options for the pages, with the files that the role installs."""
+    user = folder / "user"
+    user.mkdir()
+    (user / "static").symlink_to(TEMPLATES / "static")
+    (user / "runbooks.html").write_text(runbook_page.render("tv", watched))
+    return [
+        f"--web.console.templates={TEMPLATES / 'consoles'}",
+        f"--web.console.libraries={TEMPLATES / 'libraries'}",
+        f"--web.user-assets={user}",
+    ]

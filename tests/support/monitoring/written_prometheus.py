@@ -10,9 +10,10 @@ import struct
 import subprocess
 import time
 import urllib.request
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 
 from bench.ports import free_port
@@ -36,7 +37,20 @@ class WrittenPrometheus:
         self._last_ms = int(time.time() * 1000)
         samples = dict.fromkeys(self._series, _STALE) | {key: struct.pack("<d", each) for key, each in values.items()}
         self._series = set(values)
-        message = b"".join(protobuf.field(1, self._encoded(*each)) for each in samples.items())
+        self._send({series: _sample(value, self._last_ms) for series, value in samples.items()})
+
+    def write_history(self, times: Sequence[int], values: Mapping[str, Sequence[float | None]]) -> None:
+        """Add to each series its values at these times, in seconds. None ends a series. The oldest must come first."""
+        stamps = [protobuf.field(2, at * 1000) for at in times]
+        heads = [b"\x12" + protobuf.varint(9 + len(stamp)) + b"\x09" for stamp in stamps]
+        encoded = {}
+        for series, numbers in values.items():
+            doubles = (_STALE if number is None else struct.pack("<d", number) for number in numbers)
+            encoded[series] = b"".join(map(b"".join, zip(heads, doubles, stamps, strict=True)))
+        self._send(encoded)
+
+    def _send(self, samples: Mapping[str, bytes]) -> None:
+        message = b"".join(protobuf.field(1, _labels(series) + encoded) for series, encoded in samples.items())
         snappy = protobuf.varint(len(message)) + b"\xf8" + (len(message) - 1).to_bytes(3, "little") + message  # literal
         headers = {"Content-Encoding": "snappy", "Content-Type": "application/x-protobuf"}
         request = urllib.request.Request(f"http://127.0.0.1:{self.port}/api/v1/write", snappy, headers)
@@ -47,11 +61,16 @@ class WrittenPrometheus:
             return True
         return False
 
-    def _encoded(self, series: str, value: bytes) -> bytes:
-        labels = sorted([("__name__", series.partition("{")[0]), *re.findall(r'(\w+)="([^"]*)"', series)])
-        pairs = (protobuf.field(1, name.encode()) + protobuf.field(2, text.encode()) for name, text in labels)
-        sample = b"\x09" + value + protobuf.field(2, self._last_ms)
-        return b"".join(protobuf.field(1, pair) for pair in pairs) + protobuf.field(2, sample)
+
+@cache
+def _labels(series: str) -> bytes:
+    labels = sorted([("__name__", series.partition("{")[0]), *re.findall(r'(\w+)="([^"]*)"', series)])
+    pairs = (protobuf.field(1, name.encode()) + protobuf.field(2, text.encode()) for name, text in labels)
+    return b"".join(protobuf.field(1, pair) for pair in pairs)
+
+
+def _sample(value: bytes, at_ms: int) -> bytes:
+    return protobuf.field(2, b"\x09" + value + protobuf.field(2, at_ms))
 
 
 @contextmanager

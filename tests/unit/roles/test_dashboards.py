@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import json
+import re
+from pathlib import Path
 
 import pytest
+from grafana_foundation_sdk.cog.encoder import JSONEncoder
+from grafana_foundation_sdk.cog.plugins import register_default_plugins
+from grafana_foundation_sdk.models.dashboard import Dashboard
 
-from tests.support.monitoring.grafana import CLUSTER, FOLDER, written
+from tests.support.monitoring.grafana import FOLDER, SELECTOR, of_cluster, written
+from tests.support.monitoring.metric_names import names
 from tests.support.monitoring.pages import Graph, Page, Row, page, pages
 
 PAGES = {each.name: each for each in pages()}
@@ -41,6 +47,25 @@ def test_grafana_s_dashboards_are_up_to_date() -> None:
 
 @pytest.mark.parametrize("name", written())
 def test_a_dashboard_has_the_expressions_of_its_page(name: str) -> None:
-    panels = json.loads(written()[name])["panels"]
-    asked = [target["expr"] for panel in panels for target in panel["targets"]]
-    assert asked == [CLUSTER, *PAGES[name.removesuffix(".json")].expressions]
+    panels = {panel["title"]: panel["targets"] for panel in json.loads(written()[name])["panels"]}
+    shown = PAGES[name.removesuffix(".json")]
+    for graph in shown.graphs:
+        assert [target["expr"] for target in panels[graph.title]] == [of_cluster(graph.drawn)]
+    for row in shown.rows:
+        assert all(of_cluster(row.expression) in target["expr"] for target in panels[row.title])
+
+
+@pytest.mark.parametrize("path", sorted(FOLDER.glob("*.json")), ids=lambda path: path.stem)
+def test_each_metric_of_a_dashboard_selects_the_cluster(path: Path) -> None:
+    targets = [target for panel in json.loads(path.read_text())["panels"] for target in panel["targets"]]
+    for target in targets:
+        rest, selected = re.subn(r"\w+\{" + re.escape(SELECTOR), "{", target["expr"])
+        assert selected and names(rest) == set(), target["expr"]
+
+
+@pytest.mark.parametrize("path", sorted(FOLDER.glob("*.json")), ids=lambda path: path.stem)
+def test_a_dashboard_has_only_the_fields_of_grafana_s_schema(path: Path) -> None:
+    """Grafana generates these classes from its schema, and they drop what it does not have."""
+    register_default_plugins()
+    stored = json.loads(path.read_text())
+    assert json.loads(JSONEncoder().encode(Dashboard.from_json(stored))) == stored

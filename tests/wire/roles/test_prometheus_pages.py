@@ -9,7 +9,6 @@ from __future__ import annotations
 import html
 import json
 import re
-import subprocess
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -18,13 +17,11 @@ from pathlib import Path
 
 import pytest
 
-from bench.ports import free_port
 from primetime.core.paths import REPO
-from tests.support.monitoring.pages import pages
+from tests.support.monitoring.invented_evening import QUIZ
+from tests.support.monitoring.pages import page_options, pages
 from tests.support.monitoring.written_prometheus import written_prometheus
-from tests.support.waiting import wait_for
 
-TEMPLATES = REPO / "templates" / "monitoring"
 PAGES = {page.name: page for page in pages()}
 DASHBOARDS = sorted((REPO / "docs" / "grafana").glob("*.json"))
 
@@ -32,32 +29,8 @@ DASHBOARDS = sorted((REPO / "docs" / "grafana").glob("*.json"))
 @pytest.fixture(scope="module")
 def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     folder = tmp_path_factory.mktemp("prometheus")
-    (folder / "prometheus.yml").write_text("")
-    port = free_port()
-    command = [
-        "prometheus",
-        f"--config.file={folder / 'prometheus.yml'}",
-        f"--storage.tsdb.path={folder / 'data'}",
-        f"--web.listen-address=127.0.0.1:{port}",
-        f"--web.console.templates={TEMPLATES / 'consoles'}",
-        f"--web.console.libraries={TEMPLATES / 'libraries'}",
-        "--log.level=error",
-    ]
-    process = subprocess.Popen(command)
-    url = f"http://127.0.0.1:{port}"
-    try:
-        wait_for(lambda: is_ready(url), "Prometheus is ready")
-        yield url
-    finally:
-        process.terminate()
-        process.wait()
-
-
-def is_ready(url: str) -> bool:
-    try:
-        return bool(fetched(f"{url}/-/ready"))
-    except OSError:
-        return False
+    with written_prometheus(folder, "", *page_options(folder)) as server:
+        yield f"http://127.0.0.1:{server.port}"
 
 
 def fetched(url: str) -> str:
@@ -78,7 +51,7 @@ def test_a_page_is_rendered_completely_without_other_servers(prometheus: str, na
     text = fetched(f"{prometheus}/consoles/{name}.html")
     assert text.rstrip().endswith("</html>")
     drawn = [html.unescape(each) for each in re.findall(r'data-expr="([^"]*)"', text)]
-    assert drawn == [graph.expression for graph in PAGES[name].graphs]
+    assert drawn == [graph.drawn for graph in PAGES[name].graphs]
     needed = re.findall(r'(?:src|href)="([^"]+)"', text)
     assert needed and [address for address in needed if re.match(r"[a-z]+:|//", address)] == []
     for address in (address for address in needed if address.endswith((".js", ".css"))):
@@ -98,14 +71,71 @@ def test_it_accepts_every_expression_of_a_dashboard(prometheus: str, path: Path)
 
 
 def test_a_page_names_the_cluster_and_marks_abnormal_or_missing_values(tmp_path: Path) -> None:
-    options = (
-        f"--web.console.templates={TEMPLATES / 'consoles'}",
-        f"--web.console.libraries={TEMPLATES / 'libraries'}",
-    )
-    with written_prometheus(tmp_path, "", *options) as server:
+    with written_prometheus(tmp_path, "", *page_options(tmp_path)) as server:
         blind = fetched(f"http://127.0.0.1:{server.port}/consoles/index.html")
         lag = 'primetime_shipper_lag_seconds{sink="%s"}'
         server.write({'up{job="prober",topology="tv"}': 1, lag % "hbase": 75, lag % "redis": 2})
         seeing = fetched(f"http://127.0.0.1:{server.port}/consoles/path.html")
     assert "stores no samples" in blind and "No alerts" not in blind and "stores no samples" not in seeing
     assert "<h1>tv: Data path</h1>" in seeing and re.findall(r'class="n bad">(\d+)', seeing) == ["75"]
+
+
+def grafana_s_values(port: int, dashboard: str, title: str, cluster: str) -> dict[str, list[float]]:
+    """Query → its values, for one panel."""
+    panels = json.loads((REPO / "docs" / "grafana" / f"{dashboard}.json").read_text())["panels"]
+    [panel] = [each for each in panels if each["title"] == title]
+    values = {}
+    for target in panel["targets"]:
+        query = urllib.parse.urlencode({"query": target["expr"].replace("$topology", cluster)})
+        result = json.loads(fetched(f"http://127.0.0.1:{port}/api/v1/query?{query}"))["data"]["result"]
+        values[target["refId"]] = [float(each["value"][1]) for each in result]
+    return values
+
+
+def test_grafana_shows_one_cluster_and_is_red_if_a_collector_is_missing(tmp_path: Path) -> None:
+    title = "collectors that accept traffic"
+    with written_prometheus(tmp_path) as server:
+        ready = {("tv", "a"): 1, ("tv", "b"): 0, ("radio", "a"): 1}
+        values: dict[str, float] = {}
+        for (cluster, node), value in ready.items():
+            values[f'up{{job="collector",topology="{cluster}",node="{node}"}}'] = 1
+            values[f'primetime_collector_ready{{topology="{cluster}",node="{node}"}}'] = value
+        server.write(values)
+        assert grafana_s_values(server.port, "burst", title, "tv") == {"A": [], "B": [1]}
+        assert grafana_s_values(server.port, "burst", title, "radio") == {"A": [1], "B": []}
+        server.write({'up{job="collector"}': 1, "primetime_collector_ready": 1})  # in the cluster's own Prometheus
+        assert grafana_s_values(server.port, "burst", title, "tv") == {"A": [1], "B": []}
+
+
+EVENTS = 'primetime_collector_show_events_total{show="quiz"}'
+LAG = 'primetime_shipper_lag_seconds{sink="%s"}'
+ALERT = 'ALERTS{alertname="%s",alertstate="firing",severity="page",show="%s"}'
+# What differs from a healthy show, as counters' increases and gauges' values → accepted, stored, counted.
+VERDICTS: list[tuple[dict[str, float | None], list[str]]] = [
+    ({}, ["Yes", "Yes", "Yes"]),
+    ({EVENTS: 0}, ["No events", "Idle", "Idle"]),
+    ({'primetime_collector_requests_total{route="events",code="503"}': 9}, ["Not all", "Yes", "Yes"]),
+    ({EVENTS: 0, 'primetime_collector_show_refusals_total{show="quiz"}': 9}, ["Refused", "Idle", "Idle"]),
+    ({'primetime_collector_show_refusals_total{show="other"}': 900}, ["Yes", "Yes", "Yes"]),
+    ({LAG % "hbase": 40}, ["Yes", "Late", "Yes"]),
+    ({LAG % "redis": None}, ["Yes", "Yes", "Unknown"]),
+    ({'up{job="shipper"}': 0}, ["Yes", "Unknown", "Unknown"]),
+    ({ALERT % ("VotesNotAccepted", QUIZ): 1}, ["No", "Yes", "Yes"]),
+    ({ALERT % ("VotesNotStored", ""): 1}, ["Yes", "No", "Yes"]),
+    ({ALERT % ("VotesNotCounted", QUIZ): 1}, ["Yes", "Yes", "No"]),
+    ({ALERT % ("VotesNotCounted", "other"): 1}, ["Yes", "Yes", "Yes"]),
+]
+
+
+@pytest.mark.parametrize(("changes", "expected"), VERDICTS)
+def test_the_first_page_says_yes_only_with_evidence(
+    tmp_path: Path, changes: dict[str, float | None], expected: list[str]
+) -> None:
+    healthy = {EVENTS: 100, LAG % "hbase": 1, LAG % "redis": 1, 'up{job="shipper"}': 1}
+    healthy[f'primetime_show_begins_timestamp_seconds{{show="{QUIZ}"}}'] = 1
+    values = {key: value for key, value in (healthy | changes).items() if value is not None}
+    with written_prometheus(tmp_path, "", *page_options(tmp_path)) as server:
+        server.write({key: 0 for key in values if "_total" in key})
+        server.write(values)
+        text = fetched(f"http://127.0.0.1:{server.port}/consoles/index.html")
+    assert re.findall(r'<p class="verdict \w+">([^<]+)', text) == expected
