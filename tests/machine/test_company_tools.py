@@ -1,6 +1,7 @@
-"""A company's Prometheus, in a network namespace outside the cluster's network, works with the manual's lines."""
+"""A company's Prometheus outside the cluster's network, root's clients, and a team's changes of configurations."""
 
 import json
+import shlex
 import subprocess
 
 import pytest
@@ -21,10 +22,11 @@ provider: nspawn
 image: bookworm
 partial: true
 groups:
-  box: {{roles: [monitoring], count: 1, memory_mb: 512}}
+  box: {{roles: [monitoring, warehouse, redis, redis/sentinel, nagios, collectd/receiver], count: 1, memory_mb: 1024}}
 settings:
   {SETTINGS[0]}
   {SETTINGS[1]}
+  warehouse_properties: {{work_mem: 8MB}}
 """
 OUTSIDE = f"ip netns exec {NAME}"
 
@@ -35,7 +37,7 @@ def project(tmp_path_factory):
     project.write("primetime.toml", f'topology = "{NAME}"')
     project.write(f"inventories/{NAME}.yml", TOPOLOGY)
     try:
-        project.shell("primetime up && primetime converge")
+        project.shell("echo of-a-test | primetime secret set nagios_viewer && primetime up && primetime converge")
         yield project
     finally:
         project.shell(f"ip netns delete {NAME} || true; primetime down -t {NAME} --yes")
@@ -73,3 +75,43 @@ def test_another_prometheus_federates_and_receives_remote_write(project, address
             wait_for(lambda: has_samples(""), "samples from remote_write")
         finally:
             prometheus.kill()
+
+
+def as_root(project, command):
+    return project.shell(f"primetime ssh -q box-1 -- {shlex.quote(command)}").stdout
+
+
+def test_root_has_the_clients_of_postgresql_and_redis(project):
+    assert as_root(project, "primetime-psql -Atc 'SELECT current_user'").strip() == "postgres"
+    assert "CREATE TABLE public.forgotten" in as_root(project, "primetime-pg_dump")
+    assert as_root(project, "primetime-redis-cli role").startswith("master")
+    assert "primetime" in as_root(project, "primetime-redis-cli -p 26379 sentinel masters")
+    assert "Redis' primary: box-1" in project.shell("primetime status").stdout
+
+
+def test_a_property_that_needs_only_a_reload_gets_one(project):
+    started = "systemctl show -P InvocationID primetime-warehouse"
+    before = as_root(project, started)
+    project.edit(f"inventories/{NAME}.yml", "work_mem: 8MB", "work_mem: 9MB")
+    project.shell("primetime converge")
+    assert as_root(project, "primetime-psql -Atc 'SHOW work_mem'").strip() == "9MB"
+    assert as_root(project, started) == before
+
+
+@pytest.mark.parametrize(
+    ("name", "program"),
+    [
+        ("collectd/agent.conf.j2", "collectd"),
+        ("monitoring/prober.yml.j2", "the prober"),
+        ("nagios/lighttpd.conf.j2", "lighttpd"),
+        ("nagios/nagios.cfg.j2", "Nagios"),
+        ("nagios/objects.cfg.j2", "Nagios"),
+        ("warehouse/postgresql.conf.j2", "PostgreSQL"),
+    ],
+)
+def test_a_typo_in_a_template_is_refused(project, name, program):
+    project.write(f"templates/{name}", f"{(REPO / 'templates' / name).read_text()}\nLoadPlugin misspelt\n")
+    try:
+        assert f"{program} refuses the new " in project.shell("primetime converge", 2).stderr
+    finally:
+        (project.folder / "templates" / name).unlink()
