@@ -19,7 +19,7 @@ from roles.base.disk import units_after_disk
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.long
 
 TOPOLOGY = """\
 name: test-disks

@@ -25,7 +25,7 @@ def choose(state: State, parts: Mapping[str, str]) -> dict[Host, list[str]]:
     enabled = on_each(state.active_hosts, _list_enabled)
     if not any(enabled.values()):
         return {}
-    chosen = {}
+    chosen: dict[Host, list[str]] = {}
     for host, working in enabled.items():
         new = [group for group in store_ports.daemons(host.groups) if group not in working]
         if not new:

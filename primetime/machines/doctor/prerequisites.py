@@ -77,7 +77,6 @@ TEST_RELEASE = {
     "firefox-esr": "firefox-esr",
     "WebKitWebDriver": "webkit2gtk-driver",
     "Xvfb": "xvfb",
-    "ansible": "ansible-core",
 }
 BOX_BUILDER = {
     **{name: name for name in ("genimage", "fakeroot", "jq", "arch-test")},
@@ -91,6 +90,7 @@ TEST_ALL = {
     **BOX_BUILDER,
     "pipx": "pipx",
     "rsync": "rsync",
+    "ansible": "ansible-core",
     "clang": "clang",
     "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
