@@ -1,7 +1,7 @@
 """The modules that the log sender imports, and the templates that they come from.
 
 A project's copy of a module from version 0.9.0 does not fit today's others. It keeps working, because the hosts then
-get the rest of that version, which `templates/logs/0.9.0/` has unchanged.
+get the rest of that version, which `templates/logs/version_0_9_0/` has unchanged.
 """
 
 import re
@@ -42,7 +42,7 @@ def choose_file_modules(project: Path, declared: Mapping[str, Mapping[str, Any]]
     if not old_copies:
         return {name: f"{FOLDER}/{name}" for name in OF_FILES}
     _require_keys_of_0_9_0(declared, old_copies[0])
-    modules = {name: f"{FOLDER}/0.9.0/{name}.txt" for name in _SIGNS_OF_0_9_0}
+    modules = {name: f"{FOLDER}/version_0_9_0/{name}.txt" for name in _SIGNS_OF_0_9_0}
     return modules | {name: f"{FOLDER}/{name}" for name in old_copies}
 
 

@@ -55,7 +55,7 @@ def test_positions_and_a_request_of_version_0_9_0_stay_valid(host):
     for name in ("a.log.1", "a.log.2", "a.log", "a-6380.log", "a-6381.log"):
         host.write(f"sent of {name}\n".encode(), name)
     host.pack("a.log.2")
-    install({name: f"templates/logs/0.9.0/{name}.txt" for name in OLD_MODULES}, host.root, host.root / "old")
+    install({name: f"templates/logs/version_0_9_0/{name}.txt" for name in OLD_MODULES}, host.root, host.root / "old")
     subprocess.run([sys.executable, "-c", OLD_SENDER, host.root], cwd=host.root / "old", check=True)
     assert (host.root / "saved").read_bytes().startswith(b'{"format": 1')
     host.write(b"new\n", "a-6380.log")
@@ -82,7 +82,7 @@ def test_a_forgotten_position_does_not_return_from_the_settled_ones(host, monkey
 @pytest.mark.parametrize("name", OLD_MODULES)
 def test_a_project_s_copy_of_a_module_of_version_0_9_0_keeps_its_edits(tmp_path, name):
     (tmp_path / "templates/logs").mkdir(parents=True)
-    text = (TEMPLATES / f"0.9.0/{name}.txt").read_text()
+    text = (TEMPLATES / f"version_0_9_0/{name}.txt").read_text()
     (tmp_path / "templates/logs" / name).write_text(f"{text}print('edited')\n")
     install(sender_modules.choose_file_modules(tmp_path, {"shop": {"path": "/a"}}), tmp_path, tmp_path / "host")
     assert subprocess.check_output([sys.executable, "-c", "import file_channel"], cwd=tmp_path / "host") == b"edited\n"
