@@ -165,7 +165,8 @@ def _names_topology(words: list[str]) -> bool:
 
 
 def _name_other_clusters(arguments: argparse.Namespace, words: list[str], topology: Topology) -> None:
-    if not _names_topology(words) and arguments.topology == default_topology():
+    is_chosen = _names_topology(words) or bool(os.environ.get(TOPOLOGY_VARIABLE))
+    if not is_chosen and arguments.topology == default_topology():
         from primetime.cli import other_clusters  # imported here to keep `--help` fast
 
         action = action_of(arguments)

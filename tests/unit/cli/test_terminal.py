@@ -76,6 +76,8 @@ def test_without_the_default_cluster_the_others_are_named(run, tmp_path, monkeyp
     assert f"but mine is on this machine: bin/primetime {suggested.format(tmp_path / 'mine.yml')}\n" in output
     assert "down -t lost --dry-run" in output
     assert "mine.yml" not in run(verb, "-t", "demo", *rest)[1]
+    monkeypatch.setenv("PRIMETIME_TOPOLOGY", "demo")
+    assert "mine.yml" not in run(verb, *rest)[1]
 
 
 def test_status_begins_with_the_votes_and_names_broken_services(run, monkeypatch):
