@@ -58,7 +58,7 @@ LINES = {
 WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
     *("init", "check", "completion", "signal", "export", "demo", "validate", "test", "bench", "spool", "scale", "roll"),
     *("up --prepare", "show capacity", "show calendar", "show freeze", "certificate trust", "app build"),
-    "drill --steps",
+    *("drill --steps", "down --keep-data"),
 )
 WITH_BACKUP = ("backup list", "backup check", "backup key", "restore")
 ALWAYS_ASKING = ("stage", "drill")  # they break hosts, so no answer holds
