@@ -97,9 +97,10 @@ class BaseExporter(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("prometheus-node-exporter",)
 
     port: int = 9100  # port of its metrics
-    # parts of the node exporter that are on: only what alerts and consoles use, so that a scrape takes a few
-    # milliseconds
+    # parts of the node exporter that are on: only what alerts and consoles use, and what explains a failed burst, so
+    # that a scrape takes a few milliseconds
     collectors: tuple[str, ...] = (
+        "conntrack",
         "cpu",
         "diskstats",
         "ethtool",  # only the counters of packets that EC2 dropped or delayed above an instance's allowances
@@ -107,11 +108,13 @@ class BaseExporter(RoleSettings):
         "loadavg",
         "meminfo",
         "netdev",
+        "netstat",
         "pressure",
         "systemd",  # it needs D-Bus. With this default list, it reads only the units of the host's roles
         "textfile",
         "time",
         "uname",
+        "vmstat",
     )
 
     def exposes(self) -> list[Endpoint]:

@@ -192,8 +192,8 @@ def test_exports_host_metrics(host: Host, node: LiveNode) -> None:
         name
         for name in settings.collectors
         if f'node_scrape_collector_success{{collector="{name}"}} 1' not in lines
-        # Earlier versions have not switched `systemd` on. The check for drift reports that.
-        and (name != "systemd" or 'collector="systemd"' in shown)
+        # Earlier versions have not switched these on. The check for drift reports that.
+        and (name not in ("conntrack", "netstat", "systemd", "vmstat") or f'collector="{name}"' in shown)
         # In Debian 13, `pressure` reports a failure if the kernel lacks the pressure of interrupts, but has the rest
         and not any(line.startswith(f"node_{name}_") for line in lines)
     ]

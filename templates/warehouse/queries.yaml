@@ -16,3 +16,8 @@ primetime_warehouse:
     - gaps: {usage: GAUGE, description: "Parts of spools that were deleted before the warehouse had their events."}
     - shows: {usage: GAUGE, description: "Shows whose events are in the warehouse."}
     - unsettled_seconds: {usage: GAUGE, description: "Time since the last change of a show that has no file of its events yet."}
+# The exporter's own metrics of settings are off, because there are hundreds.
+pg_settings:
+  query: SELECT current_setting('max_connections')::int AS max_connections
+  metrics:
+    - max_connections: {usage: GAUGE, description: "Sessions that PostgreSQL admits at once."}

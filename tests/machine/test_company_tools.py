@@ -81,6 +81,22 @@ def as_root(project, command):
     return project.shell(f"primetime ssh -q box-1 -- {shlex.quote(command)}").stdout
 
 
+@pytest.mark.parametrize(
+    ("port", "metric"),
+    [
+        (9100, "node_netstat_TcpExt_ListenOverflows"),
+        (9100, "node_nf_conntrack_entries_limit"),
+        (9100, "node_vmstat_oom_kill"),
+        (9121, "redis_rejected_connections_total"),
+        (9187, "pg_settings_max_connections"),
+    ],
+)
+def test_the_metrics_that_explain_a_failed_burst_are_exported(project, port, metric):
+    assert metric in (REPO / "docs/metrics.md").read_text()
+    fetch = f"import urllib.request; print(urllib.request.urlopen('http://box-1:{port}/metrics').read().decode())"
+    assert f"\n{metric}" in as_root(project, f'python3 -c "{fetch}"')
+
+
 def test_root_has_the_clients_of_postgresql_and_redis(project):
     assert as_root(project, "primetime-psql -Atc 'SELECT current_user'").strip() == "postgres"
     assert "CREATE TABLE public.forgotten" in as_root(project, "primetime-pg_dump")
