@@ -22,7 +22,6 @@ def describe(topology: Topology) -> list[str]:
 
 def announce(topology: Topology) -> None:
     """Tell the operator of the steps that this command leaves open."""
-    host_knowledge.forget()  # another process may have recorded one
     for sentence in describe(topology):
         notices.send(sentence)
 
@@ -33,6 +32,7 @@ def announced_on_interrupt(topology: Topology) -> Iterator[None]:
     try:
         yield
     except KeyboardInterrupt:
+        host_knowledge.forget()  # the process of pyinfra may have recorded one
         announce(topology)
         raise
 
