@@ -52,14 +52,17 @@ def read(topology: Topology) -> ByHost:
     return {}
 
 
-def note_begun(topology: Topology, inputs: ByHost) -> None:
-    """Mark the hosts that are about to get other inputs, since an interrupted converge leaves them with a mixture."""
+def note_begun(topology: Topology, inputs: ByHost) -> ByHost:
+    """Mark the hosts that are about to get other inputs, since an interrupted converge leaves them with a mixture.
+
+    Returns the record with these marks.
+    """
 
     def mark(recorded: ByHost) -> ByHost:
         changing = [name for name in inputs if recorded.get(name, inputs[name]) != inputs[name]]
         return recorded | {name: recorded[name] | {UNFINISHED: "yes"} for name in changing}
 
-    _update(topology, mark)
+    return _update(topology, mark)
 
 
 def note_converged(topology: Topology, inputs: ByHost) -> None:
@@ -76,8 +79,8 @@ def forget(topology: Topology, names: Collection[str]) -> None:
     _update(topology, drop)
 
 
-def _update(topology: Topology, change: Callable[[ByHost], ByHost]) -> None:
-    """A failure is only a notice, because nothing but `plan` needs the record."""
+def _update(topology: Topology, change: Callable[[ByHost], ByHost]) -> ByHost:
+    """Returns the new record. After a failure that is empty, with a notice, because only `plan` needs the record."""
     try:
         recorded = read(topology)
         changed = change(recorded)
@@ -86,6 +89,8 @@ def _update(topology: Topology, change: Callable[[ByHost], ByHost]) -> None:
             state.write(NAME, _encode(changed))
     except Exception as error:  # also libcloud's
         notices.send(f"warning: the applied settings were not recorded for plan: {error_text.describe(error)}")
+        return {}
+    return changed
 
 
 def _encode(hosts: ByHost) -> str:

@@ -16,19 +16,22 @@ class Recording:
     def __init__(self, topology: Topology, limit: Sequence[str]) -> None:
         self._topology = topology
         self._inputs = converge_record.declared(topology)
+        self._recorded: converge_record.ByHost = {}
         if limit:
             chosen = self._entries_of(limit) - self._partly_chosen(limit)
             self._inputs = {name: inputs for name, inputs in self._inputs.items() if name in chosen}
 
     def begin(self) -> None:
-        converge_record.note_begun(self._topology, self._inputs)
+        self._recorded = converge_record.note_begun(self._topology, self._inputs)
 
     def end(self, report: ConvergeReport) -> None:
         """Record the hosts on which every operation has run."""
         failed = self._entries_of([each.host for each in report.failures])
         skipped = self._entries_of([each.host for each in report.not_tried])
         done = {name: inputs for name, inputs in self._inputs.items() if name not in failed | skipped}
-        converge_record.note_converged(self._topology, done)
+        is_recorded = all(self._recorded.get(name) == inputs for name, inputs in done.items())
+        if not is_recorded:  # reading the record again costs a survey of all servers
+            converge_record.note_converged(self._topology, done)
 
     def _entries_of(self, hosts: Collection[str]) -> set[str]:
         """A member has the entry of its scaling group."""
