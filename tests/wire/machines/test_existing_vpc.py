@@ -79,6 +79,7 @@ def test_the_operator_may_not_create_or_change_a_network(account: StrictAccount,
     policy = operator_policy.policy(parse(text(theirs), "t.yml"), account.as_user(ADMINISTRATOR).account)
     actions = [action for each in policy["Statement"] for action in each["Action"] if ":Describe" not in action]
     actions.remove("elasticloadbalancing:SetSubnets")  # changes the balancer, and no subnet
+    actions.remove("ec2:GetSecurityGroupsForVpc")  # only reads
     assert [each for each in actions if any(word in each for word in ("Vpc", "Subnet", "Route", "Gateway"))] == []
 
 
