@@ -45,6 +45,7 @@ def test_doctor_names_every_missing_package_and_one_command_that_installs_them(t
 def test_a_command_that_creates_hosts_reports_what_it_needs_and_leaves_nothing(tmp_path: Path) -> None:
     done = on_a_bare_machine(tmp_path / "scratch", "up --yes")
     assert done.returncode == 1
-    assert done.stderr.startswith("primetime: up needs ")
+    [error] = [line for line in done.stderr.splitlines() if " is on this machine" not in line]  # the user's clusters
+    assert error.startswith("primetime: up needs ")
     assert set(DEMO.values()) - {"maven"} <= set(done.stderr.replace(",", "").replace(":", "").split())
     assert not (tmp_path / "home").exists()
