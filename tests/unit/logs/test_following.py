@@ -30,6 +30,7 @@ from tests.support.log_store import inventory
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
 logs.live = lambda _: inventory()
+logs.mark_silent_hosts = lambda inventory, _: inventory  # the stand-in for ssh has no shared logins
 sys.argv[1:] = ["logs", "-f", "-t", "demo"]
 cli.main()
 """
