@@ -55,10 +55,16 @@ def command(*words: str, topology: str = "") -> str:
 
     `command("up", "--yes", topology="my show.yml")` → `primetime up -t 'my show.yml' --yes`.
     """
-    first = next((place for place, word in enumerate(words) if word.startswith("-")), len(words))
+    return command_line(with_topology(words, topology))
+
+
+def with_topology(words: Sequence[str], topology: str = "") -> list[str]:
+    """The arguments with `-t TOPOLOGY` before the first option. The default is the topology of this command."""
+    option_places = (place for place, word in enumerate(words) if word.startswith("-"))
+    first_option = next(option_places, len(words))
     named = [topology] if topology else _at_work_on
     option = ["-t", *named] if named else []
-    return command_line([*words[:first], *option, *words[first:]])
+    return [*words[:first_option], *option, *words[first_option:]]
 
 
 def command_in(folder: str, *words: str) -> str:
