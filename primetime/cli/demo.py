@@ -26,7 +26,8 @@ from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.stage import background
 from primetime.topology import Topology, load, processes
 from primetime.workflows import demo
-from primetime.workflows.demo import NEVER, Demo, DemoOptions
+from primetime.workflows.demo import NEVER, DemoOptions
+from primetime.workflows.demo_results import Demo, SeededState
 from primetime.workflows.status import summary
 
 if TYPE_CHECKING:
@@ -195,7 +196,7 @@ def _print_demo(running: Demo, console: Console) -> None:
         console.print_wrapped(sentence)
 
 
-def _print_seeded(console: Console, planted: demo.SeededState) -> None:
+def _print_seeded(console: Console, planted: SeededState) -> None:
     if planted:
         shows = ", ".join(planted["shows"]) or "no show"
         console.print_wrapped(f"seeded {plural(planted['updates'], 'update')} of {shows} (seed {planted['seed']})")

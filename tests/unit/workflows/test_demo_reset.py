@@ -9,7 +9,7 @@ import pytest
 from primetime.converge.engine.report import ConvergeReport, Failure
 from primetime.core.progress import SILENT
 from primetime.topology import load
-from primetime.workflows import demo, demo_reset
+from primetime.workflows import demo_on_hosts, demo_reset, demo_seed
 
 
 @pytest.mark.parametrize("failures", [(), (Failure("store-1", "Install Java", ""),)])
@@ -21,8 +21,8 @@ def test_tables_are_cleared_only_after_a_converge_has_succeeded(failures, monkey
         assert not clearing.wait(0.1), "it would enable a table that is being truncated"
         return ConvergeReport(changed=0, operations=1, changes=(), failures=failures)
 
-    monkeypatch.setattr(demo, "converge", converge)
-    monkeypatch.setattr(demo, "_send_seed", lambda *_: None)
+    monkeypatch.setattr(demo_on_hosts, "converge", converge)
+    monkeypatch.setattr(demo_seed, "send", lambda *_: None)
     monkeypatch.setattr(demo_reset, "clear_data", lambda *_: clearing.set())
-    *_, report = demo._reseed(SimpleNamespace(topology=load("demo")), seeded, SILENT)
+    *_, report = demo_on_hosts._reseed(SimpleNamespace(topology=load("demo")), seeded, SILENT)
     assert (report.failures, clearing.is_set()) == (failures, not failures)

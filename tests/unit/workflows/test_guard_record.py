@@ -142,8 +142,12 @@ def test_options_that_delete_are_refused_too(cluster, monkeypatch, line):
 
 @pytest.mark.parametrize("line", ["demo reset", "demo --expires 1h"])
 def test_a_cluster_that_is_no_demo_needs_a_confirmation(cluster, monkeypatch, line):
-    for name, stand_in in {"changing": changing, "_start_hosts": admit, "_reset_hosts": admit}.items():
-        monkeypatch.setattr(f"primetime.workflows.demo.{name}", stand_in)
+    for name, stand_in in {
+        "demo.changing": changing,
+        "demo_on_hosts.start": admit,
+        "demo_on_hosts.reset": admit,
+    }.items():
+        monkeypatch.setattr(f"primetime.workflows.{name}", stand_in)
     cluster.apply()
     assert cluster.run(line.split()) == ADMITTED and "was not created by demo" in cluster.stderr
     monkeypatch.setattr(Console, "can_ask", lambda _: True)
