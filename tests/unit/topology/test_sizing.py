@@ -22,7 +22,7 @@ from primetime.topology import as_processes, connection_limits, crowds, ec2_sche
 from primetime.topology.capacity_data import HELD_CONNECTIONS
 from roles.collector.settings import Collector
 from tests.support.docs import first_show_page
-from tests.support.docs.documented import texts
+from tests.support.docs.documented import block_with, texts
 from tests.support.production import PRODUCTION
 
 NOW = datetime(2026, 11, 28, tzinfo=UTC)
@@ -68,6 +68,21 @@ def test_the_readme_has_the_collectors_of_the_recommended_topology():
     assert needed_collectors.by_show(load("production")) == {"quiz": need.warm.collectors}
     readme = " ".join((REPO / "README.md").read_text().split())
     assert f"**{need.warm.collectors} collectors**" in readme and f"or {need.cold.collectors} if" in readme
+
+
+def test_the_manual_s_command_prints_the_readme_s_numbers_of_collectors(capsys):
+    [command] = block_with("docs/run/show.md", "show capacity")
+    without_setting, _, setting = command.partition(" --collector-connections ")
+
+    def collectors(line, crowd):
+        assert _run(line.split()[1:], Console()) == 0
+        return re.search(rf"a {crowd} crowd.*?: (\d+) collectors", capsys.readouterr().out)[1]
+
+    readme = " ".join((REPO / "README.md").read_text().split())
+    assert f"**{collectors(command, 'warm')} collectors**" in readme
+    assert f"or {collectors(command, 'cold')} if" in readme
+    assert f"`collector_connections: {setting}`" in readme
+    assert f"it plans {collectors(without_setting, 'warm')}." in readme
 
 
 def test_the_readme_has_lines_of_the_recommended_topology_and_its_costs():
