@@ -45,6 +45,8 @@ def add(parser: argparse.ArgumentParser) -> None:
         "--show", help="show or broadcast to send to (default: the first show, or drill if that has a start)"
     )
     parser.add_argument("--poll", default="", help="send only votes in this poll (default: a typical mix of events)")
+    # The live page passes the choices of a demo's poll, the winner first.
+    parser.add_argument("--choice", action="append", default=[], help=argparse.SUPPRESS)
     parser.add_argument("--plain", action="store_true", help="use plain HTTP, even if phones use HTTPS")
     parser.add_argument("--direct", action="store_true", help="bypass your own load balancer (collector_public_port)")
     parser.add_argument(
@@ -74,6 +76,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         connections=arguments.connections or AUTO_CONNECTIONS,
         stored_deadline_s=arguments.wait,
         poll=arguments.poll,
+        choices=tuple(arguments.choice),
         ahead_s=arguments.ahead or 0,
     )
     if arguments.check:

@@ -31,11 +31,13 @@ class Browsers:
     ends_s: int
     origin: str = "https://www.example.org"
 
-    def format_requests(self, show: str, viewers: Iterable[int], bodies: Iterable[bytes]) -> list[bytes]:
+    def format_requests(
+        self, show: str, viewers: Iterable[int], bodies: Iterable[bytes], viewer_name: bytes = VIEWER
+    ) -> list[bytes]:
         """A request for each viewer's number. A body has that viewer's events, with commas between them."""
         key, name = self.key.encode(), show.encode()
         headers = "\r\n".join((*_HEADERS, f"Origin: {self.origin}", f"Referer: {self.origin}/")).encode()
         return [
-            _REQUEST % (sign_token(key, name, VIEWER % viewer, self.ends_s), headers, len(body) + 2, body)
+            _REQUEST % (sign_token(key, name, viewer_name % viewer, self.ends_s), headers, len(body) + 2, body)
             for viewer, body in zip(viewers, bodies, strict=True)
         ]

@@ -7,6 +7,7 @@ not compared with the wrong bytes.
 
 from __future__ import annotations
 
+import json
 import re
 import zlib
 from collections.abc import Container, Sequence
@@ -19,8 +20,9 @@ from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS, SHOW
 from primetime.rehearsal.browsers import VIEWER, Browsers
 from primetime.rehearsal.ids import BLOCKS, MAX_UPDATES, PAIRS
+from primetime.rehearsal.race import Race
 
-BYTES_VERSION = 2  # 1 lacks `viewer_tokens`
+BYTES_VERSION = 3  # 2 lacks `choices`, and 1 also `viewer_tokens`
 MAX_BATCH = 100  # events in one POST
 MAX_USUAL_CONNECTIONS = 1024
 SENDING_SHARE = 0.96  # of the burst's length, which leaves time for the last responses
@@ -60,13 +62,20 @@ def undeclared_poll(declared: Container[str]) -> str:
     return next(f"q{number}" for number in count(1) if f"q{number}" not in declared)
 
 
+def _in_template(text: str) -> bytes:
+    """A text as it stands between the quotes of JSON, in a template for the operator %."""
+    escaped = json.dumps(text, ensure_ascii=False)[1:-1]
+    return escaped.replace("%", "%%").encode()
+
+
 @dataclass(frozen=True)
 class Plan:
     """Parameters of a rehearsal. Raises UsageError if they are invalid.
 
     `deadline_s` limits retries of a request, and the wait for any response. `stored_deadline_s` limits the wait after
     the last response until all events are readable. With `poll`, all events are votes in that poll. Otherwise they
-    are a typical mix, with votes in `mix_poll`.
+    are a typical mix, with votes in `mix_poll`. With `choices`, viewers whom no other run has vote for these, and
+    the first one wins.
     """
 
     show: str
@@ -81,6 +90,7 @@ class Plan:
     mix_poll: str = "q1"
     ahead_s: float = 0  # connections open so long before the burst, and stay idle
     viewer_tokens: bool = False  # each request comes from one viewer; otherwise each event has its own
+    choices: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if self.connections == AUTO_CONNECTIONS and self.batch > 0 and self.seconds > 0:
@@ -91,7 +101,9 @@ class Plan:
             raise UsageError(f"{self.updates} updates", hint=f"choose 1 to {MAX_UPDATES}")
         if not 1 <= self.batch <= MAX_BATCH:
             raise UsageError(f"a batch of {self.batch}", hint=f"choose 1 to {MAX_BATCH} updates")
-        if self.poll and not POLL.fullmatch(self.poll):
+        if self.choices and not self.poll:
+            raise UsageError("choices need a poll", hint="name it with --poll")
+        if self.poll and not self.choices and not POLL.fullmatch(self.poll):
             raise UsageError(f"{self.poll!r} is not a valid name of a poll", hint="write one like q2")
         if self.connections < 1:
             raise UsageError(f"{self.connections} connections", hint="choose at least 1")
@@ -124,17 +136,30 @@ class Burst:
     @classmethod
     def from_fields(cls, fields: dict[str, Any]) -> Burst:
         """Restore a burst from `dataclasses.asdict`."""
-        return cls(fields["run"], Plan(**fields["plan"]))
+        choices = tuple(fields["plan"].get("choices", ()))
+        return cls(fields["run"], Plan(**fields["plan"] | {"choices": choices}))
 
     @cached_property
     def run_bytes(self) -> bytes:
         return self.run.encode()
 
     @cached_property
+    def _viewer(self) -> bytes:
+        """A viewer's name, to be formatted with a number."""
+        return b"viewer-%b%%07d" % self.run_bytes[-8:].lower() if self.plan.choices else VIEWER
+
+    @cached_property
+    def _race(self) -> Race:
+        return Race(self.run_bytes, self.plan.choices, self.plan.updates)
+
+    @cached_property
     def _templates(self) -> tuple[bytes, ...]:
         """Templates of events, to be formatted with both parts of the id's end, the position and the viewer."""
         start = b'{"id":"%b%%b%%b","show":"%b",' % (self.run_bytes, self.plan.show.encode())
-        start += b'"pos_ms":%d,"user":"' + VIEWER + b'","type":'
+        start += b'"pos_ms":%d,"user":"' + self._viewer + b'","type":'
+        if self.plan.choices:
+            poll = _in_template(self.plan.poll)
+            return tuple(start + _VOTE % (poll, _in_template(choice)) for choice in self._race.slots)
         if not self.plan.poll:
             kinds = [kind.replace(b'"q1"', b'"%b"' % self.plan.mix_poll.encode()) for kind in _KINDS]
             return tuple(start + kinds[number % 10] % _CHOICES[number % 7] for number in range(70))
@@ -157,8 +182,7 @@ class Burst:
         start_ms, duration_ms, updates = self.plan.start_pos_ms, self.plan.duration_ms, self.plan.updates
         templates, blocks, pairs = self._templates, BLOCKS, PAIRS
         several, per_viewer = len(templates), self.plan.batch if self.plan.viewer_tokens else 1
-        # Votes in a poll are pseudo-random, so that the lead may change.
-        kinds = [zlib.crc32(b"%d" % number) for number in numbers] if self.plan.poll else numbers
+        kinds = self._kinds(numbers)
         return [
             templates[kind % several]
             % (
@@ -169,6 +193,13 @@ class Burst:
             )
             for kind, number in zip(kinds, numbers, strict=True)
         ]
+
+    def _kinds(self, numbers: Sequence[int]) -> Sequence[int]:
+        """For each event, a number that selects its template."""
+        if self.plan.choices:
+            return self._race.slots_of(numbers)
+        # Votes in a poll are pseudo-random, so that the lead may change.
+        return [zlib.crc32(b"%d" % number) for number in numbers] if self.plan.poll else numbers
 
     def numbers(self, request: int) -> range:
         """Numbers of the events in a request."""
@@ -187,7 +218,7 @@ class Burst:
             events = self.events(list(chain.from_iterable(map(self.numbers, requests))))
             bodies = [b",".join(events[first : first + batch]) for first in range(0, len(events), batch)]
         if isinstance(token, Browsers):
-            return token.format_requests(self.plan.show, requests, bodies)
+            return token.format_requests(self.plan.show, requests, bodies, self._viewer)
         authorization = f"Authorization: Bearer {token}\r\n".encode() if token else b""
         heads = {length: _HEAD % (authorization, length + 2) for length in set(map(len, bodies))}
         return [heads[len(body)] + body + b"]" for body in bodies]

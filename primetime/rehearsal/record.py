@@ -97,9 +97,13 @@ class Record:
         fields = asdict(self)
         del fields["outcomes"]
         fields["bytes_version"] = BYTES_VERSION
-        if not self.burst.plan.viewer_tokens:  # 0.5.0 can still check such a run
-            fields["bytes_version"] = 1
-            del fields["burst"]["plan"]["viewer_tokens"]
+        plan = fields["burst"]["plan"]
+        if not plan["choices"]:  # 0.9.0 can still check such a run
+            fields["bytes_version"] = 2
+            del plan["choices"]
+            if not plan["viewer_tokens"]:  # and so can 0.5.0
+                fields["bytes_version"] = 1
+                del plan["viewer_tokens"]
         folder.mkdir(parents=True, exist_ok=True)
         # Outcomes first, since run.json marks a complete record.
         write_bytes(folder / "outcomes", self.outcomes)
@@ -113,7 +117,7 @@ class Record:
             outcomes = (folder / "outcomes").read_bytes()
         except FileNotFoundError as error:
             raise PrimetimeError(f"no run {folder.name}", hint=f"choose one from {folder.parent}") from error
-        if (version := fields.pop("bytes_version")) not in (1, BYTES_VERSION):
+        if (version := fields.pop("bytes_version")) not in (1, 2, BYTES_VERSION):
             raise PrimetimeError(
                 f"{folder} is from an incompatible version (format {version}, not {BYTES_VERSION})",
                 hint="check it with that version of primetime",
