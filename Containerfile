@@ -1,12 +1,14 @@
 # The demo in one container: as processes by default, on real hosts with --privileged. See docs/start/demo.md.
 ARG BASE=docker.io/library/debian:12
-FROM $BASE
+FROM $BASE AS packages
 
 RUN apt-get -qq update \
-    && DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends \
+    && { DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends \
         ca-certificates git iproute2 mmdebstrap nftables openssh-client procps python3-venv systemd-container tini \
-    && : >/etc/machine-id && rm -f /var/lib/dbus/machine-id
+        >/tmp/apt.log 2>&1 || { cat /tmp/apt.log && false; }; } \
+    && : >/etc/machine-id && rm -f /var/lib/dbus/machine-id /tmp/apt.log
 
+FROM packages
 COPY . /opt/primetime
 RUN ln -s /opt/primetime/bin/primetime /usr/local/bin/primetime
 # Mount a project folder here to show that project.

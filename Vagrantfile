@@ -29,9 +29,12 @@ address = "127.0.0.1" if ["", "0"].include?(address)
 # This only looks up the route, and sends nothing.
 address = UDPSocket.open { |probe| probe.connect("192.0.2.1", 9) && probe.addr.last } if address == "1"
 is_shared = address != "127.0.0.1"
-variables = ENV.slice("PRIMETIME_TOPOLOGY", "PRIMETIME_DEMO_OPTIONS", "PRIMETIME_TIME_FACTOR")
+variables = ENV.slice(*%w[PRIMETIME_TOPOLOGY PRIMETIME_DEMO_OPTIONS PRIMETIME_TIME_FACTOR PRIMETIME_PORT PRIMETIME_SHARE])
+# For hints: primetime/core/launcher.py. Git Bash and its like set MSYSTEM.
+launcher = Vagrant::Util::Platform.windows? && !ENV["MSYSTEM"] ? "vagrant:powershell" : "vagrant"
 options = ["--port", port.to_s, "--share", "0.0.0.0", "--public", "http://#{address}:#{port}"]
-provision = ->(script) { ["env", *variables.map { |pair| pair.join("=") }, "sh", script, *options].shelljoin }
+assignments = variables.merge("PRIMETIME_LAUNCHER" => launcher).map { |pair| pair.join("=") }
+provision = ->(script) { ["env", *assignments, "sh", script, *options].shelljoin }
 
 # Yields the path, content and mode of each file, without hidden ones: they are a repository, Vagrant's state or secrets.
 each_file = lambda do |folder, inside, &take|
@@ -62,7 +65,7 @@ fetch = lambda do
   <<~SCRIPT
     clone=/var/cache/primetime-source
     if [ "$(cat $clone.name 2>/dev/null)" != #{source.shellescape} ]; then
-      command -v git >/dev/null || { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install git; }
+      command -v git >/dev/null || { apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install git >/dev/null; }
       rm -rf $clone $clone.name
       GIT_TERMINAL_PROMPT=0 git clone -q #{url.shellescape} $clone || {
         echo "primetime: the VM cannot read this repository: set PRIMETIME_SOURCE to a clone on your laptop"
@@ -132,7 +135,7 @@ Vagrant.configure("2") do |config|
   listen = is_shared ? "0.0.0.0" : "127.0.0.1"
   config.vm.network "forwarded_port", id: "page", guest: port, host: port, host_ip: listen
   config.vm.network "forwarded_port", id: "https", guest: port + 1, host: port + 1, host_ip: listen if is_shared
-  next container.configure(config, variables, options) if is_container
+  next container.configure(config, variables, launcher, options) if is_container
 
   config.ssh.insert_key = true # replaces the publicly known one
   config.vm.provision "shell", name: "Refuse passwords", run: "always", inline: refuse_passwords

@@ -9,6 +9,7 @@ module Primetime
     TOP = "/opt/primetime".freeze # as in the Containerfile
     DATA = { "home" => "/root/.primetime", "hosts" => "/var/lib/primetime" }.freeze
     FOR_HOSTS = %w[--privileged --cgroupns private --pids-limit -1].freeze
+    PACKAGES_IMAGE = "primetime-packages".freeze
     ANSWER_S = 20
 
     # `state` is Vagrant's folder. `each_file` takes a folder and its name, and yields each file's path, content and mode.
@@ -31,11 +32,17 @@ module Primetime
       ENV["VAGRANT_DEFAULT_PROVIDER"] = "docker"
     end
 
-    def configure(config, variables, page_options)
+    # `launcher` is for the hints of the demo alone: those of a command in `vagrant ssh` stay as they are.
+    def configure(config, variables, launcher, page_options)
       demo_options = variables["PRIMETIME_DEMO_OPTIONS"].to_s.shellsplit
       @has_hosts = demo_options.join(" ").match?(/--provider[= ]nspawn\b/)
       @settings = [variables.sort, page_options].inspect
-      script = ". #{TOP}/vm/run-demo.sh; run_demo primetime #{demo_options.shelljoin}; serve_page #{page_options.shelljoin}"
+      script = [
+        "export PRIMETIME_LAUNCHER=#{launcher}",
+        ". #{TOP}/vm/run-demo.sh",
+        "run_demo primetime #{demo_options.shelljoin}",
+        "serve_page #{page_options.shelljoin}"
+      ].join("; ")
       volumes = ["primetime-cache:/root/.cache/primetime", *DATA.map { |kind, path| "#{@name}-#{kind}:#{path}" }]
       FileUtils.mkdir_p(@context)
 
@@ -103,7 +110,15 @@ module Primetime
           File.binwrite(file, content.include?("\0") ? content : content.gsub("\r\n", "\n"))
           File.chmod(mode, file)
         end
+        keep_packages(machine)
       end
+    end
+
+    # Podman deletes an image's layers with it, unless they have a name. If this fails, Vagrant's own build says why.
+    def keep_packages(machine)
+      machine.ui.info("Preparing Debian's packages. The first time, this takes some minutes.")
+      stage = ["--file", File.join(@context, "Containerfile"), "--target", "packages"]
+      Vagrant::Util::Subprocess.execute("docker", "build", *stage, "--tag", PACKAGES_IMAGE, @context)
     end
 
     def fetch_source
@@ -142,7 +157,7 @@ module Primetime
       started = machine.provider.driver.inspect_container(machine.id).dig("State", "StartedAt")
       is_ready = Open3.popen2e("docker", "logs", "--follow", "--since", started, machine.id) do |_, log, process|
         log.set_encoding("UTF-8").each_line.any? do |line|
-          machine.ui.detail(line.chomp, prefix: false) unless line.scrub!.match?(/\A($|next steps|press Ctrl-C|primetime )/)
+          machine.ui.detail(line.chomp, prefix: false) unless line.scrub!.match?(/\A($|press Ctrl-C)/)
           line.start_with?("press Ctrl-C")
         end
       ensure

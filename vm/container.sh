@@ -18,5 +18,10 @@ case ${1:--} in
     *) exec "$@" ;;
 esac
 . "$(dirname "$0")/run-demo.sh"
+# For hints: primetime/core/launcher.py. By default, the host name is the start of the container's id.
+engine=docker
+[ ! -e /run/.containerenv ] || engine=podman
+id=$(uname -n | grep -Ex '[0-9a-f]{12}' || true)
+export PRIMETIME_LAUNCHER="$engine:$id" PRIMETIME_DEMO_OPTIONS="$*"
 run_demo primetime "$@"
 serve_page --share 0.0.0.0 --public "${PRIMETIME_PUBLIC:-http://127.0.0.1:8300}"

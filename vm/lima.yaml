@@ -7,4 +7,6 @@ memory: 6GiB
 disk: 20GiB
 mounts:
   - location: "~"  # read-only
+portForwards:  # only a page that is shared on all addresses reaches the laptop's network
+  - {guestIP: 0.0.0.0, guestIPMustBeZero: true, guestPortRange: [8300, 8301], hostIP: 0.0.0.0}
 containerd: {system: false, user: false}

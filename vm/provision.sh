@@ -37,8 +37,27 @@ write_command() { # the command `primetime` of this machine
     echo "exec sh $top/primetime/bin/primetime \"\$@\""
 }
 
+launcher() { # how the user has reached this machine, for hints: primetime/core/launcher.py
+    host_name=$(uname -n)
+    if [ "${PRIMETIME_LAUNCHER:-}" ]; then
+        echo "$PRIMETIME_LAUNCHER"
+    elif [ "${SUDO_USER:-}" = vagrant ]; then
+        echo vagrant
+    elif [ "${WSL_DISTRO_NAME:-}" ]; then
+        echo "wsl:$WSL_DISTRO_NAME"
+    elif [ -d /mnt/lima-cidata ]; then
+        echo "lima:${host_name#lima-}"
+    else
+        echo machine
+    fi
+}
+
 write_service() { # OPTIONS OF stage. The log has the live page's token.
     echo "umask 077 && exec >$log 2>&1 && umask 022 && set -e"
+    printf '%s\n' "export$(quoted "PRIMETIME_LAUNCHER=$(launcher)")"
+    for name in PRIMETIME_PORT PRIMETIME_SHARE; do # Vagrant's, which its hints repeat
+        ! value=$(printenv "$name") || printf '%s\n' "export$(quoted "$name=$value")"
+    done
     printf '%s\n' ". $top/primetime/vm/run-demo.sh" "run_demo $top/command ${PRIMETIME_DEMO_OPTIONS:-}"
     printf %s serve_page
     for word; do quoted "$word"; done
@@ -100,7 +119,7 @@ follow() { # prints the log until the live page answers
         lines=$(wc -l 2>/dev/null <$log || echo 0)
         new_lines=$(tail -n +$((shown + 1)) $log 2>/dev/null | head -n $((lines - shown)))
         shown=$lines
-        printf '%s\n' "$new_lines" | grep -Ev "^(\$|next steps|press Ctrl-C|$top/)" || true
+        printf '%s\n' "$new_lines" | grep -Ev "^(\$|press Ctrl-C)" || true
         [ "$state" = active ] || fail "the demo has not started: see above"
         ! printf %s "$new_lines" | grep -q '^press Ctrl-C' || return 0
     done

@@ -13,7 +13,7 @@ from primetime.cli import add_provider, add_take_over, add_topology
 from primetime.cli.host_options import add_allow_behind, add_dry_run, add_during_show, overrides_of
 from primetime.cli.parser import reading
 from primetime.cli.reports import print_changes, print_checks, print_endpoints, print_expiry
-from primetime.core import program
+from primetime.core import launcher, program
 from primetime.core.console import Console, table
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
@@ -218,7 +218,7 @@ def _print_next_steps(running: Demo, console: Console) -> None:
             (topology.command("ledger"), "check that no event is missing"),
             (topology.command("logs"), "read the services' logs"),
         ]
-    if running.certificate:
+    if running.certificate and launcher.current().is_direct:  # elsewhere the page follows, and says it if need be
         rows.insert(0, (topology.command("stage", "--share"), "let phones in your network vote on the live page"))
     console.print()
     console.print(table([*rows, (topology.command("down"), "delete everything")], ("next steps", "")))

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from ipaddress import ip_address
 from pathlib import Path
+from typing import ClassVar
 from urllib.parse import urlsplit
 
 from primetime.core import program
@@ -42,6 +43,20 @@ class Launcher:
     """The user runs primetime itself, from a clone or installed. Each method returns a command line to copy."""
 
     topology: str = ""
+    holds_terminal: ClassVar[bool] = True  # the live page runs until Ctrl-C
+
+    @property
+    def is_direct(self) -> bool:
+        return type(self) is Launcher
+
+    def equivalent_of(self, *words: str) -> str:
+        """Does what this command of primetime would do. `demo` and `down` must also work once the demo has ended."""
+        match words:
+            case ("down",):
+                return self.delete()
+            case ("demo", *options) if not options or options[0].startswith("-"):
+                return self.restart_with(*options)
+        return self.command(*words)
 
     def command(self, *words: str) -> str:
         """Runs a command of primetime, such as `status`, on the demo."""
@@ -59,9 +74,9 @@ class Launcher:
         """Prints the live page's address with its token."""
         return self.command("stage")
 
-    def use_hosts(self) -> str:
-        """Replaces a demo as processes by one on hosts."""
-        [called, *arguments] = shlex.split(self.restart_with("--provider", "nspawn"))
+    def use_hosts(self, *options: str) -> str:
+        """Replaces a demo as processes by one on hosts, with these further options of `demo`."""
+        [called, *arguments] = shlex.split(self.restart_with("--provider", "nspawn", *options))
         path = called if "/" in called else shutil.which(called) or called  # sudo has its own PATH
         return f"{self.delete()} && {shlex.join(['sudo', path, *arguments])}"
 
@@ -78,6 +93,7 @@ class Vagrant(Launcher):
     """`vagrant up`, with a VM or with Docker."""
 
     is_powershell: bool = False
+    holds_terminal: ClassVar[bool] = False
 
     def command(self, *words: str) -> str:
         return f'vagrant ssh -c "sudo {shlex.join(self._inside(*words))}"'
@@ -91,9 +107,9 @@ class Vagrant(Launcher):
     def show_page(self) -> str:
         return self._vagrant("up", {})
 
-    def use_hosts(self) -> str:
+    def use_hosts(self, *options: str) -> str:
         then = ";" if self.is_powershell else " &&"
-        return f"{self.delete()}{then} {self.restart_with('--provider', 'nspawn')}"
+        return f"{self.delete()}{then} {self.restart_with('--provider', 'nspawn', *options)}"
 
     def delete(self) -> str:
         return "vagrant destroy -f"
@@ -132,8 +148,8 @@ class Container(Launcher):
     def show_page(self) -> str:
         return f"{self.engine} logs {self.name}"
 
-    def use_hosts(self) -> str:
-        return self._run(_demo_options(), os.environ.get("PRIMETIME_PUBLIC", ""), is_privileged=True)
+    def use_hosts(self, *options: str) -> str:
+        return self._run(_demo_options(*options), os.environ.get("PRIMETIME_PUBLIC", ""), is_privileged=True)
 
     def delete(self) -> str:
         return f"{self.engine} rm -fv {self.name}"
@@ -158,6 +174,7 @@ class Machine(Launcher):
 
     as_root: str = "sudo"  # runs a command in the machine
     deletion: str = ""
+    holds_terminal: ClassVar[bool] = False
 
     def command(self, *words: str) -> str:
         return f"{self.as_root} {shlex.join(self._inside(*words))}"
@@ -172,8 +189,8 @@ class Machine(Launcher):
     def show_page(self) -> str:
         return f"{self.as_root} cat /run/primetime-demo.log"
 
-    def use_hosts(self) -> str:
-        return f"{self.command('down')}; {self.restart_with('--provider', 'nspawn')}"
+    def use_hosts(self, *options: str) -> str:
+        return f"{self.command('down')}; {self.restart_with('--provider', 'nspawn', *options)}"
 
     def delete(self) -> str:
         return self.deletion or f"{self.as_root} systemctl disable --now primetime-demo; {self.command('down')}"
@@ -199,9 +216,25 @@ def current(topology: str = "") -> Launcher:
     return Launcher(topology)
 
 
+def advice_for_phones(started: Launcher) -> list[str]:
+    """The lines for a terminal that say how to let phones in."""
+    command = started.let_phones_in()
+    first_step = "press Ctrl-C and " if started.holds_terminal else ""
+    lines = [f"phones cannot reach this page; to let them vote, {first_step}run:", f"  {command}"]
+    if ADDRESS in command:
+        lines.append(f"  {ADDRESS} is your laptop's address in the room's network")
+    if isinstance(started, Machine):
+        lines.append(f"  the laptop must forward port {_PORT} to this machine: see docs/start/demo.md")
+    return lines
+
+
 def _demo_options(*added: str) -> list[str]:
     """The options with which the demo was started, and then these. The last of two equal options counts."""
-    return [*shlex.split(os.environ.get(OPTIONS_VARIABLE, "")), *added]
+    given = os.environ.get(OPTIONS_VARIABLE, "")
+    try:
+        return [*shlex.split(given), *added]
+    except ValueError:  # a container's arguments come unquoted, and a path may have an apostrophe
+        return [*given.split(), *added]
 
 
 def _is_privileged() -> bool:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from primetime.core import run_log
+from primetime.core import launcher, run_log
 from primetime.core.progress import Reporter
 from primetime.inventory import phones
 from primetime.inventory.live import live
@@ -152,10 +152,14 @@ def _serve(
     def ready() -> None:
         address = f"{presenter_url(listens, public)}#{kept.token}"
         reporter.print(f"live page: {address}")
-        if public or urlsplit(billing.vote_at).hostname == LOOPBACK:
-            reporter.print(f"voting page: {billing.vote_at}")
-        elif billing.vote_at:
+        admits_phones = launcher.phones_can_open(billing.vote_at)
+        if admits_phones and not public:
             reporter.print(f"phones in this network can vote at {billing.vote_at}, and access nothing else")
+        elif billing.vote_at:
+            reporter.print(f"voting page: {billing.vote_at}")
+        if not admits_phones:
+            for line in launcher.advice_for_phones(launcher.current()):
+                reporter.print(line)
         reporter.print("press Ctrl-C to stop; no traffic is sent until you start a burst")
         on_ready({"topology": billing.topology, "url": address, "vote": billing.vote_at})
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from primetime.core import distributions, notices, program
+from primetime.core import distributions, launcher, notices
 from primetime.core.brand import Brand
 from primetime.core.errors import Problem, UsageError, joined
 from primetime.core.paths import (
@@ -177,6 +177,9 @@ class Topology:
         """The refusal of a command or an option by the provider `processes`. `options` are for the new demo."""
         start = self.command("demo", "--provider", "nspawn", *options)
         hint = f"run {self.command('down')}, then {start} as root or in a container with --privileged"
+        started = launcher.current(self.given or self.name)
+        if not started.is_direct:
+            hint = f"run {started.use_hosts(*options)}"
         if what in ("exec", "ssh"):
             hint = f"read the logs with {self.command('logs')}, or give up the data and {hint}"
         if what == "converge":
@@ -230,7 +233,7 @@ class Topology:
         """
         if not self.can(Ability.LOG_IN) and words[:1] in (("converge",), ("verify",)):
             words = ("up",) if words[0] == "converge" else ("status",)
-        return program.command(*words, topology=self.given or self.name)
+        return launcher.current(self.given or self.name).equivalent_of(*words)
 
     def in_group(self, group: str) -> list[NodeSpec]:
         """The nodes of one inventory group, in order of declaration."""

@@ -4,23 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from primetime.core import launcher
 from primetime.drivers.processes import landlock
 
 PROVIDER = "processes"
 ROLES = ("hbase", "redis", "collector", "shipper")  # each has a process.py
-_LIMITS = (
-    "only collector, shipper, Redis and HBase run; this does not show provisioning,",
-    "  firewalls, sandboxes, HDFS, failover, monitoring or safety from power cuts",
-    "  (for those, run the demo as root, or in a container with --privileged)",
-    "other users of this machine can reach this HBase, which has no password",
-)
 _STORE = ("hbase", "hbase_master", "hbase_regionserver", "hbase_thrift")
 
 
 def limits() -> list[str]:
     """Return the lines that say what a cluster of processes does not show or protect."""
-    unconfined = "  and through it delete any of your files: this kernel lacks Landlock (Linux 5.19)"
-    return [*_LIMITS, *([] if landlock.is_available() else [unconfined])]
+    started = launcher.current()
+    remedy = "the demo as root, or in a container with --privileged" if started.is_direct else started.use_hosts()
+    lines = [
+        "only collector, shipper, Redis and HBase run; this does not show provisioning,",
+        "  firewalls, sandboxes, HDFS, failover, monitoring or safety from power cuts",
+        f"  (for those, run {remedy})",
+        "other users of this machine can reach this HBase, which has no password",
+    ]
+    if not landlock.is_available():
+        lines.append("  and through it delete any of your files: this kernel lacks Landlock (Linux 5.19)")
+    return lines
 
 
 def running_groups(declared: Iterable[Sequence[str]]) -> Iterator[tuple[str, ...]]:

@@ -38,11 +38,15 @@ def test_the_demo_passes_and_its_page_answers_on_the_published_port(podman, is_p
     options = [*LIMITS, "--network", "slirp4netns:port_handler=slirp4netns", "-e", f"PRIMETIME_PUBLIC={page}"]
     command = podman.command("run", *options, *documented_options(is_privileged, port))
     container, output = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True), ""
-    while "press Ctrl-C" not in output and (line := container.stdout.readline()):
+    while "press Ctrl-C to stop" not in output and (line := container.stdout.readline()):
         output += line
     print(output)
     [token] = set(re.findall(rf"live page: {page}/#([\w-]+)", output))
     assert ("checks passed" in output) == is_privileged
+    [share] = re.findall(r"(?m)^  podman run .*PRIMETIME_PUBLIC=http://ADDRESS:8300.*", output)
+    assert ("--privileged" in share) == is_privileged
+    [status] = re.findall(r"(?m)^podman exec -it (\w+ primetime status -t demo)", output)
+    podman.run("exec", *status.split())
     with build_opener(ProxyHandler({})).open(f"{page}/snapshot?token={token}", timeout=600) as answer:
         assert json.load(answer)["topology"] == "demo"
     podman.run("exec", NAME, "primetime", "rehearse", "--updates", "1000", "--in", "1s")

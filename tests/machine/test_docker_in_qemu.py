@@ -52,7 +52,7 @@ def demo(laptop, line):
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as terminal:
         try:
             output = ""
-            while "press Ctrl-C" not in output and (printed := terminal.stdout.readline()):
+            while "press Ctrl-C to stop" not in output and (printed := terminal.stdout.readline()):
                 print(printed, end="", flush=True)
                 output += printed
             [token] = set(re.findall(r"http://127.0.0.1:8300/#([\w-]+)", output))

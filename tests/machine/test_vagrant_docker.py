@@ -61,7 +61,7 @@ def browser(tmp_path):
 
 def open_page(browser, output):
     """Open the address with which `vagrant up` has ended, and return the number of stored events."""
-    [address] = re.findall(r"live page: (http://127\.0\.0\.1:\S+)", "\n".join(output.splitlines()[-2:]))
+    [address] = re.findall(r"live page: (http://127\.0\.0\.1:\S+)", "\n".join(output.splitlines()[-4:]))
     browser.get("about:blank")
     browser.get(address)
     wait_for(lambda: text(browser, "stored")[:1].isdigit(), "the totals", CLUSTER_S)
@@ -86,15 +86,23 @@ def test_a_clone_gives_a_burst_on_the_page_and_keeps_it_until_destroy(vagrant, p
     assert published(podman) == {"127.0.0.1"}
     press(browser, "b")
     wait_for(lambda: " 0 missing" in text(browser, "told"), "the burst is stored", CLUSTER_S)
-    assert vagrant(clone, "up").splitlines()[-2:] == output.splitlines()[-2:]
+    assert vagrant(clone, "up").splitlines()[-4:] == output.splitlines()[-4:]
+    assert output.endswith(" PRIMETIME_SHARE=1 vagrant reload\n") and "vagrant destroy -f  " in output
+    assert "as root" not in output and "Setting up" not in output
+    [status] = re.findall(r'(?m)^vagrant (ssh -c "sudo primetime status.*")', output)
+    assert "collector" in vagrant(clone, status)
     vagrant(clone, "ssh -- exit 7", 7)
 
     vagrant(clone, "halt")
     assert podman.run("ps", "--quiet") == ""
     assert open_page(browser, vagrant(clone, "up")) > before + 100_000  # the burst, and a second rehearsal
     vagrant(clone, "ssh -c 'sudo primetime ledger'")
+    layers = podman.run("image", "inspect", "--format", "{{.RootFS.Layers}}", "primetime-packages")
+    image = podman.run("ps", "--format", "{{.ImageID}}").strip()
+    assert podman.run("image", "inspect", "--format", "{{.RootFS.Layers}}", image).startswith(layers.rstrip("]\n"))
     vagrant(clone, "destroy -f")
     require_nothing_left(podman)
+    assert podman.run("image", "inspect", "--format", "{{.RootFS.Layers}}", "primetime-packages") == layers
 
 
 def test_a_project_shows_its_error_then_its_brand_and_poll(vagrant, podman, browser, tmp_path):

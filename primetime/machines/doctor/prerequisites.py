@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 
 from primetime.artifacts import KINDS, jars, programs
+from primetime.core import launcher
 from primetime.core.download_errors import download_error
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import cache, page
@@ -175,7 +176,9 @@ def require_root(verb: str) -> None:
     if os.geteuid() != 0:
         raise PrimetimeError(f"{verb} creates hosts and networks, which needs root", hint="run it as root or with sudo")
     if reason := host.why_no_hosts():
-        raise PrimetimeError(f"{verb} cannot work: {reason}", hint=CONTAINER_HINT)
+        started = launcher.current()
+        hint = CONTAINER_HINT if started.is_direct else f"run {started.use_hosts()}"
+        raise PrimetimeError(f"{verb} cannot work: {reason}", hint)
 
 
 def require(packages: Iterable[str], verb: str) -> None:

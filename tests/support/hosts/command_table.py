@@ -60,7 +60,7 @@ TOGETHER = [
     Row("certificate show"),
     Row("export wrk"),
     Row("doctor"),
-    Row("stage --port 0", until="press Ctrl-C"),
+    Row("stage --port 0", until="press Ctrl-C to stop"),
     Row("audience settle", (WAREHOUSE,)),
     Row(f"poll token {SHOW}"),  # like open and close, it needs only one of HBase and Redis
     Row("snapshot take"),

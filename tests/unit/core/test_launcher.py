@@ -3,6 +3,7 @@
 import pytest
 
 from primetime.core import launcher
+from primetime.topology import as_processes, load, processes
 
 PROVISION = "sh /opt/primetime-demo/primetime/vm/provision.sh"
 CACHE = "-v primetime-cache:/root/.cache/primetime"
@@ -78,3 +79,21 @@ def test_hosts_replace_the_processes_of_a_user_without_root(started_by):
     assert started_by("").use_hosts() == (
         "bin/primetime down -t demo && sudo bin/primetime demo -t demo --provider nspawn"
     )
+
+
+def test_a_topology_s_hints_are_for_vagrant_after_vagrant_up(started_by):
+    started_by("vagrant")
+    demo = as_processes(load("demo"))
+    assert (demo.command("down"), demo.command("demo")) == ("vagrant destroy -f", "vagrant up")
+    assert demo.command("demo", "reset") == 'vagrant ssh -c "sudo primetime demo reset -t demo"'
+    assert demo.needs_hosts("--with", "--with", "warehouse").hint == (
+        "run vagrant destroy -f && PRIMETIME_DEMO_OPTIONS='--provider nspawn --with warehouse' vagrant up"
+    )
+    assert "as root" not in " ".join(processes.limits())
+
+
+@pytest.mark.parametrize(("way", "needs_address"), [("", False), ("vagrant", False), ("docker:ab12", True)])
+def test_the_terminal_explains_a_placeholder(way, needs_address, started_by):
+    advice = launcher.advice_for_phones(started_by(way))
+    assert ("ADDRESS is your laptop's address" in advice[-1]) == needs_address
+    assert ("Ctrl-C" in advice[0]) == (way != "vagrant")

@@ -120,6 +120,7 @@ def install(
 ) -> str:
     """Start the demo with these options of `demo`. Returns the address of its live page, with the token."""
     variables = [f"PRIMETIME_TOPOLOGY={Path(topology.file).stem}", f"PRIMETIME_DEMO_OPTIONS={shlex.join(options)}"]
+    variables.append("PRIMETIME_LAUNCHER=ec2")
     variables += [f"{FACTOR_VARIABLE}={os.environ[FACTOR_VARIABLE]}"] if FACTOR_VARIABLE in os.environ else []
     stage = ["--port", "443", "--share", "0.0.0.0", "--public", f"https://{address}"]
     provision = shlex.join(["env", *variables, "sh", "../primetime/vm/provision.sh", *stage])
