@@ -48,7 +48,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         outputs.write(file, junit.of_checks(report.results))
     for result in report.results if console.verbose else ():
         if result.details:
-            console.print(masked(f"{result.node}: {result.role}: {result.check}:\n{result.details}"))
+            console.print(masked(f"{result.node}: {result.role}: {result.check}: {result.place}".rstrip()))
+            console.print(masked(result.details))
     print_checks(console, report)
     if undeclared := provider_for(topology).list_undeclared():
         console.print(changes.undeclared_sentence(topology, undeclared))

@@ -3,25 +3,22 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import traceback
 import warnings
 from collections.abc import Generator, Sequence
 from dataclasses import asdict, replace
 from itertools import filterfalse
-from pathlib import Path
 from typing import IO, Any
 
 import pytest
 
 from primetime.core.masking import masked
-from primetime.core.paths import PACKAGE, project
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
 from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, has_own_mark, limit_of, text_of
 from primetime.verify.pytest_job import ALL_DESELECTED, CHECK_TIMEOUT_S, TIMEOUT_SIGNAL, Event, Job
-from primetime.verify.result import Result, evidence
+from primetime.verify.result import Result, evidence, last_own_place, place_of
 
 Outcome = dict[str, Any]  # fields of a Result
 UNFINISHED: Outcome = {"is_error": True, "why": "pytest stopped before the end of this check"}
@@ -104,7 +101,8 @@ class ResultWriter:
         error = call.excinfo.value if call.excinfo else None
         is_assertion = isinstance(error, AssertionError | pytest.fail.Exception)
         why = _cause(error) if error and not is_assertion else evidence(str(error or report.longreprtext))
-        report.primetime_failure = {"why": why, "is_error": call.when != "call" or bool(error and not is_assertion)}
+        is_error = call.when != "call" or bool(error and not is_assertion)
+        report.primetime_failure = {"why": why, "is_error": is_error, "place": place_of(error) if error else ""}
         return report
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -189,10 +187,5 @@ def _cause(error: BaseException) -> str:
         places, text = [(str(item.path), (item.location[1] or 0) + 1)], f"fixture {error.argname!r} not found"
     elif "MOLECULE_" in text:
         text += ": remove Molecule's header, since primetime supplies the hosts"
-    root, places = os.path.normpath(project()), [(os.path.normpath(file), line) for file, line in places]
-    own = [
-        f"{Path(file).relative_to(root)}:{line}: "
-        for file, line in places
-        if Path(file).is_relative_to(root) and not file.startswith(str(PACKAGE)) and "site-packages" not in file
-    ]
-    return evidence("".join([*own[-1:], text]))
+    place = last_own_place(places)
+    return evidence(f"{place}: {text}" if place else text)

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import os
+import traceback
+from collections.abc import Iterable
 from dataclasses import dataclass
+from pathlib import Path
 
 from primetime.core.masking import masked
+from primetime.core.paths import PACKAGE, REPO, project
 
 EVIDENCE_LENGTH = 200
 
@@ -24,9 +29,31 @@ class Result:
     seconds: float = 0.0
     details: str = ""  # the whole message of a failure
     note: str = ""  # advice that a built-in check has returned, although it passed
+    place: str = ""  # FILE:LINE of a failure. The project's files are relative to its folder
 
 
 def evidence(text: str) -> str:
     """The first line of a message. pytest's explanation of an assertion has the values in its second line."""
     first, *more = masked(text).split("\n")
     return (f"{first}{more[0]}" if first.startswith("assert ") and more else first)[:EVIDENCE_LENGTH]
+
+
+def place_of(error: BaseException) -> str:
+    """FILE:LINE of the last frame in the project's files, or else in primetime's checks. Empty without both."""
+    frames = [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
+    in_primetime = [f"{file}:{line}" for file, line in frames if _is_check_of_primetime(file)]
+    return last_own_place(frames) or "".join(in_primetime[-1:])
+
+
+def last_own_place(frames: Iterable[tuple[str, int | None]]) -> str:
+    """FILE:LINE of the last of these frames that is in the project's own files, or an empty text."""
+    root, place = os.path.normpath(project()), ""
+    for name, line in frames:
+        file = Path(os.path.normpath(name))
+        if file.is_relative_to(root) and not file.is_relative_to(PACKAGE) and "site-packages" not in file.parts:
+            place = f"{file.relative_to(root)}:{line}"
+    return place
+
+
+def _is_check_of_primetime(file: str) -> bool:
+    return Path(file).is_relative_to(REPO / "roles") or Path(file) == PACKAGE / "verify" / "common_checks.py"

@@ -25,7 +25,7 @@ from primetime.verify import collect, pytest_runner, ssh_backend, starting
 from primetime.verify.collect import Check
 from primetime.verify.live_node import LiveNode, live_node, observe_network
 from primetime.verify.port_matrix import Network
-from primetime.verify.result import Result, evidence
+from primetime.verify.result import Result, evidence, place_of
 
 if TYPE_CHECKING:
     import pytest
@@ -172,7 +172,8 @@ def run_check(node: LiveNode, check: Check, host: Any, network: Future[Network])
     except (SkipTest, pytest.skip.Exception, pytest.xfail.Exception) as reason:
         result = replace(result, skipped=True, why=evidence(str(reason)))
     except (AssertionError, pytest.fail.Exception) as failure:  # pytest.raises ends with the second one
-        result = replace(result, why=evidence(str(failure)), details=str(failure))
+        result = replace(result, why=evidence(str(failure)), details=str(failure), place=place_of(failure))
     except (Exception, SystemExit) as error:
-        result = replace(result, why=evidence(f"{type(error).__name__}: {error}"), is_error=True)
+        why = evidence(f"{type(error).__name__}: {error}")
+        result = replace(result, why=why, is_error=True, place=place_of(error))
     return replace(result, seconds=time.monotonic() - began)

@@ -242,3 +242,8 @@ def test_the_runner_of_built_in_checks_refuses_what_it_does_not_implement(text, 
     exec(f"import pytest, unittest\n{text}", vars(module))
     with pytest.raises(UsageError):
         collect.plain_checks(module)
+
+
+def test_a_failure_has_its_last_line_in_the_project_s_files(project):
+    project.write(VERIFY, "import json\ndef test_equal(host):\n    assert 1 == 2\ndef test_read(host): json.loads('')")
+    assert [result.place for result in run()] == [f"{VERIFY}:3", f"{VERIFY}:4"]
