@@ -7,7 +7,7 @@ import re
 import shlex
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
@@ -19,7 +19,7 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import operation_name
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import folders
-from primetime.converge.removal.record import UNITS, Record, Resources, is_within
+from primetime.converge.removal.record import UNITS, Record, Resources, is_within_any
 from primetime.core.deletion import DATA_PLACES, FOLDER, OUR_FOLDERS, TREE
 from primetime.core.unit_files import unit_name
 from primetime.rolespec.built_in import is_built_in
@@ -51,16 +51,20 @@ class Declarations:
     links: dict[str, str] = field(default_factory=dict)  # as `Record.links`
     own_folders: dict[str, str] = field(default_factory=dict)  # as `Record.folders`
     services: set[str] = field(default_factory=set)  # the units in the roles' `services`
-    managed_units: set[str] = field(default_factory=set)  # those that an operation starts or stops
+    managed_units: set[str] = field(default_factory=set)  # the units that an operation starts or stops
 
 
-def declarations_of(state: State, host: Host, before: Record, ask: Callable[[str], str]) -> Declarations:
-    """The declarations of a prepared host. Files that the host had before their role came are not the role's."""
-    found, groups = Declarations(), _groups_by_title(host)
+def declarations_of(state: State, host: Host, before: Record, query: Callable[[str], str]) -> Declarations:
+    """The declarations of a prepared host. `query` runs a command there that changes nothing.
+
+    Files that the host had before their role came are not the role's.
+    """
+    declared = Declarations()
+    groups = _groups_by_title(host)
     role_of = state.role_of[host.name] if isinstance(state, ProjectState) else {}
     without_service = set(filter(has_no_service, host.groups))
-    kept = list(data_dirs(without_service))
-    named = defaultdict[str, set[str]](set)  # function of an operation → its paths
+    data_folders = list(data_dirs(without_service))
+    paths_by_function = defaultdict[str, set[str]](set)
     for op_hash in host.op_hash_order:
         if op_hash not in state.ops[host]:
             continue
@@ -68,62 +72,86 @@ def declarations_of(state: State, host: Host, before: Record, ask: Callable[[str
         title = operation_name(state, op_hash).partition(" | ")[0]
         group = role_of[op_hash] if role_of.get(op_hash) in without_service else groups.get(title, role_of.get(op_hash))
         is_content = group in without_service and function in _FILE_OPERATIONS
-        is_content = is_content and not any(is_within(str(arguments.get("dest")), folder) for folder in kept)
-        placed = _resources_of(function, arguments, is_content)
-        kept += placed.data if function == "data_folder" else ()
-        found.replaced.update(placed.paths if is_content else ())
-        if function in _SECRET_OPERATIONS and "dest" in arguments:
-            found.secrets.add(posixpath.normpath(str(arguments["dest"])))
-        if function == "link" and arguments.get("symbolic", True):
-            shared = (path for path in placed.paths if not path.startswith(OWN_PREFIXES))
-            found.links |= dict.fromkeys(shared, str(arguments.get("target")))
-        if function == "service" and "service" in arguments:
-            found.managed_units.add(unit_name(str(arguments["service"])))
-        named[function].update(placed.paths, placed.data)
-        found.everything |= placed
-        found.folders.update((*placed.paths, *placed.data) if function in _FOLDER_OPERATIONS else ())
-        if placed.paths and isinstance(state, ProjectState) and op_hash in state.declared_at:
+        is_content = is_content and not is_within_any(str(arguments.get("dest")), data_folders)
+        resources = _resources_of(function, arguments, is_content)
+        if function == "data_folder":
+            data_folders += resources.data
+        if is_content:
+            declared.replaced.update(resources.paths)
+        _add_operation(declared, function, arguments, resources)
+        paths_by_function[function].update(resources.paths, resources.data)
+        if resources.paths and isinstance(state, ProjectState) and op_hash in state.declared_at:
             name = pyinfra_patches.full_name(state.ops[host][op_hash])
             if copied := folders.copied_names(name, arguments, partial(state.locate, op_hash)):
-                found.contents.setdefault(placed.paths[0], []).extend(copied)
+                declared.contents.setdefault(resources.paths[0], []).extend(copied)
         if group:
-            is_shared = function == "directory" and placed.paths and not placed.paths[0].startswith(OWN_PREFIXES)
-            found.roles[group] = found.roles.get(group, Resources()) | (Resources() if is_shared else placed)
-            found.titles.setdefault(group, title)
-    for group in host.groups:
+            is_shared = function == "directory" and resources.paths and not resources.paths[0].startswith(OWN_PREFIXES)
+            owned = Resources() if is_shared else resources
+            declared.roles[group] = declared.roles.get(group, Resources()) | owned
+            declared.titles.setdefault(group, title)
+    _add_settings(declared, host.groups)
+    _drop_foreign_files(declared, before, query)
+    _drop_foreign_data(declared, before, query)
+    _drop_foreign_users(declared, before, query)
+    declared.own_folders = _own_folders(declared, before, paths_by_function, query)
+    return declared
+
+
+def _add_operation(declared: Declarations, function: str, arguments: Mapping[str, Any], resources: Resources) -> None:
+    """Add the secrets, links, units and folders of one operation, whichever role it belongs to."""
+    if function in _SECRET_OPERATIONS and "dest" in arguments:
+        declared.secrets.add(posixpath.normpath(str(arguments["dest"])))
+    if function == "link" and arguments.get("symbolic", True):
+        shared = (path for path in resources.paths if not path.startswith(OWN_PREFIXES))
+        declared.links |= dict.fromkeys(shared, str(arguments.get("target")))
+    if function == "service" and "service" in arguments:
+        declared.managed_units.add(unit_name(str(arguments["service"])))
+    declared.everything |= resources
+    if function in _FOLDER_OPERATIONS:
+        declared.folders.update(resources.paths, resources.data)
+
+
+def _add_settings(declared: Declarations, groups: Iterable[str]) -> None:
+    """Add the services and data folders that the settings of these roles name."""
+    for group in groups:
         if cls := settings_classes().get(group):
-            placed = Resources(units=tuple(map(unit_name, cls.services)), data=cls.data_dirs)
-            found.services.update(placed.units)
-            found.roles[group] = found.roles.get(group, Resources()) | placed
-            found.everything |= placed
-    _drop_foreign_files(found, before, ask)
-    _drop_foreign_data(found, before, ask)
-    _drop_foreign_users(found, before, ask)
-    found.own_folders = _own_folders(found, before, named, ask)
-    return found
+            resources = Resources(units=tuple(map(unit_name, cls.services)), data=cls.data_dirs)
+            declared.services.update(resources.units)
+            declared.roles[group] = declared.roles.get(group, Resources()) | resources
+            declared.everything |= resources
 
 
 def _own_folders(
-    found: Declarations, before: Record, named: Mapping[str, set[str]], ask: Callable[[str], str]
+    declared: Declarations, before: Record, paths_by_function: Mapping[str, set[str]], query: Callable[[str], str]
 ) -> dict[str, str]:
-    """The kinds of the folders that roles declare as data, or are about to create."""
-    paths = {path for placed in found.roles.values() for path in placed.paths}
-    data = {path for placed in found.roles.values() for path in placed.data}
-    trees = data & {*named["data_folder"], *data_dirs(found.roles)}
-    trees |= paths & {path for function in _CHECKOUT_OPERATIONS for path in named[function]}
-    new = data - trees - {path for placed in (*before.roles.values(), *before.left.values()) for path in placed.data}
-    new -= {*folders.existing(sorted(new), ask)}
+    """The kinds of the folders that roles declare as data, or are about to create.
+
+    A purge deletes a TREE with everything in it, and a FOLDER only if it is empty.
+    """
+    paths = {path for resources in declared.roles.values() for path in resources.paths}
+    data = {path for resources in declared.roles.values() for path in resources.data}
+    declared_as_data = {*paths_by_function["data_folder"], *data_dirs(declared.roles)}
+    checkouts = {path for function in _CHECKOUT_OPERATIONS for path in paths_by_function[function]}
+    trees = (data & declared_as_data) | (paths & checkouts)
+    recorded_data = {path for resources in before.all_resources() for path in resources.data}
+    unrecorded = data - trees - recorded_data
+    new = unrecorded - set(folders.existing(sorted(unrecorded), query))
     trees |= {path for path in new if path.startswith(DATA_PLACES)}
-    return dict.fromkeys(new | (paths & named["directory"]), FOLDER) | dict.fromkeys(trees, TREE)
+    plain_folders = new | (paths & paths_by_function["directory"])
+    return dict.fromkeys(plain_folders, FOLDER) | dict.fromkeys(trees, TREE)
 
 
-def _drop_foreign_users(found: Declarations, before: Record, ask: Callable[[str], str]) -> None:
-    """A project's role may name an existing account, to add it to a group."""
-    recorded = {user for placed in (*before.roles.values(), *before.left.values()) for user in placed.users}
-    for group, placed in found.roles.items():
-        if not is_built_in(group) and (new := sorted({*placed.users} - recorded)):
-            foreign = ask(f"getent passwd {shlex.join(new)} | cut -d: -f1").split()
-            found.roles[group] = replace(placed, users=tuple(user for user in placed.users if user not in foreign))
+def _drop_foreign_users(declared: Declarations, before: Record, query: Callable[[str], str]) -> None:
+    """Drop the accounts that the host already has. A project's role may name one to add it to a group."""
+    recorded = {user for resources in before.all_resources() for user in resources.users}
+    for group, resources in declared.roles.items():
+        if is_built_in(group):
+            continue
+        unrecorded = sorted(set(resources.users) - recorded)
+        if unrecorded:
+            foreign = query(f"getent passwd {shlex.join(unrecorded)} | cut -d: -f1").split()
+            own_users = tuple(user for user in resources.users if user not in foreign)
+            declared.roles[group] = replace(resources, users=own_users)
 
 
 def _resources_of(function: str, arguments: Mapping[str, Any], is_content: bool = False) -> Resources:
@@ -133,52 +161,66 @@ def _resources_of(function: str, arguments: Mapping[str, Any], is_content: bool 
     """
     if function == "system_user" and "user" in arguments:
         return Resources(users=(arguments["user"],))
-    given = arguments.get(_PATH_ARGUMENT.get(function, "dest"))
-    # A mask stays, as the package does whose service it keeps from starting.
-    if not str(given).startswith("/") or not arguments.get("present", True) or arguments.get("target") == "/dev/null":
+    target = arguments.get(_PATH_ARGUMENT.get(function, "dest"))
+    is_mask = arguments.get("target") == "/dev/null"  # it stays, like the package whose service it keeps from starting
+    if not str(target).startswith("/") or not arguments.get("present", True) or is_mask:
         return Resources()
-    path = posixpath.normpath(str(given))
+    path = posixpath.normpath(str(target))
     if is_content or (SYSTEM_PATH.match(path) and function != "data_folder"):
         folder, name = posixpath.split(path)
-        return Resources(units=(name,) if folder == UNITS and name == unit_name(name) else (), paths=(path,))
+        is_unit = folder == UNITS and name == unit_name(name)
+        return Resources(units=(name,) if is_unit else (), paths=(path,))
     is_data = function in ("directory", "data_folder") and not _SHARED_FOLDER.fullmatch(path)
     return Resources(data=(path,)) if is_data else Resources()
 
 
-def _drop_foreign_data(found: Declarations, before: Record, ask: Callable[[str], str]) -> None:
-    """A purge must spare a `data_folder` such as /etc/nginx, which the host had before its role came."""
-    recorded = (*before.roles.values(), *before.left.values())
-    own = {*data_dirs(found.roles), *(path for placed in recorded for path in (*placed.paths, *placed.data))}
-    new = {path for placed in found.roles.values() for path in placed.data if not path.startswith(OWN_PREFIXES)} - own
-    foreign = folders.existing(sorted(filter(SYSTEM_PATH.match, new)), ask)
-    for group, placed in found.roles.items():
-        found.roles[group] = replace(placed, data=tuple(path for path in placed.data if path not in foreign))
+def _drop_foreign_data(declared: Declarations, before: Record, query: Callable[[str], str]) -> None:
+    """Drop a `data_folder` such as /etc/nginx, which the host had before its role came. A purge must spare it."""
+    own = set(data_dirs(declared.roles))
+    for resources in before.all_resources():
+        own.update(resources.paths, resources.data)
+    data = {path for resources in declared.roles.values() for path in resources.data}
+    doubtful = [path for path in data - own if SYSTEM_PATH.match(path) and not path.startswith(OWN_PREFIXES)]
+    foreign = folders.existing(sorted(doubtful), query)
+    for group, resources in declared.roles.items():
+        own_data = tuple(path for path in resources.data if path not in foreign)
+        declared.roles[group] = replace(resources, data=own_data)
 
 
-def _drop_foreign_files(found: Declarations, before: Record, ask: Callable[[str], str]) -> None:
-    recorded = {path for placed in before.roles.values() for path in placed.paths}
-    doubtful = {
-        group: {path for path in placed.paths if not path.startswith(OWN_PREFIXES) and path not in recorded}
-        for group, placed in found.roles.items()
-    }
+def _drop_foreign_files(declared: Declarations, before: Record, query: Callable[[str], str]) -> None:
+    """Drop the files outside of our folders that the host had before their role came."""
+    recorded = {path for resources in before.roles.values() for path in resources.paths}
+    doubtful: dict[str, set[str]] = {}
+    for group, resources in declared.roles.items():
+        doubtful[group] = {
+            path for path in resources.paths if not path.startswith(OWN_PREFIXES) and path not in recorded
+        }
     foreign = doubtful.pop("base", set())  # base is never removed
-    found.replaced -= foreign
-    foreign.update(folders.existing(sorted({path for paths in doubtful.values() for path in paths}), ask))
-    found.replaced &= foreign
-    for group, placed in found.roles.items():
-        found.roles[group] = replace(placed, paths=tuple(path for path in placed.paths if path not in foreign))
+    declared.replaced -= foreign
+    doubtful_paths = {path for paths in doubtful.values() for path in paths}
+    foreign.update(folders.existing(sorted(doubtful_paths), query))
+    declared.replaced &= foreign
+    for group, resources in declared.roles.items():
+        own_paths = tuple(path for path in resources.paths if path not in foreign)
+        declared.roles[group] = replace(resources, paths=own_paths)
 
 
 def _groups_by_title(host: Host) -> dict[str, str]:
-    """Title of a deploy → the host's inventory group with the name of its function, or else one of its role."""
+    """Map the title of each deploy to the host's group with the name of its function, or else to one of its role."""
     groups: dict[str, str] = {}
-    for name, module in list(sys.modules.items()):
-        if not name.startswith("roles."):
+    for module_name, module in list(sys.modules.items()):
+        if not module_name.startswith("roles."):
             continue
-        for function in (getattr(value, "_inner", None) for value in list(vars(module).values())):
-            if (title := getattr(function, "deploy_name", "")) and function and function.__module__ == name:
-                if function.__name__ in host.groups:
-                    groups[title] = function.__name__
-                elif of_role := sorted(group for group in host.groups if role(group) == name.split(".")[1]):
-                    groups.setdefault(title, of_role[0])
+        for value in list(vars(module).values()):
+            function = getattr(value, "_inner", None)  # pyinfra's @deploy keeps the function there
+            title = getattr(function, "deploy_name", "")
+            if not title or not function or function.__module__ != module_name:
+                continue
+            if function.__name__ in host.groups:
+                groups[title] = function.__name__
+                continue
+            role_name = module_name.split(".")[1]
+            groups_of_role = sorted(group for group in host.groups if role(group) == role_name)
+            if groups_of_role:
+                groups.setdefault(title, groups_of_role[0])
     return groups

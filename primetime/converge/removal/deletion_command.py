@@ -1,4 +1,4 @@
-"""Runs `core/deletion.py` on a host, as a command of an operation or as a question."""
+"""Runs `core/deletion.py` on a host, as a command of an operation or as a dry run."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ class DeletionCommand(StringCommand):
     """Deletes `paths` by their kinds. Its arguments only tell a dry run which paths are `expected` to go."""
 
     def __init__(self, paths: Mapping[str, str], expected: Sequence[str]) -> None:
-        named = sorted(expected, key=lambda path: path.count("/"))[:NAMED_PATHS]
+        shown_paths = sorted(expected, key=lambda path: path.count("/"))[:NAMED_PATHS]
         source = source_of_call(deletion, "delete", paths=paths)
-        super().__init__(PYTHON, "delete", *map(QuoteString, named), _stdin=source)
+        super().__init__(PYTHON, "delete", *map(QuoteString, shown_paths), _stdin=source)
         self.expected = expected
 
 

@@ -38,8 +38,8 @@ def stuck_segment(spool: str, kept_s: float = 0) -> str:
 
 def move_regions(node: str) -> str:
     """Moves a RegionServer's regions away. If that fails, the master assigns them after its stop, only later."""
-    runs = "systemctl -q is-active primetime-hbase-regionserver"
-    return f"{runs} && {REGION_MOVER} -r {node} -o unload -m 8 -t 120 -f /var/lib/hbase/moved-regions || true"
+    is_running = "systemctl -q is-active primetime-hbase-regionserver"
+    return f"{is_running} && {REGION_MOVER} -r {node} -o unload -m 8 -t 120 -f /var/lib/hbase/moved-regions || true"
 
 
 def _segments(spool: str) -> str:

@@ -21,24 +21,37 @@ def copied_names(function: str, arguments: Mapping[str, Any], locate: Callable[[
         return list(_synced_names(locate(str(arguments["src"])), arguments))
     if function == "primetime.converge.operations.unpack_tar":
         with suppress(OSError, tarfile.TarError), tarfile.open(locate(str(arguments["tar"]))) as tar:
-            paths = {PurePosixPath(member.name.lstrip("/")): member.isdir() for member in tar}
-            paths |= {parent: True for path in paths for parent in path.parents}
-            return [f"{path}{'/' * is_dir}" for path, is_dir in paths.items() if path.parts and ".." not in path.parts]
+            return _unpacked_names(tar)
     return []
+
+
+def _unpacked_names(tar: tarfile.TarFile) -> list[str]:
+    is_folder = {PurePosixPath(member.name.lstrip("/")): member.isdir() for member in tar}
+    is_folder |= {parent: True for path in is_folder for parent in path.parents}
+    inside = [path for path in is_folder if path.parts and ".." not in path.parts]
+    return [f"{path}/" if is_folder[path] else str(path) for path in inside]
 
 
 def _synced_names(source: Path, arguments: Mapping[str, Any]) -> Iterator[str]:
     def is_excluded(path: Path, option: str) -> bool:
-        given = arguments.get(option) or ()
-        return any(fnmatch(str(path), pattern) for pattern in ([given] if isinstance(given, str) else given))
+        patterns = arguments.get(option) or ()
+        if isinstance(patterns, str):
+            patterns = [patterns]
+        return any(fnmatch(str(path), pattern) for pattern in patterns)
 
     for parent, folders, files in os.walk(source):
         relative = Path(parent).relative_to(source)
         folders[:] = [name for name in folders if not is_excluded(relative / name, "exclude_dir")]
-        yield from (f"{relative / name}{'' if Path(parent, name).is_symlink() else '/'}" for name in folders)
-        yield from (str(relative / name) for name in files if not is_excluded(Path(parent, name), "exclude"))
+        for name in folders:
+            ending = "" if Path(parent, name).is_symlink() else "/"
+            yield f"{relative / name}{ending}"
+        for name in files:
+            if not is_excluded(Path(parent, name), "exclude"):
+                yield str(relative / name)
 
 
-def existing(paths: Sequence[str], ask: Callable[[str], str]) -> list[str]:
-    """Those of the paths that the host has."""
-    return ask(f"ls -d {shlex.join(paths)} 2>/dev/null || true").splitlines() if paths else []
+def existing(paths: Sequence[str], query: Callable[[str], str]) -> list[str]:
+    """The paths among these that the host has."""
+    if not paths:
+        return []
+    return query(f"ls -d {shlex.join(paths)} 2>/dev/null || true").splitlines()

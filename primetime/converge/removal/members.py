@@ -12,15 +12,17 @@ from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes, value
 from primetime.topology.membership import JOURNALNODE, NAMENODE, ZOOKEEPER
 
-WAIT_FOR, TOOL = "/opt/primetime/bin/wait-for", "/opt/primetime/bin/java-tool"
+WAIT_FOR = "/opt/primetime/bin/wait-for"
+TOOL = "/opt/primetime/bin/java-tool"
 JOURNAL = "/var/lib/hdfs/journal/primetime"
-CAUGHT_UP_S, SCRIPT_S = 60, 900.0
+CAUGHT_UP_S = 60
+SCRIPT_S = 900.0
 # Without this path, a member that returns starts as an empty one. Several outdated ones could outvote the others.
 OWN_DATA = {ZOOKEEPER: "/var/lib/zookeeper/version-2", JOURNALNODE: JOURNAL, NAMENODE: "/var/lib/hdfs/name/current"}
 
 
 def set_aside(group: str) -> str:
-    """The command for a member that has left."""
+    """The command that renames the data of a member that has left."""
     path = OWN_DATA[group]
     return f"test ! -e {path} || {{ rm -rf {path}.left && mv {path} {path}.left; }}"
 
@@ -41,13 +43,15 @@ def is_running(inventory: Inventory, group: str, name: str) -> bool:
 def take_over(
     inventory: Inventory, group: str, staying: Sequence[str], leaving: Sequence[str], progress: Progress
 ) -> None:
-    """Wait until each of `staying` serves with all data, and a NameNode is the active one. Otherwise NotAsDeclared."""
+    """Wait until each of `staying` serves with all data, and a NameNode is the active one. Raises NotAsDeclared."""
     progress(f"{label(group)}: checking the data on {', '.join(staying)}")
     [node] = [node for node in inventory.topology.nodes if node.name == staying[0]]
-    port = value(group, "client_port" if group == ZOOKEEPER else "http_port", inventory.settings(node))
+    port_setting = "client_port" if group == ZOOKEEPER else "http_port"
+    port = value(group, port_setting, inventory.settings(node))
 
     def wait(kind: str, path: str = "") -> str:
-        return f"{WAIT_FOR} {CAUGHT_UP_S} " + " ".join(f"{kind}:{name}:{port}{path}" for name in staying)
+        targets = " ".join(f"{kind}:{name}:{port}{path}" for name in staying)
+        return f"{WAIT_FOR} {CAUGHT_UP_S} {targets}"
 
     roll = f"{TOOL} hdfs-journalnode org.apache.hadoop.hdfs.tools.DFSAdmin -rollEdits"
     is_active = f"{WAIT_FOR} 0 hdfs:{node.name}:{port} 2>/dev/null"  # then it need not even know the other one
@@ -59,8 +63,10 @@ def take_over(
     }
     try:
         inventory.host(node.name).run("\n".join(commands[group]), SCRIPT_S)
-        if group == JOURNALNODE and (gap := wait_while(lambda: _find_gap(inventory, staying, leaving), CAUGHT_UP_S, 2)):
-            raise PrimetimeError(gap)
+        if group == JOURNALNODE:
+            gap = wait_while(lambda: _find_gap(inventory, staying, leaving), CAUGHT_UP_S, 2)
+            if gap:
+                raise PrimetimeError(gap)
     except PrimetimeError as error:
         raise NotAsDeclared(
             f"{label(group)} keeps its hosts, because it is not proved that all its data is on {', '.join(staying)}: "
@@ -70,8 +76,11 @@ def take_over(
 
 
 def _find_gap(inventory: Inventory, staying: Sequence[str], leaving: Sequence[str]) -> str:
-    """A JournalNode fetches the files of edits from before its time in the background."""
+    """Name a file of edits that a staying JournalNode lacks. It fetches those before its time in the background."""
     listing = f"ls {JOURNAL}/current | grep -x 'edits_[0-9]*-[0-9]*' || true"
     files = {name: set(inventory.host(name).run(listing).split()) for name in (*leaving, *staying)}
-    every = set[str]().union(*files.values())
-    return next((f"{name} lacks {min(every - files[name])}" for name in staying if every - files[name]), "")
+    all_files = set[str]().union(*files.values())
+    for name in staying:
+        if missing := all_files - files[name]:
+            return f"{name} lacks {min(missing)}"
+    return ""

@@ -41,35 +41,36 @@ class Removals:
 
         def read(host: Host) -> tuple[Record, HostChange]:
             node = nodes[host]
-            ask = partial(self._invoke, node.name)
-            output = ask(record.READ_COMMAND)
+            query = partial(self._query_host, node.name)
+            output = query(record.READ_COMMAND)
             before = record.parse(output, node.name, node.groups, inventory.settings(node))
             self._stored[host] = output.rpartition("\n")[2]
-            wanted = declarations_of(state, host, before, ask)
+            declared = declarations_of(state, host, before, query)
             if record_only:
-                during = steps.extended_record(inventory, node, before, wanted)
-                return before, HostChange(steps.backup_steps(wanted, ask), during, during)
-            return before, steps.host_change(inventory, node, before, wanted, ask, partial(preview, host), purge)
+                during = steps.extended_record(inventory, node, before, declared)
+                return before, HostChange(steps.backup_steps(declared, query), during, during)
+            return before, steps.host_change(inventory, node, before, declared, query, partial(preview, host), purge)
 
-        found = on_each(nodes, read)
-        records = {nodes[host].name: before for host, (before, _) in found.items()}
-        self._before = {host: before for host, (before, _) in found.items()}
-        self._changes = {host: change for host, (_, change) in found.items()}
-        self.refused = [] if record_only else list(refusals.refusals(inventory, records, self._invoke, purge))
+        results = on_each(nodes, read)
+        self._before = {host: before for host, (before, _) in results.items()}
+        self._changes = {host: change for host, (_, change) in results.items()}
+        records = {nodes[host].name: before for host, before in self._before.items()}
+        self.refused = [] if record_only else list(refusals.refusals(inventory, records, self._query_host, purge))
         self._add_operations()
 
     def of_phase(self, phase: Phase) -> set[str]:
         """The operations of a phase."""
-        return {op for op, its in self._operations.items() if its == phase}
+        return {op_hash for op_hash, op_phase in self._operations.items() if op_phase == phase}
 
     def remaining_data(self) -> list[dict[str, str]]:
         """The data of removed roles that stays after this converge. An unfinished removal may still need its data."""
-        return [
-            {"node": str(host.name), "role": label(group), "path": path}
-            for host, change in self._changes.items()
-            if self._is_done(host) or not self._state.is_executing
-            for group, path in change.left
-        ]
+        remaining = []
+        for host, change in self._changes.items():
+            if self._is_done(host) or not self._state.is_executing:
+                remaining += [
+                    {"node": str(host.name), "role": label(group), "path": path} for group, path in change.left
+                ]
+        return remaining
 
     def spared_paths(self) -> list[dict[str, str]]:
         """The paths and units that the removals leave alone."""
@@ -89,12 +90,12 @@ class Removals:
         on_each(hosts, write)
 
     def record_beginning(self) -> None:
-        """Record what is about to be put on each host. A failure is left to `record_end`."""
+        """Record the resources that are about to be put on each host. A failure is left to `record_end`."""
         self._is_cut_short = False
         on_each(self._changes, lambda host: self._write(host, self._changes[host].during))
 
     def record_end(self) -> list[dict[str, str]]:
-        """Forget what has been removed. Returns a failure for each host that cannot be written to."""
+        """Drop the removed resources from the records. Returns a failure for each host that cannot be written to."""
         if self._is_cut_short:
             return []
 
@@ -102,28 +103,34 @@ class Removals:
             change = self._changes[host]
             return self._write(host, change.after if self._is_done(host) else change.during)
 
-        errors = on_each([host for host in self._changes if host in self._state.active_hosts], write)
+        active_hosts = [host for host in self._changes if host in self._state.active_hosts]
+        errors = on_each(active_hosts, write)
         name = "Base | Record the roles"
-        return [{"host": str(host.name), "operation": name, "said": why} for host, why in errors.items() if why]
+        return [{"host": str(host.name), "operation": name, "said": error} for host, error in errors.items() if error]
 
     def _is_done(self, host: Host) -> bool:
-        ours = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
-        return all(data and data.operation_meta.is_complete() for data in ours)
+        removals = [self._state.ops[host].get(op) for op in host.op_hash_order if op in self._operations]
+        return all(removal and removal.operation_meta.is_complete() for removal in removals)
 
     def _write(self, host: Host, content: Record) -> str:
         """Replace the host's record if it differs. Returns the error, or an empty string."""
         if self._stored[host] == content.text():
             return ""
         with suppress(OSError, SSHException, EOFError):
-            line = record.WRITE_INPUT_COMMAND if content.contents else record.write_command(content)
-            given = content.text() if content.contents else None
-            is_written, output = host.run_shell_command(StringCommand(line), _stdin=given)
-            if is_written:
-                self._stored[host] = content.text()
-            return "" if is_written else "\n".join(output.stderr_lines) or "the command failed"
+            if content.contents:
+                command = record.WRITE_INPUT_COMMAND
+                stdin = content.text()
+            else:
+                command = record.write_command(content)
+                stdin = None
+            is_written, output = host.run_shell_command(StringCommand(command), _stdin=stdin)
+            if not is_written:
+                return "\n".join(output.stderr_lines) or "the command failed"
+            self._stored[host] = content.text()
+            return ""
         return "the connection was lost"
 
-    def _invoke(self, name: str, command: str) -> str:
+    def _query_host(self, name: str, command: str) -> str:
         host = self._state.inventory.get_host(name)
         with ctx_host.use(host):
             return str(host.get_fact(Command, command=command) or "")

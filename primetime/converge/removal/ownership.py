@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from primetime.converge.removal.declared import OWN_PREFIXES, SYSTEM_PATH
-from primetime.converge.removal.record import Record, Resources, is_within
+from primetime.converge.removal.record import Record, Resources, is_within_any
 from primetime.core import deletion
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.ssh import on_server
@@ -19,18 +19,19 @@ _BUILT_IN_DATA = ("/var/lib/", "/srv/app")
 
 
 def configuration(group: str, paths: Iterable[str], record: Record, needed: Resources) -> dict[str, str]:
-    """The kinds of what a role wrote at `paths`. Its data stays, even where the role has written the first version."""
+    """The kinds of the files that a role wrote at `paths`. Its data stays, even if the role wrote the first version."""
     # In /var and /srv, `data` also has the plain folders into which a role puts its files.
-    data = (*filter(SYSTEM_PATH.match, record.roles[group].data), *data_dirs([group]))
-    kinds = deletion.written_paths(paths, record.contents, record.folders, is_built_in(group))
-    kinds = {path: kind for path, kind in kinds.items() if not any(is_within(path, folder) for folder in data)}
+    data_folders = (*filter(SYSTEM_PATH.match, record.roles[group].data), *data_dirs([group]))
+    written = deletion.written_paths(paths, record.contents, record.folders, is_built_in(group))
+    kinds = {path: kind for path, kind in written.items() if not is_within_any(path, data_folders)}
     kinds |= {path: kind for path, kind in deletion.link_kinds(record.links).items() if path in kinds}
-    parents = Resources(paths=tuple(deletion.our_parents(kinds))).without(needed).paths
-    return dict.fromkeys(parents, deletion.FOLDER) | kinds
+    parents = Resources(paths=tuple(deletion.our_parents(kinds)))
+    unused_parents = parents.without(needed).paths
+    return dict.fromkeys(unused_parents, deletion.FOLDER) | kinds
 
 
 def data(group: str, paths: Iterable[str], record: Record, originals: on_server.Before | None) -> dict[str, str]:
-    """The kinds of a removed role's folders for a purge. `originals` are those of a server."""
+    """The kinds of a removed role's folders for a purge. `originals` is a server's state before primetime came."""
 
     def kind_of(path: str) -> str:
         is_declared = path in (record.spool, *data_dirs([group])) or record.folders.get(path) == deletion.TREE
@@ -38,24 +39,32 @@ def data(group: str, paths: Iterable[str], record: Record, originals: on_server.
             is_declared = is_declared or path.startswith(_BUILT_IN_DATA)
         if originals and path in originals["data"]:
             return on_server.kind_of_data(path, originals["data"][path], is_declared)
-        unrecorded = deletion.FOLDER if SYSTEM_PATH.match(path) else deletion.FOREIGN  # see `_drop_foreign_data`
-        return deletion.TREE if is_declared else record.folders.get(path, unrecorded)
+        if is_declared:
+            return deletion.TREE
+        unrecorded_kind = deletion.FOLDER if SYSTEM_PATH.match(path) else deletion.FOREIGN  # see `_drop_foreign_data`
+        return record.folders.get(path, unrecorded_kind)
 
     return {path: kind_of(path) for path in paths}
 
 
-def unpackaged_paths(paths: Iterable[str], ask: Callable[[str], str]) -> tuple[str, ...]:
+def unpackaged_paths(paths: Iterable[str], query: Callable[[str], str]) -> tuple[str, ...]:
     """The paths without those that a package has installed, and the role only replaced."""
     foreign = [path for path in paths if not path.startswith(OWN_PREFIXES)]
-    lines = ask(f"dpkg-query -S {shlex.join(foreign)} 2>/dev/null || true").splitlines() if foreign else []
-    return tuple(path for path in paths if not any(line.endswith(f": {path}") for line in lines))
+    owners = query(f"dpkg-query -S {shlex.join(foreign)} 2>/dev/null || true").splitlines() if foreign else []
+
+    def is_packaged(path: str) -> bool:
+        return any(line.endswith(f": {path}") for line in owners)
+
+    return tuple(path for path in paths if not is_packaged(path))
 
 
-def originals_of(server: str, ask: Callable[[str], str]) -> on_server.Before:
+def originals_of(server: str, query: Callable[[str], str]) -> on_server.Before:
     """The state of a server before primetime came."""
     file = f"{on_server.STATE}/before"
     try:
-        return msgspec.json.decode(ask(f"cat {file} || true").strip().rpartition("\n")[2], type=on_server.Before)
+        output = query(f"cat {file} || true")
+        last_line = output.strip().rpartition("\n")[2]
+        return msgspec.json.decode(last_line, type=on_server.Before)
     except msgspec.DecodeError as error:
         problem = f"{server}: {file} cannot be read, so it is unknown which data the server had before"
         raise PrimetimeError(problem, hint="converge without --purge") from error

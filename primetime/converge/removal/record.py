@@ -35,23 +35,27 @@ class Resources:
         return bool(self.units or self.paths or self.data or self.users)
 
     def __or__(self, other: Resources) -> Resources:
-        return Resources(**{name: tuple(sorted({*own, *vars(other)[name]})) for name, own in vars(self).items()})
+        return Resources(
+            units=tuple(sorted({*self.units, *other.units})),
+            paths=tuple(sorted({*self.paths, *other.paths})),
+            data=tuple(sorted({*self.data, *other.data})),
+            users=tuple(sorted({*self.users, *other.users})),
+        )
 
     def without(self, needed: Resources) -> Resources:
         """The resources that are not `needed`. A folder is needed if anything in it is."""
         in_use = (*needed.paths, *needed.data)
-
-        def unused_paths(paths: Iterable[str]) -> tuple[str, ...]:
-            return tuple(path for path in paths if not any(is_within(other, path) for other in in_use))
-
-        units = tuple(unit for unit in self.units if unit not in needed.units)
-        users = tuple(user for user in self.users if user not in needed.users)
-        return Resources(units, unused_paths(self.paths), unused_paths(self.data), users)
+        return Resources(
+            units=tuple(unit for unit in self.units if unit not in needed.units),
+            paths=tuple(path for path in self.paths if not contains_any(path, in_use)),
+            data=tuple(path for path in self.data if not contains_any(path, in_use)),
+            users=tuple(user for user in self.users if user not in needed.users),
+        )
 
 
 @dataclass(frozen=True)
 class Record:
-    """`roles` by inventory group, in start order. `left` has the data and users of removed roles."""
+    """A host's record. `roles` is by inventory group, in start order. `left` has removed roles' data and users."""
 
     roles: Mapping[str, Resources] = field(default_factory=dict)
     left: Mapping[str, Resources] = field(default_factory=dict)
@@ -59,9 +63,13 @@ class Record:
     ports: Mapping[str, int] = field(default_factory=dict)  # of the store's services, by setting
     contents: Mapping[str, list[str]] = field(default_factory=dict)  # folder in `paths` → the names copied into it
     secrets: tuple[str, ...] = ()  # files that were written as secrets
-    folders: Mapping[str, str] = field(default_factory=dict)  # those that belong to a role → deletion.TREE or FOLDER
+    folders: Mapping[str, str] = field(default_factory=dict)  # a role's folder → deletion.TREE or FOLDER
     services: tuple[str, ...] = ()  # the units in the roles' `services`
     links: Mapping[str, str] = field(default_factory=dict)  # link in `paths`, outside of our folders → its target
+
+    def all_resources(self) -> tuple[Resources, ...]:
+        """The resources of the present and of the removed roles."""
+        return (*self.roles.values(), *self.left.values())
 
     def text(self) -> str:
         optional = ("contents", "secrets", "folders", "services", "links")
@@ -76,20 +84,28 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
         content = json.loads(lines[-1])
         if content["format"] > FORMAT:
             raise PrimetimeError(f"{host}: {PATH} is from a newer primetime", hint="install that version")
-        roles, left = (
-            {
-                group: Resources(**{name: tuple(items) for name, items in placed.items()})
-                for group, placed in part.items()
-            }
-            for part in (content["roles"], content["left"])
+        roles, left = map(_parse_roles, (content["roles"], content["left"]))
+        return Record(
+            roles=roles,
+            left=left,
+            spool=content["spool"],
+            ports=dict(content.get("ports", {})),
+            contents=dict(content.get("contents", {})),
+            secrets=tuple(content.get("secrets", ())),
+            folders=dict(content.get("folders", {})),
+            services=tuple(content.get("services", ())),
+            links=dict(content.get("links", {})),
         )
-        ports = dict(content.get("ports", {}))
-        contents, secrets = dict(content.get("contents", {})), tuple(content.get("secrets", ()))
-        folders, services = dict(content.get("folders", {})), tuple(content.get("services", ()))
-        links = dict(content.get("links", {}))
-        return Record(roles, left, content["spool"], ports, contents, secrets, folders, services, links)
     except (IndexError, ValueError, KeyError, TypeError):
-        return _infer_record([line for line in lines if line.startswith("primetime-")], groups, settings)
+        units = [line for line in lines if line.startswith("primetime-")]
+        return _infer_record(units, groups, settings)
+
+
+def _parse_roles(stored: Mapping[str, Mapping[str, list[str]]]) -> dict[str, Resources]:
+    roles = {}
+    for group, lists in stored.items():
+        roles[group] = Resources(**{name: tuple(items) for name, items in lists.items()})
+    return roles
 
 
 def write_command(record: Record) -> str:
@@ -101,17 +117,29 @@ def is_within(path: str, folder: str) -> bool:
     return path == folder or path.startswith(f"{folder}/")
 
 
+def is_within_any(path: str, folders: Iterable[str]) -> bool:
+    return any(is_within(path, folder) for folder in folders)
+
+
+def contains_any(folder: str, paths: Iterable[str]) -> bool:
+    return any(is_within(path, folder) for path in paths)
+
+
 def _infer_record(units: list[str], groups: Collection[str], settings: Mapping[str, Any]) -> Record:
     """Infer the record that an earlier version did not write. A unit belongs to the longest matching service name."""
     group_of = {service: group for group, cls in settings_classes().items() for service in cls.services}
     roles: dict[str, Resources] = {}
     for unit in units:
         services = [name for name in group_of if unit.startswith((f"{name}.", f"{name}-", f"{name}@"))]
-        if services and unit == unit_name(unit):
-            group = group_of[max(services, key=len)]
-            placed = Resources(
-                (unit,), (f"{UNITS}/{unit}", f"/etc/primetime/{label(group)}"), settings_classes()[group].data_dirs
-            )
-            roles[group] = Resources() if group in groups else roles.get(group, Resources()) | placed
+        if not services or unit != unit_name(unit):
+            continue
+        group = group_of[max(services, key=len)]
+        if group in groups:
+            roles[group] = Resources()
+            continue
+        paths = (f"{UNITS}/{unit}", f"/etc/primetime/{label(group)}")
+        resources = Resources(units=(unit,), paths=paths, data=settings_classes()[group].data_dirs)
+        roles[group] = roles.get(group, Resources()) | resources
     has_spool = any(group in roles for group in SPOOL_ROLES)
-    return Record(roles, {}, value("collector", "spool_path", settings) if has_spool else "")
+    spool = value("collector", "spool_path", settings) if has_spool else ""
+    return Record(roles, {}, spool)

@@ -23,35 +23,56 @@ QueryHost = Callable[[str, str], str]  # (host, shell command that changes nothi
 
 
 def refusals(
-    inventory: Inventory, records: Mapping[str, Record], ask: QueryHost, purge: bool = False
+    inventory: Inventory, records: Mapping[str, Record], query: QueryHost, purge: bool = False
 ) -> Iterator[HostRefusal]:
     """The refused changes of the hosts in `records`."""
-    topology = inventory.topology
-    yield from store_ports.refusals(inventory, records, ask)
-    for node in topology.nodes:
-        if (record := records.get(node.name)) is None:
+    yield from store_ports.refusals(inventory, records, query)
+    for node in inventory.topology.nodes:
+        if node.name not in records:
             continue
-        for group in removed_roles(node, record):
-            hands_over = node.name in inventory.membership.leaving(group) and inventory.membership.staying(group)
-            reason = "" if hands_over else _refusal(topology, node, group, records)
-            if reason and not _is_dispensable(topology, group, partial(ask, node.name)):
-                yield HostRefusal(node.name, f"{label(group)} cannot be removed, because {reason}")
-        port = str(value("base", "ssh_port", inventory.settings(node)))
-        if port != SSH_PORT and (used := ask(node.name, "echo ${SSH_CONNECTION##* }").strip()) not in ("", port):
-            yield HostRefusal(
-                node.name,
-                f"base_ssh_port is {port}, but ssh connects to port {used}, which the firewall would "
-                "close: remove the setting; it names the port of sshd, and does not change it",
-            )
-        is_purged = purge and record.spool and not spool_of(inventory, node)
-        stuck = stuck_segment(record.spool, segment_retention_s(inventory, node))
-        if (is_purged or must_drain(inventory, node, record)) and ask(node.name, stuck):
-            first = "" if "shipper" in record.roles else "give it the roles collector and shipper, converge, and "
-            yield HostRefusal(
-                node.name,
-                f"its spool {record.spool} has events that are not being stored: {first}keep its roles and its "
-                f"spool until {topology.command('ledger')} shows that nothing waits",
-            )
+        yield from _refuse_removed_roles(inventory, node, records, query)
+        yield from _refuse_other_ssh_port(inventory, node, query)
+        yield from _refuse_stuck_spool(inventory, node, records[node.name], query, purge)
+
+
+def _refuse_removed_roles(
+    inventory: Inventory, node: NodeSpec, records: Mapping[str, Record], query: QueryHost
+) -> Iterator[HostRefusal]:
+    for group in removed_roles(node, records[node.name]):
+        hands_over = node.name in inventory.membership.leaving(group) and inventory.membership.staying(group)
+        if hands_over:
+            continue
+        reason = _reason_to_keep(inventory.topology, node, group, records)
+        if reason and not _is_dispensable(inventory.topology, group, partial(query, node.name)):
+            yield HostRefusal(node.name, f"{label(group)} cannot be removed, because {reason}")
+
+
+def _refuse_other_ssh_port(inventory: Inventory, node: NodeSpec, query: QueryHost) -> Iterator[HostRefusal]:
+    declared_port = str(value("base", "ssh_port", inventory.settings(node)))
+    if declared_port == SSH_PORT:
+        return
+    used_port = query(node.name, "echo ${SSH_CONNECTION##* }").strip()
+    if used_port not in ("", declared_port):
+        yield HostRefusal(
+            node.name,
+            f"base_ssh_port is {declared_port}, but ssh connects to port {used_port}, which the firewall would "
+            "close: remove the setting; it names the port of sshd, and does not change it",
+        )
+
+
+def _refuse_stuck_spool(
+    inventory: Inventory, node: NodeSpec, record: Record, query: QueryHost, purge: bool
+) -> Iterator[HostRefusal]:
+    is_purged = purge and record.spool and not spool_of(inventory, node)
+    find_stuck_segment = stuck_segment(record.spool, segment_retention_s(inventory, node))
+    must_be_empty = is_purged or must_drain(inventory, node, record)
+    if must_be_empty and query(node.name, find_stuck_segment):
+        first_step = "" if "shipper" in record.roles else "give it the roles collector and shipper, converge, and "
+        yield HostRefusal(
+            node.name,
+            f"its spool {record.spool} has events that are not being stored: {first_step}keep its roles and its "
+            f"spool until {inventory.topology.command('ledger')} shows that nothing waits",
+        )
 
 
 def removed_roles(node: NodeSpec, record: Record) -> list[str]:
@@ -68,7 +89,9 @@ def spool_of(inventory: Inventory, node: NodeSpec) -> str:
 def must_drain(inventory: Inventory, node: NodeSpec, record: Record) -> bool:
     """Whether the host's spool loses its collector or its shipper, or moves to another folder."""
     has_moved = spool_of(inventory, node) not in ("", record.spool)
-    return bool(record.spool) and (has_moved or any(group in SPOOL_ROLES for group in removed_roles(node, record)))
+    if not record.spool:
+        return False
+    return has_moved or any(group in SPOOL_ROLES for group in removed_roles(node, record))
 
 
 def holds_only_copy(group: str) -> bool:
@@ -82,7 +105,8 @@ def _is_dispensable(topology: Topology, group: str, run: Callable[[str], str]) -
     return not leaves_one_namenode and bool(unstarted.among([group], run))
 
 
-def _refusal(topology: Topology, node: NodeSpec, group: str, records: Mapping[str, Record]) -> str:
+def _reason_to_keep(topology: Topology, node: NodeSpec, group: str, records: Mapping[str, Record]) -> str:
+    """The reason why a host must keep a role, or an empty string."""
     if not holds_only_copy(group):
         return ""
     staying = [other.name for other in topology.in_group(group)]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from primetime.converge.removal import drains, members, ownership, refusals, replaced, store_ports
 from primetime.converge.removal.declared import OWN_PREFIXES, Declarations
 from primetime.converge.removal.deletion_command import DeletionCommand
-from primetime.converge.removal.record import UNITS, Record, Resources, is_within
+from primetime.converge.removal.record import UNITS, Record, Resources, contains_any, is_within_any
 from primetime.core import deletion
 from primetime.drivers.ssh import on_server
 from primetime.inventory.model import Inventory
@@ -37,7 +37,7 @@ class Phase(IntEnum):
     DRAIN = -2  # while the firewalls are still open for this host, and the sinks still run
     REMOVE = -1  # frees ports and memory for the roles that come
     TIDY = 1  # after the host's services have restarted without these files
-    END = 2  # gives up the data of a member that has left, and with it the way back
+    END = 2  # sets aside the data of a member that has left, after which its move cannot be undone
 
 
 class Step(NamedTuple):
@@ -76,32 +76,41 @@ class _Removal(NamedTuple):
 
 def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declared: Declarations) -> Record:
     """The record with the declared resources added. A role that returns gets its data back."""
-    roles = {
-        group: before.roles.get(group, Resources()) | before.left.get(group, Resources()) | placed
-        for group, placed in declared.roles.items()
-    }
-    left = {group: placed for group, placed in before.left.items() if group not in roles}
-    spool = before.spool or refusals.spool_of(inventory, node)
-    ports = store_ports.declared(inventory, node)
-    roles = {**before.roles, **roles}
-    secrets = tuple(sorted({*before.secrets, *declared.secrets}))
-    contents, services = _contents(roles, before.contents, declared.contents), {*before.services, *declared.services}
-    folders = dict(sorted({**before.folders, **declared.own_folders}.items()))
+    roles = dict(before.roles)
+    for group, resources in declared.roles.items():
+        roles[group] = before.roles.get(group, Resources()) | before.left.get(group, Resources()) | resources
+    paths_of_roles = {path for resources in roles.values() for path in resources.paths}
     links = {path: target for path, target in before.links.items() if path not in declared.everything.paths}
-    links |= {path: to for path, to in declared.links.items() if any(path in each.paths for each in roles.values())}
-    return Record(roles, left, spool, ports, contents, secrets, folders, tuple(sorted(services)), links)
+    links |= {path: target for path, target in declared.links.items() if path in paths_of_roles}
+    folders = {**before.folders, **declared.own_folders}
+    return Record(
+        roles=roles,
+        left={group: resources for group, resources in before.left.items() if group not in declared.roles},
+        spool=before.spool or refusals.spool_of(inventory, node),
+        ports=store_ports.declared(inventory, node),
+        contents=_contents(roles, before.contents, declared.contents),
+        secrets=tuple(sorted({*before.secrets, *declared.secrets})),
+        folders=dict(sorted(folders.items())),
+        services=tuple(sorted({*before.services, *declared.services})),
+        links=links,
+    )
 
 
 def with_base_only(before: Record, during: Record) -> Record:
     """The record of a host on which no other new role than `base` has been begun."""
-    roles = {group: placed for group, placed in during.roles.items() if group == "base" or group in before.roles}
+    roles = {group: resources for group, resources in during.roles.items() if group == "base" or group in before.roles}
     return replace(during, roles=roles, left=before.left, spool=before.spool, ports=before.ports)
 
 
 def _contents(roles: Mapping[str, Resources], *listings: Mapping[str, list[str]]) -> dict[str, list[str]]:
     """The merged listings of the folders that belong to these roles."""
-    own = {path for placed in roles.values() for path in placed.paths} & set[str]().union(*listings)
-    return {path: sorted({name for listing in listings for name in listing.get(path, ())}) for path in sorted(own)}
+    paths_of_roles = {path for resources in roles.values() for path in resources.paths}
+    listed_folders = set[str]().union(*listings)
+    merged = {}
+    for folder in sorted(paths_of_roles & listed_folders):
+        names = {name for listing in listings for name in listing.get(folder, ())}
+        merged[folder] = sorted(names)
+    return merged
 
 
 def host_change(
@@ -109,82 +118,108 @@ def host_change(
     node: NodeSpec,
     before: Record,
     declared: Declarations,
-    ask: Callable[[str], str],
+    query: Callable[[str], str],
     preview: Preview,
     purge: bool,
 ) -> HostChange:
-    """Compare a host's record with its declaration. `ask` runs a command there, and `preview` a dry deletion."""
-    during, gone = extended_record(inventory, node, before, declared), refusals.removed_roles(node, before)
-    plan = _Plan(during, declared, ask)
-    for group in gone:
+    """Compare a host's record with its declaration. `query` runs a command there, and `preview` a dry deletion."""
+    during = extended_record(inventory, node, before, declared)
+    removed_groups = refusals.removed_roles(node, before)
+    plan = _Plan(during, declared, query)
+    for group in removed_groups:
         plan.remove_role(group)
     for group in plan.roles:
         plan.remove_former_services(group)
-    plan.left = {group: unused for group, placed in plan.left.items() if (unused := placed.without(plan.needed))}
+    plan.drop_needed_data()
     is_guest = bool(plan.left) and inventory.topology.can(Ability.SHARE_SERVERS)
-    handed_over = list(filter(inventory.membership.staying, gone))
+    handed_over = list(filter(inventory.membership.staying, removed_groups))
     if purge:
-        originals = ownership.originals_of(node.name, ask) if is_guest else None
+        originals = ownership.originals_of(node.name, query) if is_guest else None
         plan.purge(Phase.END if handed_over else Phase.TIDY, originals)
     for group in filter(is_built_in, declared.titles):
-        plan.tidy(group, group in ROLES_WITH_VOLUMES and inventory.topology.can(Ability.ATTACH_VOLUMES))
+        has_volumes = group in ROLES_WITH_VOLUMES and inventory.topology.can(Ability.ATTACH_VOLUMES)
+        plan.tidy(group, has_volumes)
     removals, kept = plan.steps(preview)
-    for group in () if purge else gone:
-        plan.note_filled_folders(group, kept)
-    steps = [*_drains(inventory, node, before), *backup_steps(declared, ask), *removals]
+    if not purge:
+        for group in removed_groups:
+            plan.note_filled_folders(group, kept)
+
+    steps = [*_drains(inventory, node, before), *backup_steps(declared, query), *removals]
     for group in handed_over:
         steps.append(Step(Phase.END, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
-    if not all(map(is_built_in, gone)):
-        steps.append(
-            Step(Phase.REMOVE, "Put back the replaced files", replaced.restore_commands(plan.needed.paths, ask))
-        )
-    steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, ask)))
-    after = plan.record(refusals.spool_of(inventory, node) or ("" if purge else before.spool))
+    if not all(map(is_built_in, removed_groups)):
+        restore_commands = replaced.restore_commands(plan.needed.paths, query)
+        steps.append(Step(Phase.REMOVE, "Put back the replaced files", restore_commands))
+    steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, query)))
+
+    former_spool = "" if purge else before.spool
+    after = plan.record(refusals.spool_of(inventory, node) or former_spool)
     kept |= dict.fromkeys(plan.unnamed_services(), STILL_RUNS)
-    left = tuple((group, path) for group, path, kind in plan.left_data() if kind == deletion.TREE)
-    return HostChange(tuple(step for step in steps if step.commands), during, after, kept, left)
+    purgeable = tuple((group, path) for group, path, kind in plan.left_data() if kind == deletion.TREE)
+    steps_with_commands = tuple(step for step in steps if step.commands)
+    return HostChange(steps_with_commands, during, after, kept, purgeable)
 
 
 class _Plan:
     """Collects a host's removals. `roles` and `left` are the entries of its record after them."""
 
-    def __init__(self, during: Record, declared: Declarations, ask: Callable[[str], str]) -> None:
-        self.roles, self.left, self.needed = dict(during.roles), dict(during.left), declared.everything
-        self._during, self._declared, self._ask = during, declared, ask
+    def __init__(self, during: Record, declared: Declarations, query: Callable[[str], str]) -> None:
+        self.roles = dict(during.roles)
+        self.left = dict(during.left)
+        self.needed = declared.everything
+        self._during = during
+        self._declared = declared
+        self._query = query
         self._removals: list[_Removal] = []
 
     def remove_role(self, group: str) -> None:
-        placed = (self.roles.pop(group) | Resources(paths=deletion.LATER_FILES.get(group, ()))).without(self.needed)
-        self._remove(Phase.REMOVE, f"Remove the role {label(group)}", group, placed)
-        checkouts = (path for path in placed.paths if self._during.folders.get(path) == deletion.TREE)
-        around_data = (path for path in placed.paths if any(is_within(data, path) for data in placed.data))
-        self.left[group] = Resources(data=tuple(sorted({*placed.data, *checkouts, *around_data})), users=placed.users)
+        """Remove a role's units and configuration. Its data and users are recorded in `left`."""
+        recorded = self.roles.pop(group)
+        later_files = Resources(paths=deletion.LATER_FILES.get(group, ()))
+        unused = (recorded | later_files).without(self.needed)
+        self._remove(Phase.REMOVE, f"Remove the role {label(group)}", group, unused)
+        checkouts = [path for path in unused.paths if self._during.folders.get(path) == deletion.TREE]
+        around_data = [path for path in unused.paths if contains_any(path, unused.data)]
+        data = sorted({*unused.data, *checkouts, *around_data})
+        self.left[group] = Resources(data=tuple(data), users=unused.users)
+
+    def drop_needed_data(self) -> None:
+        """Drop from `left` the data and users that the host still declares, so that a purge spares them."""
+        unused = {group: resources.without(self.needed) for group, resources in self.left.items()}
+        self.left = {group: resources for group, resources in unused.items() if resources}
 
     def note_filled_folders(self, group: str, kept: Collection[str]) -> None:
         """Record a removed role's folders with other files in them, so that their host is not replaced unasked."""
-        copied = (path for path in self._during.roles[group].paths if path in self._during.contents)
-        if filled := tuple(folder for folder in copied if any(is_within(path, folder) for path in kept)):
+        copied = [path for path in self._during.roles[group].paths if path in self._during.contents]
+        filled = tuple(folder for folder in copied if contains_any(folder, kept))
+        if filled:
             self.left[group] = self.left.get(group, Resources()) | Resources(data=filled)
 
     def remove_former_services(self, group: str) -> None:
         """Remove the units that have left a role's `services`, before their successors need their ports."""
-        if units := tuple(unit for unit in self._unnamed_units(group) if unit in self._during.services):
-            files = tuple(path for unit in units if (path := f"{UNITS}/{unit}") in self.roles[group].paths)
-            self._remove(Phase.REMOVE, f"Remove the former services of {label(group)}", group, Resources(units, files))
-            self.roles[group] = self.roles[group].without(Resources(units, files))
+        units = tuple(unit for unit in self._unnamed_units(group) if unit in self._during.services)
+        if not units:
+            return
+        unit_files = [f"{UNITS}/{unit}" for unit in units]
+        own_files = tuple(path for path in unit_files if path in self.roles[group].paths)
+        former = Resources(units, own_files)
+        self._remove(Phase.REMOVE, f"Remove the former services of {label(group)}", group, former)
+        self.roles[group] = self.roles[group].without(former)
 
     def unnamed_services(self) -> list[str]:
         """The running units that a project's role does not name now. It may name one only while that is missing."""
         groups = [group for group in self.roles if not is_built_in(group)]
-        units = shlex.join(sorted({unit for group in groups for unit in self._unnamed_units(group)}))
-        command = f'for unit in {units}; do ! systemctl -q is-active "$unit" 2>/dev/null || echo "$unit"; done'
-        return self._ask(command).split() if units else []
+        units = sorted({unit for group in groups for unit in self._unnamed_units(group)})
+        if not units:
+            return []
+        print_if_active = '! systemctl -q is-active "$unit" 2>/dev/null || echo "$unit"'
+        return self._query(f"for unit in {shlex.join(units)}; do {print_if_active}; done").split()
 
     def purge(self, phase: Phase, originals: on_server.Before | None) -> None:
         """Delete the data and users of removed roles; on a server, only those that came with primetime."""
-        for group, placed in self.left.items():
-            users = [user for user in placed.users if not originals or user in originals["users"]]
-            paths = ownership.data(group, placed.data, self._during, originals)
+        for group, resources in self.left.items():
+            users = [user for user in resources.users if not originals or user in originals["users"]]
+            paths = ownership.data(group, resources.data, self._during, originals)
             self._removals.append(_Removal(phase, f"Delete the data of {label(group)}", paths, users=users))
         self.left = {}
 
@@ -195,31 +230,35 @@ class _Plan:
         self.roles[group] = self.roles[group].without(stale)
 
     def left_data(self) -> Iterator[tuple[str, str, str]]:
-        """(group, path, kind) of the folders of removed roles."""
-        for group, placed in self.left.items():
-            yield from ((group, *entry) for entry in ownership.data(group, placed.data, self._during, None).items())
+        """Yield (group, path, kind) for each folder of the removed roles."""
+        for group, resources in self.left.items():
+            for path, kind in ownership.data(group, resources.data, self._during, None).items():
+                yield group, path, kind
 
     def steps(self, preview: Preview) -> tuple[list[Step], dict[str, str]]:
         """The steps, and the reason for each path that they keep. Roles share folders, so all have one preview."""
         paths = {path: kind for removal in self._removals for path, kind in removal.paths.items()}
-        in_use = {path for placed in self.roles.values() for path in (*placed.paths, *placed.data)}
+        in_use = {path for resources in self.roles.values() for path in (*resources.paths, *resources.data)}
         staying = dict.fromkeys(sorted(in_use - paths.keys()), deletion.SPARED)
         staying |= {path: deletion.SPARED for _, path, kind in self.left_data() if kind == deletion.TREE}
         outcome = preview(paths | staying) if paths else deletion.Outcome(deleted=[], kept={})
-        shared = {path: kind for path, kind in paths.items() if kind == deletion.FOLDER}
+        shared_folders = {path: kind for path, kind in paths.items() if kind == deletion.FOLDER}
         staying |= dict.fromkeys(outcome["kept"], deletion.FOREIGN)
         steps = []
         for removal in self._removals:
             expected = [path for path in outcome["deleted"] if _is_below(path, removal.paths)]
-            kinds = {**shared, **removal.paths, **staying}
-            commands = _commands(removal, DeletionCommand(kinds, expected) if expected else None)
-            steps.append(Step(removal.phase, removal.name, tuple(commands), removal.title))
+            kinds = {**shared_folders, **removal.paths, **staying}
+            deletion_command = DeletionCommand(kinds, expected) if expected else None
+            commands = tuple(_commands(removal, deletion_command))
+            steps.append(Step(removal.phase, removal.name, commands, removal.title))
         return steps, outcome["kept"]
 
     def record(self, spool: str) -> Record:
         """The record after the removals."""
-        named = {path for each in (*self.roles.values(), *self.left.values()) for path in (*each.paths, *each.data)}
-        units = {unit for placed in self.roles.values() for unit in placed.units}
+        paths = set[str]()
+        for resources in (*self.roles.values(), *self.left.values()):
+            paths.update(resources.paths, resources.data)
+        units = {unit for resources in self.roles.values() for unit in resources.units}
         return replace(
             self._during,
             roles=self.roles,
@@ -227,72 +266,72 @@ class _Plan:
             spool=spool,
             contents=_contents(self.roles, self._during.contents),
             secrets=tuple(sorted(self._declared.secrets)),
-            folders={path: kind for path, kind in self._during.folders.items() if path in named},
-            links={path: target for path, target in self._during.links.items() if path in named},
+            folders={path: kind for path, kind in self._during.folders.items() if path in paths},
+            links={path: target for path, target in self._during.links.items() if path in paths},
             services=tuple(unit for unit in self._during.services if unit in units),
         )
 
     def _unnamed_units(self, group: str) -> list[str]:
         return sorted({*self.roles[group].units} - {*self.needed.units, *self._declared.managed_units})
 
-    def _remove(self, phase: Phase, name: str, group: str, placed: Resources, title: str = "Base") -> None:
-        paths = ownership.unpackaged_paths(placed.paths, self._ask)
-        kinds = ownership.configuration(group, paths, self._during, self.needed)
-        folders = ownership.data(group, placed.data, self._during, None)
-        kinds = {path: kind for path, kind in folders.items() if kind != deletion.TREE} | kinds
-        self._removals.append(_Removal(phase, name, kinds, placed.units, title=title))
+    def _remove(self, phase: Phase, name: str, group: str, resources: Resources, title: str = "Base") -> None:
+        paths = ownership.unpackaged_paths(resources.paths, self._query)
+        configuration = ownership.configuration(group, paths, self._during, self.needed)
+        data = ownership.data(group, resources.data, self._during, None)
+        plain_folders = {path: kind for path, kind in data.items() if kind != deletion.TREE}
+        self._removals.append(_Removal(phase, name, plain_folders | configuration, resources.units, title=title))
 
 
 def _is_below(path: str, roots: Mapping[str, str]) -> bool:
     return path in roots or any(str(parent) in roots for parent in PurePosixPath(path).parents)
 
 
-def _commands(removal: _Removal, deleting: DeletionCommand | None) -> Iterator[str | DeletionCommand]:
+def _commands(removal: _Removal, deletion_command: DeletionCommand | None) -> Iterator[str | DeletionCommand]:
     """Idempotent commands for a removal. Timers stop first, since they would start their services again."""
-    units = [shlex.quote(unit.replace("@.", "@*.")) for unit in sorted(removal.units, key=lambda u: ".service" in u)]
+    services_last = sorted(removal.units, key=lambda unit: ".service" in unit)
+    units = [shlex.quote(unit.replace("@.", "@*.")) for unit in services_last]  # a template stands for its instances
     for unit in units:
         yield f"systemctl stop {unit} || ! systemctl -q is-active {unit}"
         if "*" not in unit:
             yield f"systemctl disable {unit} || ! systemctl -q is-enabled {unit}"
-    if deleting:
-        yield deleting
+    if deletion_command:
+        yield deletion_command
     if units:
         yield f"systemctl daemon-reload && {{ systemctl reset-failed {' '.join(units)} 2>/dev/null; true; }}"
-    yield from (f"! id {user} >/dev/null 2>&1 || userdel {user}" for user in map(shlex.quote, removal.users))
+    for user in map(shlex.quote, removal.users):
+        yield f"! id {user} >/dev/null 2>&1 || userdel {user}"
 
 
-def backup_steps(declared: Declarations, ask: Callable[[str], str]) -> tuple[Step, ...]:
+def backup_steps(declared: Declarations, query: Callable[[str], str]) -> tuple[Step, ...]:
     """The step that copies the files which roles are about to overwrite, if there are any."""
-    commands = replaced.backup_commands(declared.replaced, ask)
+    commands = replaced.backup_commands(declared.replaced, query)
     return (Step(Phase.REMOVE, "Keep the files that roles replace", commands),) if commands else ()
 
 
 def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[Step]:
     if refusals.must_drain(inventory, node, before):
-        yield Step(
-            Phase.DRAIN,
-            "Drain the spool",
-            (drains.drain_spool(before.spool, refusals.segment_retention_s(inventory, node)),),
-        )
-    if "hbase_regionserver" in refusals.removed_roles(node, before) and inventory.topology.in_group(
-        "hbase_regionserver"
-    ):
+        retention_s = refusals.segment_retention_s(inventory, node)
+        yield Step(Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool, retention_s),))
+    loses_regionserver = "hbase_regionserver" in refusals.removed_roles(node, before)
+    if loses_regionserver and inventory.topology.in_group("hbase_regionserver"):
         yield Step(Phase.DRAIN, "Move the regions to other hosts", (drains.move_regions(node.name),))
 
 
 def _stale(unused: Resources, has_volumes: bool) -> Resources:
     """The unused configuration and units to delete. Programs stay for `roll --back`, and on EC2 volumes' units."""
-    places = (OWN_PREFIXES[0],) if has_volumes else (OWN_PREFIXES[0], OWN_PREFIXES[-1])
-    paths = tuple(path for path in unused.paths if path.startswith(places))
-    return Resources(tuple(unit for unit in unused.units if f"{UNITS}/{unit}" in paths), paths)
+    configuration_prefix = OWN_PREFIXES[0]
+    unit_prefix = OWN_PREFIXES[-1]
+    prefixes = (configuration_prefix,) if has_volumes else (configuration_prefix, unit_prefix)
+    paths = tuple(path for path in unused.paths if path.startswith(prefixes))
+    units = tuple(unit for unit in unused.units if f"{UNITS}/{unit}" in paths)
+    return Resources(units, paths)
 
 
-def _folder_modes(declared: Declarations, ask: Callable[[str], str]) -> tuple[str, ...]:
+def _folder_modes(declared: Declarations, query: Callable[[str], str]) -> tuple[str, ...]:
     """Commands that make the implicit parent folders of our files readable for every service."""
-    implied = [
-        folder
-        for folder in sorted(deletion.our_parents(declared.everything.paths))
-        if not any(is_within(folder, own) for own in declared.folders)
-    ]
-    wrong = ask(f"find {shlex.join(implied)} -maxdepth 0 -type d ! -perm {FOLDER_MODE} 2>/dev/null || true")
-    return tuple(f"chmod 00{FOLDER_MODE} {shlex.quote(folder)}" for folder in wrong.splitlines())
+    parents = sorted(deletion.our_parents(declared.everything.paths))
+    implicit = [folder for folder in parents if not is_within_any(folder, declared.folders)]
+    with_other_mode = query(
+        f"find {shlex.join(implicit)} -maxdepth 0 -type d ! -perm {FOLDER_MODE} 2>/dev/null || true"
+    )
+    return tuple(f"chmod 00{FOLDER_MODE} {shlex.quote(folder)}" for folder in with_other_mode.splitlines())
