@@ -15,7 +15,8 @@ from primetime.storage.hbase import Cell, Hbase
 from primetime.storage.hbase.key_values import KeyValues, in_puts
 
 StoredCell = tuple[bytes, bytes, bytes, int]  # row, qualifier, value, Unix time in milliseconds
-_HEAD, _LENGTHS = Struct(">HHIq"), Struct(">HHI")
+_HEAD = Struct(">HHIq")  # the lengths of row, qualifier and value, and the time
+_LENGTHS = Struct(">HHI")
 
 
 class Packed(NamedTuple):
@@ -32,29 +33,31 @@ class Digest:
         self.cells = 0
         self._sha256 = hashlib.sha256()
 
-    def add(self, some: Packed) -> bytes:
+    def add(self, batch: Packed) -> bytes:
         """Add cells, and return their bytes."""
-        self._sha256.update(some.content)
-        self.cells += some.cells
-        return some.content
+        self._sha256.update(batch.content)
+        self.cells += batch.cells
+        return batch.content
 
     def text(self) -> str:
         return self._sha256.hexdigest()
 
 
 def packed(cells: Sequence[StoredCell]) -> Packed:
-    head, parts = _HEAD.pack, list[bytes]()
+    pack_head = _HEAD.pack
+    parts = list[bytes]()
     for row, qualifier, value, at_ms in cells:
-        parts += head(len(row), len(qualifier), len(value), at_ms), row, qualifier, value
+        parts += pack_head(len(row), len(qualifier), len(value), at_ms), row, qualifier, value
     return Packed(len(cells), b"".join(parts))
 
 
 def unpacked(content: bytes) -> Iterator[StoredCell]:
-    place, layouts = 0, _Layouts()
-    while place < len(content):
-        read, size = layouts[content[place : place + _LENGTHS.size]]
-        at_ms, row, qualifier, value = read(content, place)
-        place += size
+    offset = 0
+    layouts = _Layouts()
+    while offset < len(content):
+        read, size = layouts[content[offset : offset + _LENGTHS.size]]
+        at_ms, row, qualifier, value = read(content, offset)
+        offset += size
         yield row, qualifier, value, at_ms
 
 
@@ -62,8 +65,9 @@ class _Layouts(dict[bytes, tuple[Callable[[bytes, int], tuple[Any, ...]], int]])
     """Maps the lengths at the start of a cell to a function that reads it, and to its size."""
 
     def __missing__(self, lengths: bytes) -> tuple[Callable[[bytes, int], tuple[Any, ...]], int]:
-        cell = Struct(">{}xq{}s{}s{}s".format(_LENGTHS.size, *_LENGTHS.unpack(lengths)))
-        self[lengths] = cell.unpack_from, cell.size
+        row, qualifier, value = _LENGTHS.unpack(lengths)
+        layout = Struct(f">{_LENGTHS.size}xq{row}s{qualifier}s{value}s")
+        self[lengths] = layout.unpack_from, layout.size
         return self[lengths]
 
 
@@ -71,15 +75,16 @@ def rows(cells: Iterable[StoredCell]) -> Iterator[list[StoredCell]]:
     return (list(row) for _, row in groupby(cells, itemgetter(0)))
 
 
-def batches(cells: Iterable[StoredCell], most: int) -> Iterator[list[StoredCell]]:
+def batches(cells: Iterable[StoredCell], most_cells: int) -> Iterator[list[StoredCell]]:
     remaining = iter(cells)
-    while batch := list(islice(remaining, most)):
+    while batch := list(islice(remaining, most_cells)):
         yield batch
 
 
 def by_row(cells: Iterable[StoredCell]) -> dict[bytes, list[Cell]]:
     """Cells in HBase's order, in the form that `Hbase.put` takes."""
-    return {key: list(map(itemgetter(1, 2, 3), row)) for key, row in groupby(cells, itemgetter(0))}
+    without_row = itemgetter(1, 2, 3)
+    return {key: list(map(without_row, row)) for key, row in groupby(cells, itemgetter(0))}
 
 
 def scanned(hbase: Hbase, table: str, show: str = "") -> Iterator[StoredCell]:
@@ -91,8 +96,9 @@ def scanned(hbase: Hbase, table: str, show: str = "") -> Iterator[StoredCell]:
 def scanned_rows(hbase: Hbase, table: str, show: str = "") -> Iterator[Packed]:
     """The rows of `scanned`, without Python objects for each cell."""
     pages = (page for start, stop in _ranges(show) for page in hbase.pages(table, start, stop))
-    for _, group in groupby(chain.from_iterable(map(_pack_page, pages)), itemgetter(0)):
-        _, counts, contents = zip(*group, strict=True)
+    row_parts = chain.from_iterable(map(_pack_page, pages))
+    for _, parts in groupby(row_parts, itemgetter(0)):
+        _, counts, contents = zip(*parts, strict=True)
         yield Packed(sum(counts), b"".join(contents))
 
 
@@ -104,7 +110,8 @@ def _pack_page(page: KeyValues) -> list[tuple[bytes, int, bytes | memoryview]]:
     """The key, the number of cells and the bytes of each row. The first and the last one may be parts of rows."""
     if not loops.library():
         return [(row[0][0], *packed(row)) for row in rows(page.cells())]
-    out, ends = bytearray(len(page.data)), loops.zeros(len(page))
+    out = bytearray(len(page.data))
+    ends = loops.zeros(len(page))
     if loops.call("pack_cells", len(page), page.data, page.starts, out, ends) < 0:
         raise ValueError("a qualifier is too long for a backup")
     ends.insert(0, 0)
@@ -116,7 +123,8 @@ def puts_of(content: bytes, most_cells: int) -> Iterator[Mapping[bytes, list[Cel
     """The cells of a piece, in the form that `Hbase.put` takes."""
     if not loops.library():
         return map(by_row, batches(unpacked(content), most_cells))
-    if (size := loops.call("unpack_cells", len(content), content, None)) < 0:
+    size = loops.call("unpack_cells", len(content), content, None)
+    if size < 0:
         raise ValueError("the last cell of a piece is cut off")
     out = bytearray(size)
     loops.call("unpack_cells", len(content), content, out)

@@ -14,7 +14,8 @@ from primetime.storage.tables.ledger import TABLE, rows_of, without_covered
 
 def has_every_show(vault: Vault, backup: Backup) -> Verdict:
     """The verdict of "the backup has events of every show that its ledger counts". Raises Damaged."""
-    rows = without_covered({segment: row for segment, row, _ in rows_of(cells_of(vault, backup.tables[TABLE]))})
+    ledger_cells = cells_of(vault, backup.tables[TABLE])
+    rows = without_covered({segment: row for segment, row, _ in rows_of(ledger_cells)})
     stored = Counter[str]()
     for row in rows.values():
         stored.update(row.stored_by_show)

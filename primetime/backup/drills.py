@@ -15,11 +15,16 @@ DRILL_METRIC = "primetime_restore_drill_timestamp_seconds"
 
 
 def tested_s(vault: Vault, topology: str) -> int:
-    """In epoch seconds. Before the first drill it is the time of the first backup; 0 without backups."""
+    """Start time of the newest tested backup, in epoch seconds.
+
+    Before the first drill it is the time of the first backup, and without backups it is 0.
+    """
     if recorded := _read_time(vault, topology):
         return recorded
     names = manifest.names(vault, topology)
-    return record(vault, topology, manifest.time_ms(names[0]) // 1000) if names else 0
+    if not names:
+        return 0
+    return record(vault, topology, manifest.time_ms(names[0]) // 1000)
 
 
 def record(vault: Vault, topology: str, began_s: int) -> int:
@@ -30,7 +35,7 @@ def record(vault: Vault, topology: str, began_s: int) -> int:
 
 
 def record_drill(vault: Vault, topology: str, began_s: int, sample: Sample | None = None) -> int:
-    """As `record`, for a drill that has really taken place."""
+    """Like `record`, but for a drill that has really taken place."""
     if began_s >= drilled_s(vault, topology) and (sample or last_sample(vault, topology)):
         vault.write(f"drills/{topology}/sample", msgspec.json.encode(sample))
     vault.write(f"drills/{topology}/drilled", b"%d" % max(began_s, drilled_s(vault, topology)))
@@ -45,8 +50,11 @@ def drilled_s(vault: Vault, topology: str) -> int:
 def last_sample(vault: Vault, topology: str) -> Sample | None:
     """The extent of the last test of the backup of `drilled_s`; None if that test has restored everything."""
     sample: Sample | None = msgspec.json.decode(_read(vault, topology, "sample") or b"null", type=Sample | None)
-    # An earlier version leaves this file as it is.
-    return sample if sample and manifest.time_ms(sample.backup) // 1000 >= drilled_s(vault, topology) else None
+    if not sample:
+        return None
+    # A drill by an earlier version leaves this file as it is.
+    is_current = manifest.time_ms(sample.backup) // 1000 >= drilled_s(vault, topology)
+    return sample if is_current else None
 
 
 def _read_time(vault: Vault, topology: str, file: str = "newest") -> int:

@@ -25,8 +25,9 @@ def prune_all(
     earlier: Iterable[Location],
     open_place: Callable[[Location], Destination],
 ) -> list[str]:
-    """Call this after the backup `newest`, whose retention applies. Returns the failures."""
-    failures, topology = [], newest.topology
+    """Prune the earlier places by the retention of the backup `newest`, which is complete. Returns the failures."""
+    failures = []
+    topology = newest.topology
     for location in earlier:
         try:
             vault = key_chain.open_vault(open_place(location), topology, present.keys)
@@ -42,27 +43,31 @@ def prune_all(
     return failures
 
 
-def _prune(vault: Vault, newest: Backup, in_present: list[str]) -> int:
+def _prune(vault: Vault, newest: Backup, names_in_present: list[str]) -> int:
     topology = newest.topology
     snapshot.require_key(vault, topology)
     key_chain.require_newest(vault, topology)
-    with lock.hold_lock(vault.place, topology) as held:
+    with lock.hold_lock(vault.place, topology) as held_lock:
         if names := manifest.names(vault, topology):
             if names[-1] > newest.name:
                 raise PrimetimeError(f"it has the later backup {names[-1]}", "run `converge`, if hosts still use it")
             erasure_log.add(vault, topology, newest.erased)
             _require_no_loss(manifest.read(vault, topology), newest)
-        removed, _ = prune(vault, held, newest, Retention(newest.keep, newest.keep_days), in_present)
-        lifecycle.renew(vault.place, topology, newest.began_ms / 1000, held.renew)
+        removed, _ = prune(vault, held_lock, newest, Retention(newest.keep, newest.keep_days), names_in_present)
+        lifecycle.renew(vault.place, topology, newest.began_ms / 1000, held_lock.renew)
     return removed
 
 
 def _require_no_loss(last: Backup, newest: Backup) -> None:
-    """The first backup in a new place was compared with none. Forgotten viewers leave only whole shows to compare."""
+    """Raise PrimetimeError if `newest` lacks events of `last`. The first backup in a new place was compared with none.
+
+    If viewers were forgotten between the two, only the loss of a whole show can be detected.
+    """
     erased = newest.erased.since(last.erased)
     for show, part in last.shows.items():
         events = newest.shows[show].cells if show in newest.shows else 0
-        if show not in erased.shows and events < (1 if erased.viewers.hashes else part.cells):
+        least_events = 1 if erased.viewers.hashes else part.cells
+        if show not in erased.shows and events < least_events:
             raise PrimetimeError(
                 f"its backup {last.name} has events of {show} that the store lacks",
                 hint="restore that backup, or delete the place yourself",

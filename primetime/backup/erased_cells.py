@@ -10,20 +10,32 @@ from primetime.storage.tables.erasures import Erasures
 
 
 def without(erased: Erasures, table: str, show: str, cells: Iterable[StoredCell]) -> Iterator[StoredCell]:
-    """The cells of a table that are not erased. `show` is that of cells of `events` and `polls`."""
+    """The cells of a table that are not erased. `show` names the show of the cells of `events` and `polls`."""
     if table == "polls":
         revoked = {f"{TOKEN}-{digest}".encode() for digest in erased.tokens}
-        yield from (cell for cell in cells if cell[3] > erased.shows.get(show, -1) and cell[1] not in revoked)
+        for cell in cells:
+            _, name, _, at_ms = cell
+            if at_ms > erased.shows.get(show, -1) and name not in revoked:
+                yield cell
     elif not erased or table == "ledger":
         yield from cells
     elif table == "events":
-        yield from (cell for cell in cells if not erased.has_event(show, cell[2], cell[3]))
+        for cell in cells:
+            _, _, event, at_ms = cell
+            if not erased.has_event(show, event, at_ms):
+                yield cell
     elif table == "deadletters":
         for row in rows(cells):
             # A row without its event cannot be judged. It is the rest of a letter in a damaged piece of format 1.
             if any(name == b"event" and not erased.has_letter(event, at_ms) for _, name, event, at_ms in row):
                 yield from row
     elif table == "friends":
-        yield from (cell for cell in cells if not any(erased.has_viewer(name.decode()) for name in cell[:2]))
+        for cell in cells:
+            viewer, friend, _, _ = cell
+            if not erased.has_viewer(viewer.decode()) and not erased.has_viewer(friend.decode()):
+                yield cell
     else:  # rundown
-        yield from (cell for cell in cells if cell[3] > erased.shows.get(cell[0].decode(), -1))
+        for cell in cells:
+            show_of_rundown, _, _, at_ms = cell
+            if at_ms > erased.shows.get(show_of_rundown.decode(), -1):
+                yield cell

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from itertools import chain
 
 from primetime.backup import manifest
 from primetime.backup.cells import unpacked
@@ -20,7 +19,8 @@ from primetime.storage.tables.erasures import Erasures
 from primetime.storage.tables.forgotten import ForgottenViewers
 
 _PURPOSE = b"erasures"
-_VIEWER, _SHOW = b"v", b"s"  # followed by hash (32 bytes) and salt, or by time (8 bytes) and name
+_VIEWER = b"v"  # followed by the hash (32 bytes) and the salt
+_SHOW = b"s"  # followed by the time (8 bytes) and the name
 _FILE = re.compile(r"(?:[0-9a-f]{2}){17,}")
 _TOKEN_FILE = re.compile(r"token-([0-9a-f]{64})")  # not encrypted: the digest of a random token reveals nothing
 
@@ -30,17 +30,22 @@ def add(vault: Vault, topology: str, erased: Erasures) -> None:
     existing = set(vault.place.names(folder(topology)))
     writer = _with_key_of_log(vault, topology) if erased and len(vault.keys) > 1 else vault
     files = [writer.seal_name(_PURPOSE, topology, record) for record in _records(erased)]
-    for file in (*files, *(f"token-{digest}" for digest in sorted(erased.tokens))):
-        if (name := folder(topology) + file) not in existing:
+    files += [f"token-{digest}" for digest in sorted(erased.tokens)]
+    for file in files:
+        name = folder(topology) + file
+        if name not in existing:
             vault.place.write(name, b"\n")
 
 
 def read(vault: Vault, topology: str) -> Erasures:
-    """The erasures in the log. PrimetimeError if one has another key, because its data could return."""
-    salt, hashes, shows = b"", set[bytes](), dict[str, int]()
+    """The erasures in the log. Raises PrimetimeError if a record has another key, because its data could return."""
+    salt = b""
+    hashes = set[bytes]()
+    shows = dict[str, int]()
     files = [name.removeprefix(folder(topology)) for name in vault.place.names(folder(topology))]
     for file in filter(_FILE.fullmatch, files):
-        if (record := vault.open_name(_PURPOSE, topology, file)) is None:
+        record = vault.open_name(_PURPOSE, topology, file)
+        if record is None:
             raise PrimetimeError(
                 f"{folder(topology)}{file} was renamed, or encrypted with another key", hint="check the key"
             )
@@ -49,14 +54,16 @@ def read(vault: Vault, topology: str) -> Erasures:
             salt = record[33:]
         else:
             show = record[9:].decode()
-            shows[show] = max(int.from_bytes(record[1:9]), shows.get(show, 0))
+            until_ms = int.from_bytes(record[1:9])
+            shows[show] = max(until_ms, shows.get(show, 0))
     tokens = frozenset(match[1] for match in map(_TOKEN_FILE.fullmatch, files) if match)
     return Erasures(ForgottenViewers(salt, frozenset(hashes)), shows, tokens)
 
 
 def of_place(vault: Vault, topology: str) -> Erasures:
     """All erasures that a place knows: those of the log and of every backup."""
-    erased, read_pieces = read(vault, topology), set[tuple[str, ...]]()
+    erased = read(vault, topology)
+    read_pieces = set[tuple[str, ...]]()
     for _, backup in manifest.newest_first(vault, topology):
         if backup is None:
             continue
@@ -65,7 +72,8 @@ def of_place(vault: Vault, topology: str) -> Erasures:
         if part and part.pieces not in read_pieces:
             read_pieces.add(part.pieces)
             try:
-                erased |= erasures.from_cells(cell for piece in part.pieces for cell in unpacked(vault.get(piece)))
+                cells = (cell for piece in part.pieces for cell in unpacked(vault.get(piece)))
+                erased |= erasures.from_cells(cells)
             except Damaged:
                 if manifest.read(vault, topology).version == 1:  # otherwise a later backup has the list
                     raise
@@ -73,8 +81,10 @@ def of_place(vault: Vault, topology: str) -> Erasures:
 
 
 def _records(erased: Erasures) -> Iterator[bytes]:
-    yield from (_VIEWER + digest + erased.viewers.salt for digest in sorted(erased.viewers.hashes))
-    yield from (_SHOW + until_ms.to_bytes(8) + show.encode() for show, until_ms in sorted(erased.shows.items()))
+    for digest in sorted(erased.viewers.hashes):
+        yield _VIEWER + digest + erased.viewers.salt
+    for show, until_ms in sorted(erased.shows.items()):
+        yield _SHOW + until_ms.to_bytes(8) + show.encode()
 
 
 def folder(topology: str) -> str:
@@ -89,7 +99,13 @@ def has_key(vault: Vault, topology: str) -> bool:
 
 def _with_key_of_log(vault: Vault, topology: str) -> Vault:
     """The place with the key of its records, or else of its oldest backup. Later keys open that one (key_chain.py)."""
-    candidates, names = vault.by_key()[::-1], manifest.names(vault, topology)
-    of_records = (each for each in candidates if has_key(each, topology))
-    of_backups = (each for name in names for each in candidates if manifest.is_readable(each, topology, name))
-    return next(chain(of_records, of_backups), candidates[0] if names else vault)
+    candidates = vault.by_key()[::-1]
+    names = manifest.names(vault, topology)
+    for candidate in candidates:
+        if has_key(candidate, topology):
+            return candidate
+    for name in names:
+        for candidate in candidates:
+            if manifest.is_readable(candidate, topology, name):
+                return candidate
+    return candidates[0] if names else vault

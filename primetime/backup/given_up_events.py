@@ -23,7 +23,9 @@ def restore(hbase: Hbase, cells: Iterable[StoredCell]) -> None:
     """Write the notes that the store lacks. Backups have no digests, so these events are then known only by number."""
     known = digests.read_notes(hbase)
     for row, _, accepted, at_ms in cells:
-        show, note = row.decode(), known[row.decode()]
-        if (more := int(accepted) - note.accepted) > 0:
-            numbers: dict[digests.Note, int] = {"accepted": int(accepted), "given_up": note.given_up + more}
+        show = row.decode()
+        note = known[show]
+        unnoted = int(accepted) - note.accepted
+        if unnoted > 0:
+            numbers: dict[digests.Note, int] = {"accepted": int(accepted), "given_up": note.given_up + unnoted}
             digests.restore_notes(hbase, show, numbers, max(at_ms, note.accepted_ms + 1))

@@ -28,15 +28,16 @@ def add(vault: Vault, topology: str, source: Source) -> list[str]:
     warnings = []
     try:
         try:
-            kept = read(vault, topology)
+            copied = read(vault, topology)
         except Cold:  # it may have entries of an earlier cluster
             raise
         except Damaged:
-            kept, warnings = [], [f"{_file(topology)} was damaged, and now has only the history of this cluster"]
-        known = {entry.id for entry in kept}
-        new = [entry for entry in source(known) if entry.id not in known]
+            copied = []
+            warnings = [f"{_file(topology)} was damaged, and now has only the history of this cluster"]
+        copied_ids = {entry.id for entry in copied}
+        new = [entry for entry in source(copied_ids) if entry.id not in copied_ids]
         if new or warnings:
-            vault.write(_file(topology), history.encode([*kept, *new]).encode())
+            vault.write(_file(topology), history.encode([*copied, *new]).encode())
     except (PrimetimeError, LibcloudError, OSError) as error:
         return [f"the history was not copied: {error_text.describe(error)}"]
     return warnings
@@ -45,12 +46,12 @@ def add(vault: Vault, topology: str, source: Source) -> list[str]:
 def on_host(folder: Path, address: str, region: str) -> Source:
     """The history for a scheduled backup: the objects at `address` on EC2, otherwise the copy in the job's folder."""
 
-    def entries(known: Collection[str]) -> list[Entry]:
+    def entries(copied_ids: Collection[str]) -> list[Entry]:
         if not address:
             copy = folder / history.JOB_FILE
             return history.decode(copy.read_text(errors="replace")) if copy.exists() else []
         place = open_destination(address, region)
-        contents = [place.read(name) for name in place.names("") if name not in known]
+        contents = [place.read(name) for name in place.names("") if name not in copied_ids]
         return history.decode(b"\n".join(contents).decode(errors="replace"))
 
     return entries

@@ -1,4 +1,4 @@
-"""Friends and rundowns: the only data in the warehouse that cannot be computed from events. Backed up as cells."""
+"""Backs up friends and rundowns as cells. They are the only data in the warehouse that events cannot give back."""
 
 from __future__ import annotations
 
@@ -17,18 +17,20 @@ from primetime.storage.tables.erasures import Erasures
 if TYPE_CHECKING:
     import psycopg
 
-FRIENDS, RUNDOWN = "friends", "rundown"
+FRIENDS = "friends"
+RUNDOWN = "rundown"
 Connect = Callable[[], AbstractContextManager["psycopg.Connection[Any]"]]
 
 
 def take(
     connect: Connect | None, pieces: Pieces, before: Mapping[str, Part], erased: Erasures, accept_loss: bool
 ) -> tuple[dict[str, Part], list[str]]:
-    """Return the parts, and warnings. What the warehouse lacks or cannot deliver is taken from the parts `before`."""
+    """Return the parts, and warnings. Data that the warehouse lacks or cannot deliver comes from the parts `before`."""
     import psycopg  # imported late: slow
 
-    def old(table: str) -> Iterator[StoredCell]:
-        return without(erased, table, "", pieces.cells(before[table]) if table in before else ())
+    def cells_before(table: str) -> Iterator[StoredCell]:
+        cells = pieces.cells(before[table]) if table in before else ()
+        return without(erased, table, "", cells)
 
     warnings = []
     if connect:
@@ -41,11 +43,13 @@ def take(
         else:
             if not accept_loss:
                 shows = {show for show, *_ in rundown}
-                rundown += [cell for cell in old(RUNDOWN) if cell[0] not in shows]
-                if not friends.cells and (friends := pieces.store(old(FRIENDS))).cells:
-                    warnings.append("the warehouse has no friends, so the backup keeps the last ones: restore them")
+                rundown += [cell for cell in cells_before(RUNDOWN) if cell[0] not in shows]
+                if not friends.cells:
+                    friends = pieces.store(cells_before(FRIENDS))
+                    if friends.cells:
+                        warnings.append("the warehouse has no friends, so the backup keeps the last ones: restore them")
             return {FRIENDS: friends, RUNDOWN: pieces.store(sorted(rundown))}, warnings
-    return {table: pieces.store(old(table)) for table in before}, warnings
+    return {table: pieces.store(cells_before(table)) for table in before}, warnings
 
 
 def _friends(postgres: psycopg.Connection[Any]) -> Iterator[StoredCell]:

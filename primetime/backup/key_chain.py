@@ -20,12 +20,15 @@ _LINK = re.compile(r".*/key-((?:[0-9a-f]{2}){17,})")
 
 def open_vault(place: Destination, topology: str, keys: Sequence[str]) -> Vault:
     """The place with these keys, the first one for writing, and with the earlier keys that they open."""
-    vault, links = Vault(place, *keys), _links(place, topology)
+    vault = Vault(place, *keys)
+    links = _links(place, topology)
     while True:
-        opened = filter(None, (vault.open_name(_PURPOSE, topology, link) for link in links))
-        if not (earlier := {key.decode() for key in opened} - set(vault.keys)):
+        records = [vault.open_name(_PURPOSE, topology, link) for link in links]
+        linked_keys = {record.decode() for record in records if record}
+        earlier_keys = linked_keys - set(vault.keys)
+        if not earlier_keys:
             return vault
-        vault = Vault(place, *vault.keys, *sorted(earlier))
+        vault = Vault(place, *vault.keys, *sorted(earlier_keys))
 
 
 def require_newest(vault: Vault, topology: str) -> None:
@@ -39,11 +42,11 @@ def require_newest(vault: Vault, topology: str) -> None:
 
 def needing_later_key(vault: Vault, topology: str) -> list[str]:
     """The unreadable backups that were taken since the place has a later key. They may well be whole."""
-    later = [link for link in _links(vault.place, topology) if not vault.open_name(_PURPOSE, topology, link)]
-    if not later:
+    later_links = [link for link in _links(vault.place, topology) if not vault.open_name(_PURPOSE, topology, link)]
+    if not later_links:
         return []
-    last = min(_last_backup_before(vault.place, topology, link) for link in later)
-    newest_first = (name for name in reversed(manifest.names(vault, topology)) if name > last)
+    last_with_own_key = min(_last_backup_before(vault.place, topology, link) for link in later_links)
+    newest_first = (name for name in reversed(manifest.names(vault, topology)) if name > last_with_own_key)
     return list(takewhile(lambda name: not manifest.is_readable(vault, topology, name), newest_first))
 
 
@@ -62,14 +65,18 @@ def extend(vault: Vault, topology: str) -> None:
     current, *others = vault.by_key()
     for earlier in others:
         link = vault.seal_name(_PURPOSE, topology, earlier.keys[0].encode())
-        if link not in links and (
-            any(earlier.open_name(_PURPOSE, topology, each) for each in links)
-            or erasure_log.has_key(earlier, topology)
-            or manifest.newest_readable(earlier, topology)
-        ):
+        if link not in links and _is_in_use(earlier, topology, links):
             names = manifest.names(vault, topology)
-            last = next((name for name in reversed(names) if not manifest.is_readable(current, topology, name)), "")
-            vault.place.write(f"{erasure_log.folder(topology)}key-{link}", f"{last}\n".encode())
+            with_earlier_key = (name for name in reversed(names) if not manifest.is_readable(current, topology, name))
+            last_backup = next(with_earlier_key, "")
+            vault.place.write(f"{erasure_log.folder(topology)}key-{link}", f"{last_backup}\n".encode())
+
+
+def _is_in_use(vault: Vault, topology: str, links: Sequence[str]) -> bool:
+    """Whether the vault's key opens a link, an erasure or a backup."""
+    if any(vault.open_name(_PURPOSE, topology, link) for link in links):
+        return True
+    return erasure_log.has_key(vault, topology) or manifest.newest_readable(vault, topology) is not None
 
 
 def _has_newest(vault: Vault, topology: str) -> bool:

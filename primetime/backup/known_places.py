@@ -1,6 +1,6 @@
 """Notices that a known place has lost its backups, as a folder does while its disk is not mounted.
 
-The backups that are begun anew in such a folder are another *set*, and get a file with a random name. The store lists
+The backups that then start again in such a folder are another *set*, and get a file with a random name. The store lists
 the sets of each place. So backups beside an unmounted disk are never taken for those on the disk.
 """
 
@@ -32,12 +32,13 @@ def check(hbase: Hbase, place: Destination, topology: str, address: str, on_empt
     address = locations.address_of(address)
     if isinstance(place, Bucket) and locations.is_new_server(hbase, locations.of_bucket(place, address)):
         return
-    known, visible = erasures.backup_sets(hbase, address), visible_set(place, topology)
-    if known and visible is None:
+    known_sets = erasures.backup_sets(hbase, address)
+    visible = visible_set(place, topology)
+    if known_sets and visible is None:
         on_empty(f"{address} had backups of {topology}, and has none now")
         if isinstance(place, Folder):  # nothing is hidden behind an empty bucket
             place.write(f"sets/{topology}/{secrets.token_hex(8)}", b"\n")
-    elif known - {visible}:
+    elif known_sets - {visible}:
         notices.send(f"warning: {address}: {OTHER_SETS}")
 
 
@@ -51,7 +52,8 @@ def recording(hbase: Hbase, place: Destination, topology: str, address: str, reg
 
 def record(hbase: Hbase, place: Destination, topology: str, name: str, region: str) -> None:
     """Record a place in the store. Once it has backups, also record their set and their server."""
-    address, visible = locations.address_of(name), visible_set(place, topology)
+    address = locations.address_of(name)
+    visible = visible_set(place, topology)
     erasures.add_place(hbase, address, region, visible)
     if visible and isinstance(place, Bucket):
         locations.record(hbase, locations.of_bucket(place, address))
@@ -59,4 +61,5 @@ def record(hbase: Hbase, place: Destination, topology: str, name: str, region: s
 
 def _set_name(place: Destination, topology: str) -> str:
     files = place.names(f"sets/{topology}/") if isinstance(place, Folder) else ()
-    return min(filter(_SET.fullmatch, (file.rpartition("/")[2] for file in files)), default=FIRST_SET)
+    names = (file.rpartition("/")[2] for file in files)
+    return min(filter(_SET.fullmatch, names), default=FIRST_SET)

@@ -18,20 +18,21 @@ def tables(hbase: Hbase) -> list[str]:
 
 
 def files(shell: Callable[[str], str]) -> list[str]:
-    """The same for the top of HDFS, without empty folders. `shell` runs `hdfs dfs` with these arguments."""
+    """A warning that names other top folders of HDFS with files. `shell` runs `hdfs dfs` with these arguments."""
 
     def find() -> list[str]:
         output = shell("-count '/*'")
-        if not (rows := re.findall(r"(?m)^ *\d+ +(\d+) +\d+ (/.*)", output)):  # folders, files, bytes, path
+        rows = re.findall(r"(?m)^ *\d+ +(\d+) +\d+ (/.*)", output)  # folders, files, bytes, path
+        if not rows:
             raise PrimetimeError(output.strip()[-200:] or "HDFS did not answer")
         return [path for count, path in rows if count != "0" and path not in OWN_FOLDERS]
 
     return _warnings("files in HDFS", find)
 
 
-def _warnings(what: str, find: Callable[[], Iterable[str]]) -> list[str]:
+def _warnings(kind: str, find: Callable[[], Iterable[str]]) -> list[str]:
     try:
         names = sorted(find())
     except PrimetimeError as error:
-        return [f"no backup or snapshot has your own {what}, and they could not be listed: {error.message}"]
-    return [f"no backup or snapshot has these {what}: {', '.join(names)}"] if names else []
+        return [f"no backup or snapshot has your own {kind}, and they could not be listed: {error.message}"]
+    return [f"no backup or snapshot has these {kind}: {', '.join(names)}"] if names else []

@@ -19,8 +19,8 @@ _ADVICE = "exclude the place from the bucket's rules for current versions"
 
 def cold_pieces(place: Destination, topology: str) -> set[str]:
     """The pieces that a listing shows in cold storage. They may be thawed for some days."""
-    listed = place.objects(f"{PIECES}{topology}.") if isinstance(place, Bucket) else {}
-    return {name for name, item in listed.items() if item.is_cold}
+    objects = place.objects(f"{PIECES}{topology}.") if isinstance(place, Bucket) else {}
+    return {name for name, item in objects.items() if item.is_cold}
 
 
 def warn_of_cold(files: int, consequence: str) -> None:
@@ -29,7 +29,7 @@ def warn_of_cold(files: int, consequence: str) -> None:
         notices.send(f"warning: {problem}, so {consequence}: {_ADVICE}")
 
 
-def renew(place: Destination, topology: str, now_s: float, beat: Callable[[], None]) -> None:
+def renew(place: Destination, topology: str, now_s: float, heartbeat: Callable[[], None]) -> None:
     """Write files again before a rule takes them. Call it after pruning, when all files are in use."""
     if not isinstance(place, Bucket):
         return
@@ -43,14 +43,15 @@ def renew(place: Destination, topology: str, now_s: float, beat: Callable[[], No
     for prefix, max_age_s in max_ages_s.items():
         for name, item in place.objects(prefix).items():
             if now_s - item.written_s > max_age_s:
-                beat()
+                heartbeat()
                 with suppress(InColdStorage, FileNotFoundError):
                     place.write(name, place.read(name))
 
 
 def require_readable(vault: Vault, pieces: Iterable[str]) -> None:
     """Read pieces, and name all that are in cold storage in one error, because thawing takes hours."""
-    cold, damage = list[str](), list[Damaged]()
+    cold = list[str]()
+    damage = list[Damaged]()
     for piece in sorted(pieces):
         try:
             vault.get(piece)

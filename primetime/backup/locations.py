@@ -1,4 +1,4 @@
-"""The way to each bucket that has had backups. The store records it, because the topology moves on.
+"""The endpoint and access of each bucket that has had backups. The store records them, because a topology changes.
 
 Two servers may have the same address. The one that is not in use is then called ADDRESS@ENDPOINT, or ADDRESS@aws.
 """
@@ -17,13 +17,16 @@ from primetime.storage.tables import erasures
 from primetime.storage.tables.forgotten import TABLE
 
 AccessKey = tuple[str, str] | None  # ID and secret; None for this machine's own credentials
-_ROW, _CELL, _AMAZON = b"endpoints:", b"list", "aws"
+_ROW = b"endpoints:"
+_CELL = b"list"
+_AMAZON = "aws"
 _FULL_NAME = re.compile(rf"(s3://.+?)/?@(?:{_AMAZON}|(https?://[^/@]+))")
 
 
 class Location(msgspec.Struct, frozen=True):
     """`has_keys`: it takes the secret backup_aws_keys. `server`: the HOST:PORT that has answered."""
 
+    """A bucket on a server. With `has_keys`, it takes the secret backup_aws_keys. `server` is its HOST:PORT."""
     to: str
     region: str = ""
     endpoint: str = ""
@@ -62,15 +65,17 @@ def parse(name: str) -> Location | None:
 
 
 def address_of(name: str) -> str:
-    return location.to if (location := parse(name)) else name
+    location = parse(name)
+    return location.to if location else name
 
 
 def by_name(locations: Iterable[Location]) -> dict[str, Location]:
-    """Each place once. The first one with an address gets that as its name."""
+    """Name each place once. The first one with an address gets that as its name, and later ones their full name."""
     named = dict[str, Location]()
     for location in locations:
         if not any(known.covers(location) for known in named.values()):
-            named[location.full_name if location.to in named else location.to] = location
+            name = location.full_name if location.to in named else location.to
+            named[name] = location
     return named
 
 
@@ -81,7 +86,8 @@ def of_bucket(bucket: Bucket, address: str) -> Location:
 
 def read(hbase: Hbase, address: str) -> list[Location]:
     """The servers with backups at this address, the last one used first. Versions up to 0.6.0 recorded none."""
-    return msgspec.json.decode(hbase.get(TABLE, _ROW + address.encode()).get(_CELL, b"[]"), type=list[Location])
+    content = hbase.get(TABLE, _ROW + address.encode()).get(_CELL, b"[]")
+    return msgspec.json.decode(content, type=list[Location])
 
 
 def is_new_server(hbase: Hbase, location: Location) -> bool:
@@ -92,7 +98,7 @@ def is_new_server(hbase: Hbase, location: Location) -> bool:
 
 def record(hbase: Hbase, location: Location) -> None:
     known = read(hbase, location.to)
-    if any(each.has_keys and location.covers(each) for each in known):  # also if one caller has used other keys
+    if any(other.has_keys and location.covers(other) for other in known):  # also if one caller has used other keys
         location = msgspec.structs.replace(location, has_keys=True)
     if known[:1] != [location]:
         _write(hbase, location.to, list(by_name([location, *known]).values()))
@@ -101,7 +107,7 @@ def record(hbase: Hbase, location: Location) -> None:
 def remove(hbase: Hbase, location: Location) -> None:
     """Forget a server, and with the last one its address."""
     known = read(hbase, location.to)
-    others = [each for each in known if not location.covers(each)]
+    others = [other for other in known if not location.covers(other)]
     if not others and location.to in erasures.places(hbase):
         erasures.remove_place(hbase, location.to)
     if others != known:

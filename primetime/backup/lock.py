@@ -1,6 +1,6 @@
 """A lock for the backups of one topology, in their place. It needs only that a listing shows what was written.
 
-A run writes its own file and then lists all. If there is another one, it removes its own and gives up, so two runs
+A run writes its own file and then lists all. If there is another one, it removes its own and stops, so two runs
 never both continue. A holder whose file was removed as stale notices that before it commits or deletes anything.
 """
 
@@ -36,9 +36,10 @@ class Lock:
 
     def __init__(self, place: Destination, topology: str, owner: str = "") -> None:
         self._owner = owner
-        self._place, self._folder = place, f"locks/{topology}/"
+        self._place = place
+        self._folder = f"locks/{topology}/"
         self.name = self._folder + secrets.token_hex(16)
-        self._written = 0.0
+        self._written_s = 0.0
 
     def acquire(self) -> None:
         self._write()
@@ -46,7 +47,8 @@ class Lock:
             if name == self.name:
                 continue
             holder = self._holder(name)
-            if holder and not (self._owner and holder.get("owner") == self._owner):
+            is_own_run = holder and self._owner and holder.get("owner") == self._owner
+            if holder and not is_own_run:
                 raise Busy(
                     f"another backup is running on {holder['host']} (pid {holder['pid']})",
                     hint=f"wait for it; if it was killed, its lock ends within {STALE_S // 60} minutes",
@@ -59,18 +61,19 @@ class Lock:
 
     def renew(self) -> None:
         """Show that the holder still works. Call it often."""
-        if abs(time.time() - self._written) > RENEW_S:
+        if abs(time.time() - self._written_s) > RENEW_S:
             self.confirm()
 
     def confirm(self) -> None:
-        """Renew the lock now. PrimetimeError if another run has taken it over, or may do so at any moment."""
-        if time.time() - self._written > STALE_S / 2 or self.name not in self._place.names(self._folder):
+        """Renew the lock now. Raises PrimetimeError if another run has taken it over, or may do so at any moment."""
+        is_nearly_stale = time.time() - self._written_s > STALE_S / 2
+        if is_nearly_stale or self.name not in self._place.names(self._folder):
             raise PrimetimeError("this backup was paused for too long and lost its lock", hint="run it again")
         self._write()
 
     def _write(self) -> None:
-        self._written = time.time()
-        holder = {"host": socket.gethostname(), "pid": os.getpid(), "time": self._written, "owner": self._owner}
+        self._written_s = time.time()
+        holder = {"host": socket.gethostname(), "pid": os.getpid(), "time": self._written_s, "owner": self._owner}
         self._place.write(self.name, json.dumps(holder).encode())
 
     def _holder(self, name: str) -> dict[str, Any] | None:
@@ -80,7 +83,8 @@ class Lock:
         except (FileNotFoundError, InColdStorage, ValueError):
             return None
         has_ended = holder["host"] == socket.gethostname() and not is_running(holder["pid"])
-        return None if has_ended or abs(time.time() - holder["time"]) > STALE_S else holder
+        is_stale = has_ended or abs(time.time() - holder["time"]) > STALE_S
+        return None if is_stale else holder
 
 
 @contextmanager

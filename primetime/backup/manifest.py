@@ -76,7 +76,7 @@ def names(vault: Vault, topology: str) -> list[str]:
 
 
 def names_in(place: Destination, topology: str) -> list[str]:
-    """Like `names`, without the key."""
+    """Like `names`, but it needs no key."""
     files = (name.removeprefix(folder(topology)) for name in place.names(folder(topology)))
     return sorted(filter(_NAME.fullmatch, files))
 
@@ -123,20 +123,27 @@ def newest_readable(vault: Vault, topology: str) -> Backup | None:
 
 
 def encode(backup: Backup) -> bytes:
-    return json.dumps({**asdict(replace(backup, erased=Erasures())), "erased": backup.erased.to_json()}).encode()
+    fields = asdict(replace(backup, erased=Erasures()))
+    fields["erased"] = backup.erased.to_json()
+    return json.dumps(fields).encode()
 
 
 def decode(content: bytes) -> Backup:
-    plain: dict[str, Any] = json.loads(content)
-    if plain["version"] > VERSION:
+    fields: dict[str, Any] = json.loads(content)
+    if fields["version"] > VERSION:
         raise PrimetimeError(
-            f"the backup has format version {plain['version']}, which this version cannot read",
+            f"the backup has format version {fields['version']}, which this version cannot read",
             hint="use a newer version of primetime",
         )
-    plain.pop("counts", None)  # format 1 had Redis' totals
+    fields.pop("counts", None)  # format 1 had Redis' totals
     for key in ("shows", "tables", "warehouse"):
-        parts = plain.get(key, {}).items()
-        plain[key] = {name: Part(**{**part, "pieces": tuple(part["pieces"])}) for name, part in parts}
-    plain["erased"] = erasures.from_json(plain["erased"]) if "erased" in plain else Erasures()
-    plain["checked"] = {piece: tuple(check) for piece, check in plain.get("checked", {}).items()}
-    return Backup(**{**plain, "secrets": tuple(plain["secrets"])})
+        fields[key] = {name: _decode_part(part) for name, part in fields.get(key, {}).items()}
+    fields["erased"] = erasures.from_json(fields["erased"]) if "erased" in fields else Erasures()
+    fields["checked"] = {piece: tuple(check) for piece, check in fields.get("checked", {}).items()}
+    fields["secrets"] = tuple(fields["secrets"])
+    return Backup(**fields)
+
+
+def _decode_part(fields: dict[str, Any]) -> Part:
+    fields["pieces"] = tuple(fields["pieces"])
+    return Part(**fields)

@@ -12,20 +12,31 @@ from primetime.backup.manifest import Part
 from primetime.backup.vault import Cold, Damaged, Vault
 
 PIECE_BYTES = 16 << 20  # of uncompressed cells
-CHECK_RUNS = 7  # a run reads one part in so many of the old pieces, those that were read longest ago
-CHECK_BYTES = 256 << 20  # but at least this much, which takes some seconds
+CHECK_RUNS = 7  # so many runs together read all old pieces; each begins with those that were read longest ago
+CHECK_BYTES = 256 << 20  # a run reads at least this much, which takes some seconds
 THREADS = 2  # that hash, compress and encrypt while HBase is read
 
 _Prepared = tuple[str, bytes, bytes]  # name, content, and the file if the place lacks it
 
 
 class Pieces:
-    """`checked`: piece → (size, when it was last read), from earlier runs. `beat` is called for each piece."""
+    """Reads and writes pieces, and calls `heartbeat` for each one.
+
+    `checked` comes from earlier runs, and has the size of each piece and the time when it was last read.
+    """
 
     def __init__(
-        self, vault: Vault, topology: str, now_ms: int, checked: Mapping[str, tuple[int, int]], beat: Callable[[], None]
+        self,
+        vault: Vault,
+        topology: str,
+        now_ms: int,
+        checked: Mapping[str, tuple[int, int]],
+        heartbeat: Callable[[], None],
     ) -> None:
-        self._vault, self._topology, self._now_ms, self._beat = vault, topology, now_ms, beat
+        self._vault = vault
+        self._topology = topology
+        self._now_ms = now_ms
+        self._heartbeat = heartbeat
         self._sizes = vault.pieces(topology)
         self.checked = dict(checked)
         self.cold = lifecycle.cold_pieces(vault.place, topology)  # they count as damaged until they are written again
@@ -35,12 +46,14 @@ class Pieces:
 
     def check_share(self, everything: bool) -> None:
         """Read this run's share of the old pieces."""
-        left = max(sum(size for size, _ in self.checked.values()) / CHECK_RUNS, CHECK_BYTES)
-        for name, (size, _) in sorted(self.checked.items(), key=lambda item: item[1][1]):
-            if left <= 0 and not everything:
+        total_bytes = sum(size for size, _ in self.checked.values())
+        bytes_to_read = max(total_bytes / CHECK_RUNS, CHECK_BYTES)
+        read_longest_ago_first = sorted(self.checked.items(), key=lambda item: item[1][1])
+        for name, (size, _) in read_longest_ago_first:
+            if bytes_to_read <= 0 and not everything:
                 return
             self._read(name)
-            left -= size
+            bytes_to_read -= size
 
     def is_reusable(self, part: Part) -> bool:
         """Whether all pieces of a part exist with their size, and none was found damaged."""
@@ -65,31 +78,39 @@ class Pieces:
 
     def store_rows(self, whole_rows: Iterable[Packed], state: str) -> Part:
         """Store rows as a part. No row is split between pieces, so a damaged one leaves no half rows."""
-        digest, names, waiting = Digest(), list[str](), deque[Future[_Prepared]]()
+        digest = Digest()
+        names = list[str]()
+        waiting = deque[Future[_Prepared]]()
         with ThreadPoolExecutor(THREADS) as pool:
             for content in _cut(map(digest.add, whole_rows)):
                 waiting.append(pool.submit(self._prepare, content))
                 if len(waiting) > THREADS:
-                    names.append(self._put(*waiting.popleft().result()))
-            names += [self._put(*each.result()) for each in waiting]
-        self._beat()
+                    prepared = waiting.popleft().result()
+                    names.append(self._put(*prepared))
+            names += [self._put(*future.result()) for future in waiting]
+        self._heartbeat()
         return Part(digest.cells, digest.text(), tuple(names), state)
 
     def _prepare(self, content: bytes) -> _Prepared:
         name = self._vault.name_of(self._topology, content)
-        return name, content, b"" if name in self._sizes else self._vault.seal(content)
+        sealed = b"" if name in self._sizes else self._vault.seal(content)
+        return name, content, sealed
 
     def _put(self, name: str, content: bytes, sealed: bytes) -> str:
-        self._beat()
-        if name not in self._whole and (name not in self._sizes or name in self.cold or self._read(name) is None):
-            self._note_whole(name, self._vault.write_sealed(name, sealed or self._vault.seal(content)))
+        """Write a piece, unless the place has it whole. Returns its name."""
+        self._heartbeat()
+        if name in self._whole:
+            return name
+        if name not in self._sizes or name in self.cold or self._read(name) is None:
+            size = self._vault.write_sealed(name, sealed or self._vault.seal(content))
+            self._note_whole(name, size)
             if name in self.damaged:
                 self.damaged.remove(name)
                 self.repaired.add(name)
         return name
 
     def _read(self, name: str) -> bytes | None:
-        self._beat()
+        self._heartbeat()
         try:
             content = self._vault.get(name)
         except Damaged as error:
@@ -109,12 +130,14 @@ class Pieces:
 
 
 def _cut(packed_rows: Iterable[bytes]) -> Iterator[bytes]:
-    piece, size = list[bytes](), 0
+    piece = list[bytes]()
+    size = 0
     for row in packed_rows:
         piece.append(row)
         size += len(row)
         if size >= PIECE_BYTES:
             yield b"".join(piece)
-            piece, size = [], 0
+            piece = []
+            size = 0
     if piece:
         yield b"".join(piece)

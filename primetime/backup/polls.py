@@ -21,22 +21,26 @@ TABLES = {"polls": in_hbase.TABLE, "receipts": "events"}  # by kind of part
 
 
 def source(part: str) -> tuple[str, str] | None:
-    """(table, show) of a part's name; None if it is not one of these parts."""
+    """The table and the show of a part's name, or None if it is not one of these parts."""
     kind, _, show = part.partition(":")
     return (TABLES[kind], show) if show and kind in TABLES else None
 
 
-def states(hbase: Hbase, of_shows: dict[str, str]) -> dict[str, str]:
-    """Part → a digest that changes with its cells. `of_shows` has the same for the events of each show."""
-    records, parts = in_hbase.read(hbase), dict[str, str]()
+def states(hbase: Hbase, show_states: dict[str, str]) -> dict[str, str]:
+    """Map each part to a digest that changes with its cells. `show_states` has the same for each show's events."""
+    records = in_hbase.read(hbase)
+    parts = dict[str, str]()
     for key, text in sorted(records.items()):
         name = f"polls:{split_key(key)[0]}"
         parts[name] = sha256(f"{parts.get(name)}{key}{text}".encode()).hexdigest()
-    unfinished = {poll.show for latest in parse_polls(records).values() for poll in latest.rounds if not poll.result}
-    for show in unfinished:
+    rounds = (poll for latest in parse_polls(records).values() for poll in latest.rounds)
+    unfinished_shows = {poll.show for poll in rounds if not poll.result}
+    for show in unfinished_shows:
         if erased := in_hbase.count_erased(hbase, show):
-            parts[f"polls:{show}"] = sha256(f"{parts[f'polls:{show}']}{erased}".encode()).hexdigest()
-    return parts | {f"receipts:{show}": of_shows[show] for show in unfinished & of_shows.keys()}
+            name = f"polls:{show}"
+            parts[name] = sha256(f"{parts[name]}{erased}".encode()).hexdigest()
+    receipts = {f"receipts:{show}": show_states[show] for show in unfinished_shows & show_states.keys()}
+    return parts | receipts
 
 
 def cells(hbase: Hbase, table: str, show: str) -> Iterator[StoredCell]:

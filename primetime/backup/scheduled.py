@@ -29,7 +29,9 @@ from primetime.core.files import write_text
 from primetime.core.plurals import plural
 from primetime.storage.hbase.reading_client import ReadingHbase
 
-KEY, PASSWORD = "key", "warehouse.password"  # files beside the configuration
+# Files beside the configuration.
+KEY = "key"
+PASSWORD = "warehouse.password"
 EARLIER_AWS_KEYS = "earlier.keys"  # a line ID:SECRET for each value of backup_aws_keys
 SUCCESS = "primetime_backup_success_timestamp_seconds"
 
@@ -55,10 +57,14 @@ class Config(msgspec.Struct, frozen=True):
 
 def run(folder: Path, metrics: Path) -> int:
     config = msgspec.json.decode((folder / "config.json").read_bytes(), type=Config)
-    vault = key_chain.open_vault(_open_place(config, folder), config.topology, (folder / KEY).read_text().split())
-    began_s, warnings = time.time(), list[str]()
-    last_s = _export(vault, config, metrics)
-    if not last_s or last_s // config.every_s != began_s // config.every_s:
+    place = _open_place(config, folder)
+    keys = (folder / KEY).read_text().split()
+    vault = key_chain.open_vault(place, config.topology, keys)
+    began_s = time.time()
+    warnings = list[str]()
+    last_backup_s = _export(vault, config, metrics)
+    is_due = not last_backup_s or last_backup_s // config.every_s != began_s // config.every_s
+    if is_due:
         try:
             warnings = _back_up(vault, config, folder, began_s)
             metrics.with_name("backed-up").touch()  # for templates/backup/left-out
@@ -82,7 +88,7 @@ def _open_earlier(folder: Path, location: Location) -> Destination:
 
 
 def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list[str]:
-    (host, port), *others = config.gateways
+    (host, port), *other_gateways = config.gateways
     options = Options()
     if config.warehouse:
         password = (folder / PASSWORD).read_text().removesuffix("\n")
@@ -90,7 +96,7 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
     new = manifest.Backup(config.topology, int(began_s * 1000), secrets=tuple(config.secrets))
     warnings = list[str]()  # an emptied bucket needs a backup all the more
     with (
-        closing(ReadingHbase(host, port, 60, others, config.region_servers)) as hbase,
+        closing(ReadingHbase(host, port, 60, other_gateways, config.region_servers)) as hbase,
         known_places.recording(hbase, vault.place, config.topology, config.to, config.region),
     ):
         known_places.check(hbase, vault.place, config.topology, config.to, warnings.append)
@@ -101,7 +107,8 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
         notes = left_out.tables(hbase)
     warnings += result.taken.warnings
     notes += history.add(vault, config.topology, history.on_host(folder, config.history, config.history_region))
-    for line in (*(f"repaired {piece}" for piece in result.taken.repaired), *warnings, *notes):
+    repairs = [f"repaired {piece}" for piece in result.taken.repaired]
+    for line in (*repairs, *warnings, *notes):
         journal.write(line, logging.WARNING)
     backup = result.taken.backup
     journal.write(f"{backup.name}: {plural(backup.events, 'event')}; {plural(result.removed, 'old backup')} deleted")
@@ -109,7 +116,7 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
 
 
 def _export(vault: Vault, config: Config, metrics: Path) -> int:
-    """Write the metrics from what the place has, and return the time of its newest backup; 0 if there is none."""
+    """Write the metrics of the place, and return the time of its newest backup, or 0 if there is none."""
     newest = manifest.newest_readable(vault, config.topology)
     if newest is None:
         write_text(metrics, "")

@@ -33,10 +33,10 @@ class Sample:
 
 def newest_first(vault: Vault, backup: Backup, calendar: Sequence[CalendarEntry]) -> Backup:
     """The backup with its latest broadcast first. Tests and mistakes come last."""
-    shows = [
-        Past(show, part.cells, 0 if start_of(show, calendar) else _time_ms(vault, show, part))
-        for show, part in backup.shows.items()
-    ]
+    shows = []
+    for show, part in backup.shows.items():
+        time_ms = 0 if start_of(show, calendar) else _time_ms(vault, show, part)
+        shows.append(Past(show, part.cells, time_ms))
     ranked = rank(shows, calendar, datetime.now(UTC))
     order = sorted(ranked, key=lambda past: not ranked[past])
     return replace(backup, shows={past.show: backup.shows[past.show] for past in order})
@@ -44,18 +44,26 @@ def newest_first(vault: Vault, backup: Backup, calendar: Sequence[CalendarEntry]
 
 def draw_sample(vault: Vault, backup: Backup) -> tuple[Backup, Sample | None]:
     """The backup's first show, and random pieces of the others. A small backup stays whole. Raises Damaged."""
-    pieces = [piece for part in list(backup.shows.values())[1:] for piece in part.pieces]
+    other_parts = list(backup.shows.values())[1:]
+    pieces = [piece for part in other_parts for piece in part.pieces]
     if len(pieces) <= SAMPLE_PIECES:
         return backup, None
     if missing := backup.pieces() - vault.place.sizes(PIECES).keys():
         raise Damaged(min(missing), "is missing")
-    drawn, (newest, *others) = set(random.sample(pieces, SAMPLE_PIECES)), backup.shows
+    drawn = set(random.sample(pieces, SAMPLE_PIECES))
+    newest, *others = backup.shows
     shows = {newest: backup.shows[newest]}
     for show in others:
-        if own := tuple(piece for piece in backup.shows[show].pieces if piece in drawn):
-            shows[show] = _read_part(vault, own)
-    tables = {name: part for name, part in backup.tables.items() if (polls.source(name) or ("", ""))[1] not in others}
-    return replace(backup, shows=shows, tables=tables), Sample(backup.name, newest, len(drawn), len(pieces))
+        drawn_of_show = tuple(piece for piece in backup.shows[show].pieces if piece in drawn)
+        if drawn_of_show:
+            shows[show] = _read_part(vault, drawn_of_show)
+    tables = {}
+    for name, part in backup.tables.items():
+        _, show_of_polls = polls.source(name) or ("", "")
+        if show_of_polls not in others:
+            tables[name] = part
+    sample = Sample(backup.name, newest, len(drawn), len(pieces))
+    return replace(backup, shows=shows, tables=tables), sample
 
 
 def _read_part(vault: Vault, pieces: tuple[str, ...]) -> Part:
@@ -71,5 +79,7 @@ def _time_ms(vault: Vault, show: str, part: Part) -> int:
         if match := DATED.fullmatch(show):
             return int(datetime.fromisoformat(match[2]).replace(tzinfo=UTC).timestamp()) * 1000
     with suppress(Damaged):  # the restore reports it
-        return next((cell[3] for piece in part.pieces for cell in unpacked(vault.get(piece))), 0)
+        for piece in part.pieces:
+            for _, _, _, at_ms in unpacked(vault.get(piece)):
+                return at_ms
     return 0

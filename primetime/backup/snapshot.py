@@ -42,20 +42,21 @@ PUT_CELLS = 10_000
 
 @dataclass(frozen=True)
 class Result:
-    """`read`: the shows that differ from the last backup. `removed`, `pieces`: how many were pruned."""
+    """The outcome of a backup and of the pruning after it."""
 
     taken: NewBackup
-    read: list[str]
-    removed: int
-    pieces: int
+    read: list[str]  # the shows that differ from the last backup
+    removed: int  # the number of pruned backups
+    pieces: int  # the number of pruned pieces
 
 
 def back_up(
     hbase: Hbase, vault: Vault, new: Backup, retention: Retention, options: Options, progress: Progress
 ) -> Result:
     """Take a backup and prune the old ones. `new` has the topology and the time."""
-    with lock.hold_lock(vault.place, new.topology, options.owner) as held:
-        last, existing = manifest.newest_readable(vault, new.topology), names(vault, new.topology)
+    with lock.hold_lock(vault.place, new.topology, options.owner) as held_lock:
+        last = manifest.newest_readable(vault, new.topology)
+        existing = names(vault, new.topology)
         is_cold = bool(existing) and last is None and manifest.is_cold(vault, new.topology, existing[-1])
         if existing and last is None:
             require_key(vault, new.topology)
@@ -68,10 +69,10 @@ def back_up(
         if existing:  # names must ascend, also within a second or after a clock was set back
             new = replace(new, began_ms=max(new.began_ms, manifest.time_ms(existing[-1]) + 1000))
         new = replace(new, keep=retention.count, keep_days=retention.days)
-        taken = Run(hbase, vault, held, new, last, options).take(progress)
-        removed, pieces = prune(vault, held, taken.backup, retention)
+        taken = Run(hbase, vault, held_lock, new, last, options).take(progress)
+        removed, pieces = prune(vault, held_lock, taken.backup, retention)
         try:
-            lifecycle.renew(vault.place, new.topology, new.began_ms / 1000, held.renew)
+            lifecycle.renew(vault.place, new.topology, new.began_ms / 1000, held_lock.renew)
         except PrimetimeError as error:  # the backup itself is complete
             notices.send(f"warning: old files of the backups were not written again: {error}")
     if is_cold:
@@ -82,8 +83,8 @@ def back_up(
 
 def create_backup(hbase: Hbase, vault: Vault, new: Backup, last: Backup | None, progress: Progress) -> Backup:
     """Take a backup that follows `last`, and prune nothing."""
-    with lock.hold_lock(vault.place, new.topology) as held:
-        return Run(hbase, vault, held, new, last, Options()).take(progress).backup
+    with lock.hold_lock(vault.place, new.topology) as held_lock:
+        return Run(hbase, vault, held_lock, new, last, Options()).take(progress).backup
 
 
 def require_key(vault: Vault, topology: str) -> None:
@@ -106,26 +107,32 @@ def require_key(vault: Vault, topology: str) -> None:
 def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, erased: Erasures | None = None) -> Backup:
     """Write every cell back with its key and time, and return the backup as it was written. Existing cells stay.
 
-    Left out is everything that was erased according to the place, the store or `erased`, before or after the backup.
+    It leaves out all that was erased according to the place, the store or `erased`, before or after the backup.
     If pieces are damaged, all other events are restored before Damaged is raised.
     """
-    erased = erasures.record(
-        hbase, (Erasures() if erased is None else erased) | erasure_log.of_place(vault, backup.topology)
-    )
-    damage, watch = list[Damaged](), erasures.ErasureCache(hbase, erased)
+    if erased is None:
+        erased = Erasures()
+    erased = erasures.record(hbase, erased | erasure_log.of_place(vault, backup.topology))
+    damage = list[Damaged]()
+    erasure_cache = erasures.ErasureCache(hbase, erased)
 
     def contents(table: str, show: str, part: Part) -> Iterator[bytes]:
         """Like a shipper, a long restore drops what is erased meanwhile, in case it is killed before its end."""
         for content in _contents(vault, part, damage):
             job_calls.wait_for_command()
-            new = watch.cached_new()
-            yield packed(list(without(new, table, show, unpacked(content)))).content if new else content
+            erased_meanwhile = erasure_cache.cached_new()
+            if erased_meanwhile:
+                cells = without(erased_meanwhile, table, show, unpacked(content))
+                yield packed(list(cells)).content
+            else:
+                yield content
 
     def put(table: str, show: str, part: Part) -> Part:
         progress(f"restoring {show or table}: {plural(part.cells, 'cell')}")
         pieces = contents(table, show, part)
         if not erased and table != "polls":
-            put_all(hbase, table, (rows for content in pieces for rows in puts_of(content, PUT_CELLS)))
+            puts = (rows for content in pieces for rows in puts_of(content, PUT_CELLS))
+            put_all(hbase, table, puts)
             return part
         digest = Digest()
 
@@ -133,20 +140,24 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
             digest.add(packed(cells))
             return cells
 
-        kept = batches(without(erased, table, show, chain.from_iterable(map(unpacked, pieces))), PUT_CELLS)
-        put_all(hbase, table, map(by_row, map(count_cells, kept)))
+        cells = chain.from_iterable(map(unpacked, pieces))
+        kept_cells = without(erased, table, show, cells)
+        counted_batches = map(count_cells, batches(kept_cells, PUT_CELLS))
+        put_all(hbase, table, map(by_row, counted_batches))
         return replace(part, cells=digest.cells, digest=digest.text())
 
-    shows, tables = dict[str, Part](), dict[str, Part]()
-    of_polls = {name: source for name in backup.tables if (source := polls.source(name))}
-    for show in dict.fromkeys([*backup.shows, *(show for _, show in of_polls.values())]):
+    shows = dict[str, Part]()
+    tables = dict[str, Part]()
+    poll_parts = _poll_parts_by_show(backup)
+    for show in dict.fromkeys([*backup.shows, *poll_parts]):
         if show in backup.shows:
             with restored_shows.writing(hbase, show):
                 shows[show] = put("events", show, backup.shows[show])
-        tables |= {name: put(*source, backup.tables[name]) for name, source in of_polls.items() if source[1] == show}
-    for table in ("deadletters", "ledger"):
-        if table == "deadletters" or not damage:  # the ledger must not count events that are missing
-            tables[table] = put(table, "", backup.tables[table])
+        for name, table in poll_parts.get(show, {}).items():
+            tables[name] = put(table, show, backup.tables[name])
+    tables["deadletters"] = put("deadletters", "", backup.tables["deadletters"])
+    if not damage:  # the ledger must not count events that are missing
+        tables["ledger"] = put("ledger", "", backup.tables["ledger"])
     if any(isinstance(error, Cold) for error in damage):
         lifecycle.require_readable(vault, backup.pieces())
     if damage:
@@ -154,13 +165,23 @@ def restore(hbase: Hbase, vault: Vault, backup: Backup, progress: Progress, eras
     return replace(backup, shows=shows, tables=tables, erased=erased)
 
 
+def _poll_parts_by_show(backup: Backup) -> dict[str, dict[str, str]]:
+    """Map each show to the names of the parts of its polls, and these to their tables."""
+    parts = dict[str, dict[str, str]]()
+    for name in backup.tables:
+        if source := polls.source(name):
+            table, show = source
+            parts.setdefault(show, {})[name] = table
+    return parts
+
+
 def recount(vault: Vault, restored: Backup, new: Erasures) -> Backup:
     """The result of `restore`, with the numbers of events that remain after further erasures."""
     erased = restored.erased | new
-    shows = {
-        show: replace(part, cells=sum(1 for _ in without(erased, "events", show, cells_of(vault, part))))
-        for show, part in restored.shows.items()
-    }
+    shows = {}
+    for show, part in restored.shows.items():
+        remaining = without(erased, "events", show, cells_of(vault, part))
+        shows[show] = replace(part, cells=sum(1 for _ in remaining))
     return replace(restored, shows=shows, erased=erased)
 
 
@@ -184,14 +205,16 @@ def compare(hbase: Hbase, backup: Backup, progress: Progress) -> list[str]:
     """Return the differences between the store and a backup, one sentence each."""
     differences = []
     parts = [("events", show, part) for show, part in backup.shows.items()]
-    for table, show, part in parts + [(table, "", part) for table, part in backup.tables.items()]:
+    parts += [(table, "", part) for table, part in backup.tables.items()]
+    for table, show, part in parts:
         progress(f"comparing {show or table}")
         digest = Digest()
-        source = polls.source(table)
-        for row in (
-            (packed([cell]) for cell in polls.cells(hbase, *source)) if source else scanned_rows(hbase, table, show)
-        ):
-            digest.add(row)
+        if source := polls.source(table):
+            for cell in polls.cells(hbase, *source):
+                digest.add(packed([cell]))
+        else:
+            for row in scanned_rows(hbase, table, show):
+                digest.add(row)
         if digest.text() != part.digest:
             numbers = f"{plural(digest.cells, 'cell')} in the store, {part.cells:,} in the backup"
             differences.append(f"{show or table} differs: {numbers}")
@@ -202,21 +225,27 @@ def check(vault: Vault, topology: str, progress: Progress) -> dict[str, list[str
     """Read every file of every backup once. Return {backup: its damaged files}, oldest first."""
     require_key(vault, topology)
     erasure_log.read(vault, topology)
-    is_whole, damaged, cold = dict[str, bool](), dict[str, list[str]](), 0
+    is_whole = dict[str, bool]()
+    damaged = dict[str, list[str]]()
+    cold_files = 0
     for name, backup in manifest.newest_first(vault, topology):
         progress(f"checking {name}")
-        pieces = sorted(backup.pieces()) if backup else []
+        if backup is None:
+            if manifest.is_cold(vault, topology, name):
+                cold_files += 1
+            damaged[name] = [manifest.folder(topology) + name]
+            continue
+        pieces = sorted(backup.pieces())
         for piece in pieces:
-            if piece not in is_whole:
+            if piece in is_whole:
+                continue
+            try:
+                vault.get(piece)
+                is_whole[piece] = True
+            except Damaged as error:
                 is_whole[piece] = False
-                try:
-                    vault.get(piece)
-                    is_whole[piece] = True
-                except Damaged as error:
-                    cold += isinstance(error, Cold)
-        cold += backup is None and manifest.is_cold(vault, topology, name)
-        damaged[name] = (
-            [piece for piece in pieces if not is_whole[piece]] if backup else [manifest.folder(topology) + name]
-        )
-    lifecycle.warn_of_cold(cold, "they count as damaged until they are thawed")
+                if isinstance(error, Cold):
+                    cold_files += 1
+        damaged[name] = [piece for piece in pieces if not is_whole[piece]]
+    lifecycle.warn_of_cold(cold_files, "they count as damaged until they are thawed")
     return {name: damaged[name] for name in names(vault, topology) if name in damaged}  # without those pruned meanwhile

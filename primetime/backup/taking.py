@@ -48,10 +48,10 @@ class Shrunk(NotAsDeclared):
 
 @dataclass(frozen=True)
 class Options:
-    """`full`: read all shows and all pieces. `accept_loss`: also back up a store that has lost data."""
+    """The options of one backup."""
 
-    full: bool = False
-    accept_loss: bool = False
+    full: bool = False  # read all shows and all pieces
+    accept_loss: bool = False  # also back up a store that has lost data
     warehouse: imported.Connect | None = None
     owner: str = ""  # of the lock
 
@@ -61,9 +61,7 @@ class NewBackup:
     """A new backup, with the pieces that it repaired and its warnings."""
 
     backup: Backup
-    repaired: list[str] = field(
-        default_factory=list
-    )  # damaged pieces that the new backup has written again or replaced
+    repaired: list[str] = field(default_factory=list)  # damaged pieces that it has written again or replaced
     warnings: list[str] = field(default_factory=list)
 
 
@@ -80,8 +78,8 @@ class _LedgerFacts:
     """
 
     def __init__(self) -> None:
-        self._stored: dict[str, tuple[int, int]] = {}
-        self.rows = defaultdict[str, list[bytes]](list)  # in the place of `shows` up to version 0.8.0
+        self._stored: dict[str, tuple[int, int]] = {}  # show → its events, and the time of its latest row
+        self.rows = defaultdict[str, list[bytes]](list)  # versions up to 0.8.0 used these instead of `shows`
         self.restored_ms = 0  # the only sign of a restore by a version without `restored_shows`
 
     @property
@@ -90,14 +88,16 @@ class _LedgerFacts:
 
     def collect(self, cells: Iterable[StoredCell]) -> Iterator[StoredCell]:
         for row in rows(cells):
-            written_ms = max(cell[3] for cell in row)
+            written_ms = max(at_ms for _, _, _, at_ms in row)
             for segment, name, number, at_ms in row:
                 if name.startswith(_STORED):
                     show = name.removeprefix(_STORED).decode()
                     self.rows[show].append(segment + b"=" + number)
                     events, latest_ms = self._stored.get(show, (0, 0))
                     stored_ms = at_ms if segment.startswith(MERGED.encode()) else written_ms
-                    self._stored[show] = events + (int(number) if number.isdigit() else 0), max(latest_ms, stored_ms)
+                    if number.isdigit():
+                        events += int(number)
+                    self._stored[show] = events, max(latest_ms, stored_ms)
                 elif name == b"restored":
                     self.restored_ms = max(self.restored_ms, at_ms)
             yield from row
@@ -109,7 +109,11 @@ class Run:
     def __init__(
         self, hbase: Hbase, vault: Vault, lock: Lock, new: Backup, last: Backup | None, options: Options
     ) -> None:
-        self._hbase, self._vault, self._lock, self._new, self._options = hbase, vault, lock, new, options
+        self._hbase = hbase
+        self._vault = vault
+        self._lock = lock
+        self._new = new
+        self._options = options
         self._last = last or Backup(new.topology, 0)
         self._pieces = Pieces(vault, new.topology, new.began_ms, self._last.checked, lock.renew)
         self._erased = self._last.erased | erasure_log.read(vault, new.topology) | erasures.read(hbase)
@@ -117,21 +121,22 @@ class Run:
         self._has_loss = new.accepted_loss
         self._merged = SegmentRanges()
         # A backup shares no piece with those of an earlier key, which then opens nothing once they have expired.
-        self._current, *earlier = vault.by_key()
-        self._has_same_key = not (last and earlier) or manifest.is_readable(
-            self._current, new.topology, self._last.name
-        )
+        self._current_key_vault, *with_earlier_keys = vault.by_key()
+        self._has_same_key = True
+        if last and with_earlier_keys:
+            self._has_same_key = manifest.is_readable(self._current_key_vault, new.topology, last.name)
 
     def take(self, progress: Progress) -> NewBackup:
         """Back up the store. The backup exists only when this returns."""
-        topology, last = self._new.topology, self._last
+        topology = self._new.topology
+        last = self._last
         key_chain.extend(self._vault, topology)
         if last.version == 1:
             self._erased |= erasure_log.of_place(self._vault, topology)
         erasure_log.add(self._vault, topology, self._erased)  # also if the backup is refused
         progress("checking old pieces")
         self._pieces.check_share(self._options.full)
-        # The ledger first: then everything that it counts is in the tables that are read afterwards.
+        # The ledger is read first, so that everything that it counts is in the tables that are read afterwards.
         ledger = _LedgerFacts()
         cells = ledger.collect(scanned(self._hbase, "ledger"))
         tables = {"ledger": self._store("ledger", "", cells, last.tables.get("ledger"))}
@@ -157,11 +162,14 @@ class Run:
         backup = replace(backup, checked={name: self._pieces.checked[name] for name in sorted(backup.pieces())})
         self._commit(backup)
         lifecycle.warn_of_cold(len(self._pieces.cold & last.pieces()), "their data was read from the store again")
-        return NewBackup(backup, sorted((self._pieces.repaired | self._pieces.damaged) - self._pieces.cold), warnings)
+        repaired = (self._pieces.repaired | self._pieces.damaged) - self._pieces.cold
+        return NewBackup(backup, sorted(repaired), warnings)
 
     def _commit(self, backup: Backup) -> None:
         self._lock.confirm()
-        if lost := backup.pieces() - (self._vault.pieces(backup.topology).keys() - self._pieces.damaged):
+        needed = backup.pieces()
+        intact = self._vault.pieces(backup.topology).keys() - self._pieces.damaged
+        if lost := needed - intact:
             raise PrimetimeError(f"{min(lost)} was removed or damaged during the backup", hint="run it again")
         self._vault.write(manifest.folder(backup.topology) + backup.name, manifest.encode(backup))
         for name in self._vault.place.names(f"unfinished/{backup.topology}/"):
@@ -169,14 +177,16 @@ class Run:
                 self._vault.place.remove(name)
 
     def _shows(self, states: dict[str, str], former_states: dict[str, str], progress: Progress) -> dict[str, Part]:
-        shows, unfinished = dict[str, Part](), self._resumable_parts()
+        shows = dict[str, Part]()
+        unfinished = self._resumable_parts()
         for show, state in states.items():
             before = self._last.shows.get(show)
-            parts = (before if self._has_same_key else None, unfinished.get(show))
-            known = [
-                replace(part, state=state) for part in parts if part and part.state in (state, former_states[show])
-            ]
-            part = None if self._options.full else next(filter(self._pieces.is_reusable, known), None)
+            candidates = (before if self._has_same_key else None, unfinished.get(show))
+            same_states = (state, former_states[show])
+            unchanged = [replace(part, state=state) for part in candidates if part and part.state in same_states]
+            part = None
+            if not self._options.full:
+                part = next(filter(self._pieces.is_reusable, unchanged), None)
             if part is None:
                 progress(f"reading {show}")
                 part = self._store_show(show, before, state)
@@ -188,19 +198,21 @@ class Run:
                 shows[show] = part
         return shows
 
-    def _polls(self, of_shows: dict[str, str]) -> dict[str, Part]:
-        parts, states = dict[str, Part](), polls.states(self._hbase, of_shows)
+    def _polls(self, show_states: dict[str, str]) -> dict[str, Part]:
+        parts = dict[str, Part]()
+        states = polls.states(self._hbase, show_states)
         may_reuse = self._has_same_key and not self._options.full
         for name in sorted({*states, *self._last.tables}):
             table, show = polls.source(name) or ("", "")
-            before, state = self._last.tables.get(name), states.get(name, "")
+            before = self._last.tables.get(name)
+            state = states.get(name, "")
             if not table or (table == "events" and not state):  # receipts are not needed after the final result
                 continue
             if before and before.state == state and may_reuse and self._pieces.is_reusable(before):
                 parts[name] = before
-            elif (
-                part := self._store(table, show, polls.cells(self._hbase, table, show), before, state)
-            ).cells or state:
+                continue
+            part = self._store(table, show, polls.cells(self._hbase, table, show), before, state)
+            if part.cells or state:
                 parts[name] = part
         return parts
 
@@ -210,12 +222,12 @@ class Run:
         if name not in self._vault.place.names(name.removesuffix("manifest")):
             return {}
         try:
-            so_far = manifest.decode(self._current.read(name))
+            so_far = manifest.decode(self._current_key_vault.read(name))
         except Damaged:
             return {}
         return so_far.shows if so_far.began_ms == self._last.began_ms else {}
 
-    def _states(self, ledger: _LedgerFacts, letters: Iterable[StoredCell]) -> list[dict[str, str]]:
+    def _states(self, ledger: _LedgerFacts, letters: Iterable[StoredCell]) -> tuple[dict[str, str], dict[str, str]]:
         """Return {show: digest}, and the same as versions up to 0.8.0 computed it.
 
         A show that the store does not know any more gets another digest too.
@@ -223,8 +235,12 @@ class Run:
         facts: dict[str, list[bytes]] = {show: [] for show in (*self._last.shows, *ledger.shows)}
         for row in rows(letters):
             values = {name: value for _, name, value, _ in row}
-            if REPLAYED in values and not isinstance(event := select(values.get(b"event", b"")), Rejected):
-                facts.setdefault(event["show"], []).append(row[0][0])
+            if REPLAYED not in values:
+                continue
+            event = select(values.get(b"event", b""))
+            if not isinstance(event, Rejected):
+                row_key = row[0][0]
+                facts.setdefault(event["show"], []).append(row_key)
         for show, version in restored_shows.versions(self._hbase).items():
             facts.setdefault(show, []).append(version)
         # The write-offs of a complete `forget` name its shows. Any show may have events of the other viewers.
@@ -232,44 +248,50 @@ class Run:
         for show, write_off in digests.write_offs(self._hbase):
             facts.setdefault(show, []).append(write_off)
         common = b"".join([b"%d" % ledger.restored_ms, *sorted(unswept)])
-        return [
-            {
-                show: sha256(
-                    b"\n".join([common, b"%d" % self._erased.shows.get(show, -1), *stored.get(show, ()), *lines])
-                ).hexdigest()
-                for show, lines in sorted(facts.items())
-            }
-            for stored in (ledger.shows, ledger.rows)
-        ]
+
+        def states_with(ledger_facts: dict[str, list[bytes]]) -> dict[str, str]:
+            states = {}
+            for show, other_facts in sorted(facts.items()):
+                erased_until = b"%d" % self._erased.shows.get(show, -1)
+                lines = [common, erased_until, *ledger_facts.get(show, ()), *other_facts]
+                states[show] = sha256(b"\n".join(lines)).hexdigest()
+            return states
+
+        return states_with(ledger.shows), states_with(ledger.rows)
 
     def _store_show(self, show: str, before: Part | None, state: str) -> Part:
-        if before is None and not self._erased:  # no cell needs a look
+        if before is None and not self._erased:  # no cell has to be compared or left out
             return self._pieces.store_rows(scanned_rows(self._hbase, "events", show), state)
         return self._store("events", show, scanned(self._hbase, "events", show), before, state)
 
     def _store(self, table: str, show: str, cells: Iterable[StoredCell], before: Part | None, state: str = "") -> Part:
         """Store the cells that are not erased. Raises Shrunk if a cell of the part `before` is missing."""
-        what = f"{table} of {show}" if show else f"rows of the table {table}"
+        subject = f"{table} of {show}" if show else f"rows of the table {table}"
         cells = without(self._erased, table, show, cells)
         if before is None:
             return self._pieces.store(cells, state)
 
-        def check(missing: list[StoredCell]) -> None:
+        def check_missing(missing: list[StoredCell]) -> None:
             if self._has_loss or (table == "ledger" and missing and self._is_merged(missing[0][0])):
                 return
             if any(without(self._erased, table, show, missing)):
                 self._erased |= erasures.read(self._hbase)  # an erasure is recorded before its data is deleted
                 if any(without(self._erased, table, show, missing)):
-                    self._note_loss(f"the store lacks {what} that backup {self._last.name} has", show)
+                    self._note_loss(f"the store lacks {subject} that backup {self._last.name} has", show)
 
-        part = self._pieces.store(_compare_cells(cells, self._pieces.cells(before), check), state)
-        # Where old pieces are damaged, only numbers can be compared, unless erasures or merges have changed them.
-        is_smaller = self._pieces.damaged & set(before.pieces) and part.cells < before.cells
-        if is_smaller and (
-            not read_merged(self._hbase).by_source if table == "ledger" else self._erased == self._last.erased
-        ):
-            self._note_loss(f"the store has fewer {what} than backup {self._last.name}", show)
+        compared_cells = _compare_cells(cells, self._pieces.cells(before), check_missing)
+        part = self._pieces.store(compared_cells, state)
+        # Where old pieces are damaged, only the numbers of cells can be compared.
+        had_damage = not self._pieces.damaged.isdisjoint(before.pieces)
+        if had_damage and part.cells < before.cells and not self._may_have_fewer_cells(table):
+            self._note_loss(f"the store has fewer {subject} than backup {self._last.name}", show)
         return part
+
+    def _may_have_fewer_cells(self, table: str) -> bool:
+        """Whether merges or erasures can explain that a table has fewer cells than in the last backup."""
+        if table == "ledger":
+            return bool(read_merged(self._hbase).by_source)
+        return self._erased != self._last.erased
 
     def _is_merged(self, row: bytes) -> bool:
         segment = SegmentId.parse(row.decode())
@@ -291,8 +313,10 @@ def _compare_cells(
     new: Iterable[StoredCell], old: Iterable[StoredCell], check: Callable[[list[StoredCell]], None]
 ) -> Iterator[StoredCell]:
     """Yield `new`, and pass the cells that only `old` has to `check`, row by row. Both are in HBase's order."""
-    old_cells, missing = iter(old), list[StoredCell]()
+    old_cells = iter(old)
+    missing = list[StoredCell]()
     old_cell = next(old_cells, None)
+    # The first two fields of a cell are its row and its qualifier. None stands for the end of `new`.
     for cell in chain(new, [None]):
         while old_cell is not None and (cell is None or old_cell[:2] <= cell[:2]):
             if cell is None or old_cell[:2] != cell[:2]:

@@ -20,7 +20,9 @@ from primetime.archive.places import THAW_HINT, Destination, InColdStorage
 from primetime.core.errors import PrimetimeError, UsageError
 
 LEVEL = 1  # of ISA-L's compression, which writes zlib's format
-KEY_BYTES, NONCE_BYTES, TAG_BYTES = 32, 12, 16
+KEY_BYTES = 32
+NONCE_BYTES = 12
+TAG_BYTES = 16
 PIECES = "pieces/"
 
 
@@ -42,7 +44,8 @@ class Cold(Damaged):
 
     def __init__(self, name: str, address: str) -> None:
         super().__init__(address, "is in cold storage", THAW_HINT)
-        self.name, self.address = name, address
+        self.name = name
+        self.address = address
 
 
 def is_key(text: str) -> bool:
@@ -61,7 +64,7 @@ class Vault:
             raise UsageError("the key of the backups is invalid", hint="copy all of its 44 characters")
         self.place = place
         self.keys = tuple(dict.fromkeys((key, *filter(is_key, earlier))))  # an invalid key has encrypted nothing
-        self._keys = [urlsafe_b64decode(each) for each in self.keys]
+        self._keys = [urlsafe_b64decode(text) for text in self.keys]
 
     def by_key(self) -> list[Vault]:
         """The place with each key alone, the current one first."""
@@ -112,9 +115,10 @@ class Vault:
             raise PrimetimeError(f"{name} of the backup cannot be read: {error}", hint="check the place") from error
         if len(sealed) < NONCE_BYTES + TAG_BYTES:
             raise Damaged(name, "was cut short")
+        nonce = sealed[:NONCE_BYTES]
         for key in self._keys:
             with suppress(InvalidTag):
-                return isal_zlib.decompress(AESGCM(key).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], None))
+                return isal_zlib.decompress(AESGCM(key).decrypt(nonce, sealed[NONCE_BYTES:], None))
         raise Damaged(name, "was changed, or encrypted with another key")
 
     def seal_name(self, purpose: bytes, topology: str, record: bytes) -> str:
