@@ -21,7 +21,7 @@ from primetime.core.event import BUCKET_BITS, DIGEST_LENGTH, ID_LENGTH, digest, 
 
 SOURCE = paths.PACKAGE / "core" / "loops.c"
 # With the collector's part, so the compiler is fetched only once.
-SOURCES = (SOURCE, SOURCE.with_name("batch.c"), SOURCE.with_name("votes.c"))
+SOURCES = (SOURCE, *map(SOURCE.with_name, ("batch.c", "votes.c", "viewers.c")))
 BUNDLED = SOURCE.with_name("libloops.so")
 STAMP_LENGTH = 9
 PARTITIONS = 256

@@ -130,9 +130,9 @@ class Batch:
                 for event in map(events.__getitem__, excluded):
                     identity = digest(event) if record.has_verified(first) else unverified(digest(event))
                     self.erased.append((b"", identity, event, record.received_ms))
-                remaining = [index for place, index in enumerate(indexes) if place not in excluded]
-                self._add_one_by_one(segment, progress, record, remaining)
-            elif valid := decode_row_fields(events):
+                indexes = [index for place, index in enumerate(indexes) if place not in excluded]
+                events = [record.events[index] for index in indexes]
+            if valid := decode_row_fields(events):
                 self._add_valid(progress, events, valid, record.received_ms, record.has_verified(first))
             else:
                 self._add_one_by_one(segment, progress, record, indexes)
