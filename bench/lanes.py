@@ -39,7 +39,7 @@ sink = HbaseSink(Spool(folder), hbase, batch_events=15_000)
 _WAREHOUSE = """
 import psycopg
 from primetime.pipeline.shipper.warehouse_lane import Login, WarehouseSink
-from primetime.pipeline.shipper.allocator import keep_freed_memory
+from primetime.core.allocator import keep_freed_memory
 
 class Here(Login):
     def connect(self):
