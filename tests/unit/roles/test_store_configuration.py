@@ -9,7 +9,9 @@ import pytest
 
 from primetime.converge import this_host
 from primetime.core.paths import REPO
+from roles.hbase import deploy as hbase
 from roles.hdfs import file_system
+from roles.java import deploy as java
 from tests.support.hbase.namenodes import rendered
 
 THREE = ["store-1", "store-2", "store-3"]
@@ -66,3 +68,24 @@ def test_only_the_namenodes_file_follows_the_number_of_datanodes(monkeypatch, da
 
 def test_java_tool_leaves_no_folder_in_tmp_that_a_purge_would_miss():
     assert "-XX:-UsePerfData" in (REPO / "templates/java/java-tool").read_text().split()
+
+
+@pytest.mark.parametrize("heap_mb", [1024, 8192])
+def test_of_the_large_heaps_only_a_regionservers_is_rarely_optimized(monkeypatch, heap_mb):
+    def stop_with_flags(daemon):
+        raise StopIteration(java.flags(daemon))
+
+    def is_rarely_optimized(role) -> bool:
+        with pytest.raises(StopIteration) as stopped:
+            role.__wrapped__()
+        return set(java.RARELY_OPTIMIZED) <= set(stopped.value.value)
+
+    monkeypatch.setattr(java, "install", stop_with_flags)
+    monkeypatch.setattr(this_host, "peers", lambda group: [SimpleNamespace(name="store-1", address="127.0.0.1")])
+    monkeypatch.setattr(this_host, "settings", lambda defaults: defaults())
+    monkeypatch.setattr(this_host, "address", lambda: "127.0.0.1")
+    monkeypatch.setattr(this_host, "artifacts", lambda name: name)
+    monkeypatch.setattr(this_host, "heap_mb", lambda group: heap_mb)
+    monkeypatch.setattr(hbase.snappy, "java_options", tuple)
+    assert is_rarely_optimized(hbase.hbase_regionserver)
+    assert is_rarely_optimized(hbase.hbase_thrift) == (heap_mb < java.LARGE_HEAP_MB)
