@@ -21,8 +21,6 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.support.hosts.noted_hosts import Recorded, RecordingConnector, prepare
 
-pytestmark = pytest.mark.long  # pyinfra looks at every operation of every role: three seconds of CPU a release
-
 UNPROVED = [release for release, each in DISTRIBUTIONS.items() if not each.proved]
 ROLES = ["redis", "zookeeper", "collector", "shipper", "jenkins", "nagios", "collectd/receiver"]
 
@@ -49,9 +47,9 @@ def told(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     secrets.make_missing(topology)
     inventory = Inventory(
         replace(topology, image=request.param),
-        {"all-1": HostAccess("10.0.0.10", "", "", "")},
-        "10.0.0.0/24",
-        ("10.0.0.1",),
+        {"all-1": HostAccess("127.0.0.10", "", "", "")},
+        "127.0.0.0/24",
+        ("127.0.0.1",),
     )
     RecordingConnector.told = Recorded()
     state = prepare(inventory)
@@ -76,7 +74,7 @@ def test_every_package_and_unit_is_installed(told: Recorded, request: pytest.Fix
     assert installed(told) >= {"fontconfig", "openssl"}
     assert installed(told) >= {"nagios4-core", "lighttpd", "collectd-core"}
     assert any("token_events = 119," in text for text in told.files.values())  # 100, and the further votes
-    proxy = next(text for text in told.files.values() if "Description=What speaks TLS before Jenkins" in text)
+    proxy = next(text for text in told.files.values() if "Description=TLS proxy for Jenkins" in text)
     assert "ExecStart=/usr/sbin/nginx -c /etc/primetime/jenkins-proxy/nginx.conf" in proxy
     unit = next(text for text in told.files.values() if "Description=Shipper" in text)
     assert f"ExecStart=/usr/bin/python{DISTRIBUTIONS[release].python} -m primetime.agents.shipper" in unit
