@@ -1,4 +1,4 @@
-# These hooks use the tools that `bin/primetime test` has installed, so pre-commit downloads nothing.
+# These hooks use the tools that `bin/primetime test` installs, so pre-commit itself downloads nothing.
 repos:
   - repo: local
     hooks:
@@ -6,7 +6,7 @@ repos:
         name: lint, format and types
         entry: .ci/run --lint
         language: system
-        types: [python]
+        types_or: [python, pyi, shell, lua, jinja]
         pass_filenames: false
       - id: unit
         name: unit tests

@@ -18,7 +18,6 @@ import threading
 import time
 from collections.abc import Callable
 from socketserver import StreamRequestHandler
-from typing import Any
 
 from telling import Teller, Threaded
 
@@ -79,10 +78,14 @@ class Figures:
         return "".join(lines)
 
 
+class AgentServer(Threaded):
+    figures: Figures
+
+
 class Agent(StreamRequestHandler):
     """A connection. An agent that is silent for KEEP_S seconds must open a new one."""
 
-    server: Any  # has `figures`
+    server: AgentServer
 
     def setup(self) -> None:
         self.request.settimeout(self.server.figures.keep_s)
@@ -106,7 +109,7 @@ def ready() -> None:
 if __name__ == "__main__":
     address, (port, http_port, keep_s, most) = sys.argv[1], map(int, sys.argv[2:6])
     figures = Figures(keep_s, most)
-    with Threaded((address, port), Agent) as agents, Teller((address, http_port), figures.rendered) as teller:
+    with AgentServer((address, port), Agent) as agents, Teller((address, http_port), figures.rendered) as teller:
         agents.figures = figures
         threading.Thread(target=agents.serve_forever, daemon=True).start()
         ready()

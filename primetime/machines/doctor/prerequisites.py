@@ -65,6 +65,7 @@ TEST = {
     "tinyproxy": "tinyproxy-bin",
     "logrotate": "logrotate",
     "shellcheck": "shellcheck",
+    "luacheck": "lua-check",
     "certutil": "libnss3-tools",
     "ruby": "ruby",
 }

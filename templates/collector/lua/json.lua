@@ -86,8 +86,8 @@ local function string_end(p, i)
         if kind == BACKSLASH then
             local length = escape[p[i + 1]]
             if length == 0 then return fail(i, "has an unknown escape") end
-            for digit = i + 2, i + length do
-                if hex[p[digit]] == 0 then return fail(i, "has an unknown escape") end
+            for place = i + 2, i + length do
+                if hex[p[place]] == 0 then return fail(i, "has an unknown escape") end
             end
             i = i + 1 + length
         elseif kind == CONTROL then

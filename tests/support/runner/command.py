@@ -50,6 +50,7 @@ LINTERS = (
     ("ruff", ["ruff", "check", "-q", "."]),
     ("format", ["ruff", "format", "-q", "--check", "."]),
     ("types", ["mypy"]),
+    ("code for hosts", ["tests.support.lint"]),
 )
 TESTS_FAILED, NOTHING_CHOSEN = 1, 5  # pytest's exit codes
 OWED_SHOWN = 10

@@ -1,4 +1,4 @@
-"""The shell programs have no mistake that ShellCheck finds, and no option that their systems lack."""
+"""The shell programs have no option that their systems lack. `test --lint` gives them to ShellCheck."""
 
 import getopt
 import re
@@ -24,16 +24,6 @@ ON_MACOS = {
     **{"sed": "ae:f:lnruE", "sort": "bcdfghik:mno:rst:uzV", "stat": "f:lnqrst:xFL", "tail": "b:c:fn:qrvF", "tee": "ai"},
     **{"touch": "acd:fhmr:t:", "tr": "cdsuC", "uname": "amnoprsv", "wc": "clmwL", "xargs": "0n:oprs:txE:I:L:P:"},
 }  # without sed's -i, which takes a value there
-
-
-@pytest.mark.needs("shellcheck")
-def test_shellcheck_has_no_warning():
-    programs = scripts(("", ".sh"))
-    assert REPO / "primetime/drivers/nspawn/first_process.sh" in programs
-    # SC1007 is about `a= b=`, which sets two empty variables.
-    command = ["shellcheck", "--severity=warning", "--exclude=SC1007", "--format=gcc", *programs]
-    result = subprocess.run(command, capture_output=True, text=True)
-    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def missing_on_macos(script):

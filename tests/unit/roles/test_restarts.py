@@ -6,32 +6,22 @@ operation is missing, only the second converge restarts the service.
 
 from __future__ import annotations
 
-import hashlib
 import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import pyinfra
 import pytest
-import yaml
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 from pyinfra.connectors.util import CommandOutput, OutputLine
-from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+from pyinfra.context import ctx_host
 
-from primetime import artifacts
 from primetime.converge.dry_run.prediction import conditions_of, operation_name, text_of
-from primetime.converge.pyinfra_patches import call_of, install, pretend_done
+from primetime.converge.pyinfra_patches import call_of, pretend_done
 from primetime.converge.restart import UNITS
-from primetime.core.paths import REPO
-from primetime.inventory.model import HostAccess, Inventory
-from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of
-from primetime.project.role_matrix.hosts import topology as of_role
-from primetime.topology import load
-from primetime.topology.secrets import topology as secrets
-from roles.hbase import tables
-from tests.support.hosts.noted_hosts import RecordingConnector, prepare
+from tests.support.hosts.every_role import declare_every_role, prepared
+from tests.support.hosts.noted_hosts import RecordingConnector
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")
 
@@ -56,34 +46,9 @@ class Running(RecordingConnector):
 @pytest.fixture
 def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[State]:
     """One host of each group of the highly available store, and one with all other roles."""
-    install()
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr(pyinfra, "is_cli", True)
-    monkeypatch.setattr(artifacts, "ensure", lambda *_, **__: dict.fromkeys(artifacts.KINDS, "/made/a-1.tar"))
-    monkeypatch.setattr(tables, "existing", lambda *_: [])
-    (tmp_path / "jenkins.war").write_bytes(b"")
-    declared = yaml.safe_load((REPO / "inventories/ha.yml").read_text())
-    others = {
-        role for name in BUILT_IN_ROLES if name not in ("hbase", "hdfs", "backup") for role in host_of(name).roles
-    }
-    others -= {"base", "zookeeper", "redis"}
-    declared["groups"]["others"] = {"roles": sorted(others), "count": 1, "memory_mb": 8192}
-    declared["settings"] = {
-        "collector_certificate": "own",
-        "jenkins_port": 8444,
-        "nagios_port": 8445,
-        "jenkins_war": f"{tmp_path}/jenkins.war",
-        "jenkins_war_sha256": hashlib.sha256().hexdigest(),
-        "jenkins_plugins": "",
-    }
-    declared |= {"name": "test-restarts", "partial": True, "app": of_role("app", "bookworm", "")["app"]}
-    (tmp_path / "t.yml").write_text(yaml.safe_dump(declared))
-    topology = load(str(tmp_path / "t.yml"))
-    secrets.make_missing(topology)
-    located = {node.name: HostAccess(f"127.0.0.{number}", "", "", "") for number, node in enumerate(topology.nodes, 10)}
-    yield prepare(Inventory(topology, located, "127.0.0.0/24", ("127.0.0.1",)), Running)
-    for context in (ctx_state, ctx_config, ctx_inventory):
-        context.reset()
+    with prepared(declare_every_role(tmp_path), tmp_path, Running) as state:
+        yield state
 
 
 def restarts_after(state: State, host: Host) -> Iterator[tuple[str, bool]]:
