@@ -19,10 +19,13 @@ from primetime.core.event import ID_LENGTH, MAX_POS_MS, SHOW, ULID, are_ulids
 UNKNOWN = "unknown"  # the type of an event without one
 # Limits in characters. Redis stores these values, so longer ones would let a few clients fill its memory. The collector
 # rejects a longer type or user. Poll and choice are inside `data`, which the collector does not read.
-MAX_TYPE, MAX_USER, MAX_POLL, MAX_CHOICE = 64, 256, 64, 64
+MAX_TYPE = 64
+MAX_USER = 256
+MAX_POLL = 64
+MAX_CHOICE = 64
 
-
-_loads, _is_ulid = orjson.loads, ULID.fullmatch
+_loads = orjson.loads
+_is_ulid = ULID.fullmatch
 _seen: set[str] = set()  # show names already validated: there are few shows and many events
 _MAX_SEEN = 1024
 
@@ -42,7 +45,9 @@ def select(event: bytes) -> dict[str, Any] | Rejected:
     """
     try:
         decoded: dict[str, Any] = _loads(event)
-        event_id, show, pos_ms = decoded["id"], decoded["show"], decoded["pos_ms"]
+        event_id = decoded["id"]
+        show = decoded["show"]
+        pos_ms = decoded["pos_ms"]
         if show in _seen and _is_ulid(event_id) and type(pos_ms) is int and 0 <= pos_ms <= MAX_POS_MS:
             return decoded  # the fast path, which nearly every event takes
     except (orjson.JSONDecodeError, KeyError, TypeError):
@@ -84,10 +89,8 @@ class CountFields(RowFields, gc=False):
     data: Data | str | _Other = None
 
 
-_decode_row_fields, _decode_count_fields = (
-    msgspec.json.Decoder(RowFields).decode,
-    msgspec.json.Decoder(CountFields).decode,
-)
+_decode_row_fields = msgspec.json.Decoder(RowFields).decode
+_decode_count_fields = msgspec.json.Decoder(CountFields).decode
 _decode_positions = msgspec.json.Decoder(_Positioned).decode_lines
 P = TypeVar("P", bound=RowFields)
 
@@ -140,14 +143,17 @@ def _decode_all(events: list[bytes], decode: Callable[[bytes], P]) -> ValidEvent
     except (msgspec.MsgspecError, RecursionError):
         return None
     ids = "".join([event.id for event in decoded]).encode()
-    show, second = decoded[0].show, decoded[0].pos_ms // 1000
-    start_ms, end_ms = second * 1000, second * 1000 + 1000
-    others = {
+    show = decoded[0].show
+    second = decoded[0].pos_ms // 1000
+    start_ms = second * 1000
+    end_ms = start_ms + 1000
+    outlier_shows = {  # of the events that differ from the first one in show or second
         event.show for event in decoded if event.pos_ms < start_ms or event.pos_ms >= end_ms or event.show != show
     }
-    if not are_ulids(ids) or not _seen >= {show, *others}:
+    if not are_ulids(ids) or not _seen.issuperset({show, *outlier_shows}):
         return None
-    return ValidEvents(decoded, ids, None if others else (show, second))
+    shared_second = None if outlier_shows else (show, second)
+    return ValidEvents(decoded, ids, shared_second)
 
 
 def _validate(event: bytes) -> dict[str, Any] | Rejected:
@@ -198,22 +204,24 @@ def poll_and_choice(fields: dict[str, Any], event: bytes) -> tuple[str | None, s
     values = [data.get("poll"), data.get("choice")]
     if float in map(type, values):
         with suppress(ValueError, RecursionError):
-            written = json.loads(event, parse_float=str, parse_int=str)["data"]
-            values = [written[key] if type(data.get(key)) is float else data.get(key) for key in ("poll", "choice")]
+            literals = json.loads(event, parse_float=str, parse_int=str)["data"]
+            values = [literals[key] if type(data.get(key)) is float else data.get(key) for key in ("poll", "choice")]
     poll, choice = (str(value) if type(value) is int else value for value in values)
     return short(poll, MAX_POLL), short(choice, MAX_CHOICE)
 
 
 def stated_place(fields: dict[str, Any]) -> object:
     """Return `data.place` of a vote as it was sent, or None."""
-    return data.get("place") if type(data := fields.get("data")) is dict else None
+    data = fields.get("data")
+    return data.get("place") if type(data) is dict else None
 
 
 def _parse_leniently(event: bytes) -> Any:
     """Parse valid JSON that orjson rejects: lone surrogates (JavaScript sends half an emoji) and huge numbers."""
     try:
-        plain = json.dumps(json.loads(event.decode(), parse_int=_integer), ensure_ascii=False)
-        return json.loads(plain.encode(errors="replace"))
+        parsed = json.loads(event.decode(), parse_int=_integer)
+        text = json.dumps(parsed, ensure_ascii=False)
+        return json.loads(text.encode(errors="replace"))
     except (ValueError, RecursionError):
         return None
 

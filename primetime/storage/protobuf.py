@@ -9,7 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 
-_VARINT, _FIXED64, _BYTES, _FIXED32 = 0, 1, 2, 5
+# Wire types.
+_VARINT = 0
+_FIXED64 = 1
+_BYTES = 2
+_FIXED32 = 5
 _FIXED_LENGTH = {_FIXED64: 8, _FIXED32: 4}
 
 
@@ -40,7 +44,8 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
         number |= (data[at] & 0x7F) << shift
         if data[at] < 0x80:
             return number, at + 1
-        at, shift = at + 1, shift + 7
+        at += 1
+        shift += 7
     raise ValueError("a number is cut short")
 
 
@@ -57,17 +62,17 @@ def fields(message: bytes) -> Iterator[tuple[int, int | bytes]]:
     at = 0
     while at < len(message):
         tag, at = read_varint(message, at)
-        kind = tag & 7
-        if kind == _VARINT:
+        wire_type = tag & 7
+        if wire_type == _VARINT:
             number, at = read_varint(message, at)
             yield tag >> 3, number
-        elif kind == _BYTES:
+        elif wire_type == _BYTES:
             data, at = read_delimited(message, at)
             yield tag >> 3, data
-        elif kind in _FIXED_LENGTH:
-            at += _FIXED_LENGTH[kind]
+        elif wire_type in _FIXED_LENGTH:
+            at += _FIXED_LENGTH[wire_type]
         else:
-            raise ValueError(f"a field of kind {kind}")
+            raise ValueError(f"a field of kind {wire_type}")
 
 
 def messages(message: bytes, number: int) -> Iterator[bytes]:

@@ -1,4 +1,4 @@
-"""An event with how and when a collector received it, and its form in archives and streams (docs/formats/events.md)."""
+"""An event with the time and the verdict of its arrival, as archives and streams hold it (docs/formats/events.md)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Receipt(NamedTuple):
     verified: bool
 
     def wrap(self) -> bytes:
-        """Return JSON around the event's bytes. Fields inside the event would be the sender's to forge."""
+        """Return JSON around the event's bytes. The receipt stays outside, where a sender cannot forge it."""
         verified = b"true" if self.verified else b"false"
         return b'{"received_ms":%d,"verified":%b,"event":%b}' % (self.received_ms, verified, self.event)
 

@@ -129,7 +129,13 @@ def adopt(
         )
     desk = RemoteAdopter(machine.name, inventory.located[machine.name].ssh_config)
     adoption = Adoption(
-        machine.id, machine.zone, volume.tags, lambda: volume_driver(services), desk, patience_s=0, look_every_s=0
+        machine.id,
+        machine.zone,
+        volume.tags,
+        lambda: volume_driver(services),
+        desk,
+        orphan_after_s=0,
+        poll_interval_s=0,
     )
     progress(f"{machine.name} takes over {name}")
     return _wait_until_adopted(services, topology, name, adoption, within_s)

@@ -21,7 +21,9 @@ from primetime.storage.spool.segment_stream import QUARTER_MS
 RETENTION_S = 2 * QUARTER_MS // 1000  # a client may send an event again until the end of the next quarter of an hour
 SENTINEL_S = 0.5
 ELECTION_POLL_S = 0.3
-FENCED, POLLS_CHANGED = 2, 3  # results of apply.lua
+# Results of apply.lua.
+FENCED = 2
+POLLS_CHANGED = 3
 
 
 class Login(redis.CredentialProvider):
@@ -31,7 +33,9 @@ class Login(redis.CredentialProvider):
     """
 
     def __init__(self, user: str, read: Callable[[], str], earlier: Callable[[], Sequence[str]] = tuple) -> None:
-        self._user, self._read, self._earlier = user, read, earlier
+        self._user = user
+        self._read = read
+        self._earlier = earlier
 
     def candidates(self) -> Iterator[redis.CredentialProvider]:
         yield self
@@ -59,12 +63,13 @@ class _Connection(redis.Connection):
     def activate_maint_notifications_handling_if_enabled(self, check_health: bool = True) -> None:
         """Save the round trip of a request that our Redis refuses."""
 
-    def connect_check_health(self, *words: Any, **named: Any) -> None:
+    def connect_check_health(self, *args: Any, **kwargs: Any) -> None:
         login = self.credential_provider
-        for candidate in login.candidates() if isinstance(login, Login) else [login]:
+        candidates = login.candidates() if isinstance(login, Login) else [login]
+        for candidate in candidates:
             self.credential_provider = candidate
             try:
-                super().connect_check_health(*words, **named)
+                super().connect_check_health(*args, **kwargs)
                 return
             except redis.AuthenticationError as error:
                 if isinstance(error.__cause__, OSError):  # there was no password to send
@@ -128,7 +133,7 @@ def routed(client: redis.Redis) -> redis.Redis:
 
 
 def connect(login: Login, **address: Any) -> redis.Redis:
-    """A client without retries. The sink retries, and logs each failure."""
+    """Return a client without retries. The sink retries, and logs each failure."""
     retry = Retry(NoBackoff(), 0)
     client = redis.Redis(
         **address,
@@ -144,15 +149,15 @@ def connect(login: Login, **address: Any) -> redis.Redis:
 def through_sentinels(
     login: Login, sentinels: Sequence[tuple[str, int]], answers_s: float = 10, election_s: float = 0
 ) -> redis.Redis:
-    """A client without retries that queries the Sentinels for the primary at each new connection.
+    """Return a client without retries that queries the Sentinels for the primary at each new connection.
 
     Sentinels get no retries either: the library would query a dead one for 8 s. While the primary is down, a new
     connection waits up to `election_s` for the next one.
     """
     common = {"credential_provider": login, "retry": Retry(NoBackoff(), 0), "decode_responses": True}
     for_sentinels = {**common, "socket_timeout": stretch(SENTINEL_S), "socket_connect_timeout": stretch(SENTINEL_S)}
-    library: Any = _Sentinels
-    manager = library(
+    untyped_class: Any = _Sentinels
+    manager = untyped_class(
         sentinels,
         sentinel_kwargs=for_sentinels,
         socket_timeout=stretch(answers_s),

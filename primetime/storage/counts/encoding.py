@@ -44,24 +44,25 @@ class Polls(dict[tuple[str, str, int], dict[str, str]]):
     """The votes that were received at one time: (show, poll, place) → user → ballot as stored in Redis."""
 
     def __init__(self, windows: Windows, received_ms: int) -> None:
-        self.windows, self._received_ms = windows, received_ms
+        self.windows = windows
+        self._received_ms = received_ms
         self.faults = Outcomes()
 
     def add_malformed(self, show: str, type_: str | None, poll: object) -> None:
         """Note an event that is no usable vote. One of another type must name a poll that was opened."""
-        key = show, str(poll) if type(poll) in (str, int) else ""
-        if type_ == "vote" or key in self.windows:
-            self.faults[*key, "malformed"] += 1
+        poll_name = str(poll) if type(poll) in (str, int) else ""
+        if type_ == "vote" or (show, poll_name) in self.windows:
+            self.faults[show, poll_name, "malformed"] += 1
 
     def outcomes(self) -> Outcomes:
-        """The faulty and the usable votes. A viewer's votes for one place are one."""
+        """Count the faulty and the usable votes. A viewer's votes for one place count once."""
         outcomes = self.faults.copy()
         for (show, poll, _), votes in self.items():
             outcomes[show, poll, vote_outcomes.COUNTED] += len(votes)
         return outcomes
 
     def valid_choices(self, show: str, poll: str) -> frozenset[str] | None:
-        """The choices that count at this time. None means any: the poll was neither opened nor closed."""
+        """Return the choices that count at this time. None means any: the poll was neither opened nor closed."""
         window = self.windows.get((show, poll))
         if window is None:
             return None
@@ -129,7 +130,8 @@ class _Fields(dict[tuple[str, int, Any], int]):
             number = self[name]
         else:
             self.named.append(name)
-            number = self[name] = len(self.named)
+            number = len(self.named)
+            self[name] = number
         self[key] = number
         return number
 
@@ -140,53 +142,67 @@ def _counts(move: Move, windows: Windows, outcomes: Outcomes | None) -> dict[str
     `groups` is a flat list of (bucket, member count) pairs. `field_of` gives each member's index into `fields`,
     starting at 1 as in Lua.
     """
-    fields, polls, unverified_polls = _Fields(), Polls(windows, move.received_ms), Polls(windows, move.received_ms)
-    hashes, numbers = _digest_events(move.events, fields, polls)
-    other_hashes, other_numbers = _digest_events(move.unverified, fields, unverified_polls)
-    sizes, members, field_of = buckets(hashes + unverified(other_hashes), numbers + other_numbers)
+    fields = _Fields()
+    polls = Polls(windows, move.received_ms)
+    unverified_polls = Polls(windows, move.received_ms)
+    digests, numbers = _digest_events(move.events, fields, polls)
+    unverified_digests, unverified_numbers = _digest_events(move.unverified, fields, unverified_polls)
+    sizes, members, field_of = buckets(digests + unverified(unverified_digests), numbers + unverified_numbers)
     counts = Counter(field_of)
     if outcomes is not None:
         outcomes.update(polls.outcomes())
         for (show, poll, _), count in unverified_polls.outcomes().items():
             outcomes[show, poll, vote_outcomes.UNVERIFIED] += count
+    filled_buckets = compress(zip(_BUCKETS, sizes, strict=True), sizes)
+    field_counts = [
+        (show, f"{second}:{type_}", counts[number]) for number, (show, second, type_) in enumerate(fields.named, 1)
+    ]
+    ballots = [_ballots(*key, votes, verified=True) for key, votes in polls.items() if votes]
+    ballots += [_ballots(*key, votes, verified=False) for key, votes in unverified_polls.items() if votes]
     return {
-        "groups": list(chain.from_iterable(compress(zip(_BUCKETS, sizes, strict=True), sizes))),
+        "groups": list(chain.from_iterable(filled_buckets)),
         "members": _as_strings(members),
         "field_of": field_of,
-        "fields": [
-            (show, f"{second}:{type_}", counts[number]) for number, (show, second, type_) in enumerate(fields.named, 1)
-        ],
-        "polls": [
-            *(_ballots(*key, votes, True) for key, votes in polls.items() if votes),
-            *(_ballots(*key, votes, False) for key, votes in unverified_polls.items() if votes),
-        ],
+        "fields": field_counts,
+        "polls": ballots,
     }
 
 
 def _as_strings(numbers: list[int]) -> orjson.Fragment:
     """Encode numbers as JSON strings, because Lua's numbers have only 53 bits. Faster than calling `str` on each."""
-    return orjson.Fragment(b'["%b"]' % orjson.dumps(numbers)[1:-1].replace(b",", b'","') if numbers else b"[]")
+    if not numbers:
+        return orjson.Fragment(b"[]")
+    items = orjson.dumps(numbers)[1:-1]
+    return orjson.Fragment(b'["%b"]' % items.replace(b",", b'","'))
 
 
 def _digest_events(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[bytes, list[int]]:
     """Return the digests and field numbers of the valid events, and add their votes to `polls`."""
-    valid, numbers = list[bytes](), list[int]()
+    valid = list[bytes]()
+    numbers = list[int]()
     for first in range(0, len(events), CHUNK_EVENTS):
         chunk = events[first : first + CHUNK_EVENTS]
-        if decoded := counted(chunk):
+        decoded = counted(chunk)
+        if decoded:
             valid += chunk
             numbers += fields.numbers(decoded)
             _add_votes(polls, decoded.events, chunk)
             continue
-        for event in chunk:  # skip invalid events, which HBase does not store either
-            if not isinstance(selected := select(event), Rejected):
-                type_ = kind(selected)
-                valid.append(event)
-                numbers.append(fields[selected["show"], selected["pos_ms"] // 1000, type_])
-                if type_ == "vote" and (vote := vote_of(selected, event)):
-                    _add_vote(polls, selected["show"], *vote, stated_place(selected))
-                elif (named := poll_and_choice(selected, event))[1] is not None or type_ == "vote":
-                    polls.add_malformed(selected["show"], type_, named[0])
+        for event in chunk:
+            selected = select(event)
+            if isinstance(selected, Rejected):
+                continue  # HBase does not store it either
+            show = selected["show"]
+            type_ = kind(selected)
+            valid.append(event)
+            numbers.append(fields[show, selected["pos_ms"] // 1000, type_])
+            vote = vote_of(selected, event) if type_ == "vote" else None
+            if vote:
+                _add_vote(polls, show, *vote, stated_place(selected))
+                continue
+            poll, choice = poll_and_choice(selected, event)
+            if choice is not None or type_ == "vote":
+                polls.add_malformed(show, type_, poll)
     return Texts(valid).digests(), numbers
 
 
@@ -194,30 +210,33 @@ def _add_votes(polls: Polls, events: list[CountFields], lines: list[bytes]) -> N
     """Apply `vote_of` and `_add_vote` to many events, inlined for speed. The parser has checked the lengths."""
     show = poll = ""  # of the previous vote; no show has an empty name
     votes: dict[str, str] = {}
-    valid: frozenset[str] | None = None
-    places, has_polls = 1, bool(polls.windows)
+    valid_choices: frozenset[str] | None = None
+    places = 1
+    has_polls = bool(polls.windows)
     for event, line in zip(events, lines, strict=True):
-        if event.type != "vote" or type(data := event.data) is not Data or not (user := event.user):
-            if has_polls and (
-                event.type == "vote" or (type(event.data) is Data and event.data.poll and event.data.choice)
-            ):
-                polls.add_malformed(event.show, event.type, getattr(event.data, "poll", None))
+        data = event.data
+        if event.type != "vote" or type(data) is not Data or not event.user:
+            if has_polls and (event.type == "vote" or (type(data) is Data and data.poll and data.choice)):
+                polls.add_malformed(event.show, event.type, getattr(data, "poll", None))
             continue
-        if type(choice := data.choice) is not str or type(name := data.poll) is not str:
-            if not isinstance(selected := select(line), Rejected) and (vote := vote_of(selected, line)):
-                _add_vote(polls, event.show, *vote, data.place)
-            else:
-                polls.add_malformed(event.show, event.type, data.poll)
+        user = event.user
+        name = data.poll
+        choice = data.choice
+        if type(choice) is not str or type(name) is not str:
+            _add_unusual_vote(polls, event, data, line)
             continue
         if name != poll or event.show != show:
-            show, poll = event.show, name
-            votes, valid = polls.setdefault((show, poll, 1), {}), polls.valid_choices(show, poll)
+            show = event.show
+            poll = name
+            votes = polls.setdefault((show, poll, 1), {})
+            valid_choices = polls.valid_choices(show, poll)
             places = places_in(polls.windows, show, poll)
-        if valid is not None and choice not in valid:
+        if valid_choices is not None and choice not in valid_choices:
             polls.faults[show, poll, "choice"] += 1
             continue
         if places > 1:
-            if not (place := place_of(data.place, places)):
+            place = place_of(data.place, places)
+            if not place:
                 polls.faults[show, poll, "place"] += 1
                 continue
             votes = polls.setdefault((show, poll, place), {})
@@ -227,9 +246,20 @@ def _add_votes(polls: Polls, events: list[CountFields], lines: list[bytes]) -> N
             votes[user] = f"{event.pos_ms}:{event.id}:{choice}"
 
 
+def _add_unusual_vote(polls: Polls, event: CountFields, data: Data, line: bytes) -> None:
+    """Add a vote whose poll or choice is no string. A number counts as it is written, so the line is parsed again."""
+    selected = select(line)
+    vote = None if isinstance(selected, Rejected) else vote_of(selected, line)
+    if vote:
+        _add_vote(polls, event.show, *vote, data.place)
+    else:
+        polls.add_malformed(event.show, event.type, data.poll)
+
+
 def vote_of(event: dict[str, Any], line: bytes) -> tuple[str, str, Ballot] | None:
     """Return (poll, user, ballot) for an event of type vote, or None if the vote is not valid."""
-    user, (poll, choice) = short(event.get("user"), MAX_USER), poll_and_choice(event, line)
+    user = short(event.get("user"), MAX_USER)
+    poll, choice = poll_and_choice(event, line)
     if not user or poll is None or choice is None:
         return None
     return poll, user, (event["pos_ms"], event["id"], choice)
@@ -243,10 +273,12 @@ def places_in(windows: Windows, show: str, poll: str) -> int:
 
 def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot, stated: object) -> None:
     """Add a vote for its `stated` place. Only the highest ballot in a batch can win, so the others are dropped."""
-    if (valid := polls.valid_choices(show, poll)) is not None and ballot[2] not in valid:
+    valid_choices = polls.valid_choices(show, poll)
+    if valid_choices is not None and ballot[2] not in valid_choices:
         polls.faults[show, poll, "choice"] += 1
         return
-    if not (place := place_of(stated, places_in(polls.windows, show, poll))):
+    place = place_of(stated, places_in(polls.windows, show, poll))
+    if not place:
         polls.faults[show, poll, "place"] += 1
         return
     votes = polls.setdefault((show, poll, place), {})
@@ -259,7 +291,8 @@ def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot, sta
 def vote_keys(show: str, poll: str, verified: bool = True, place: int = 1) -> tuple[str, str]:
     """Return the keys of a place's vote hash and of the poll's tally. No show has a slash in its name."""
     scope = show if verified else show + UNVERIFIED
-    return f"vote:{scope}{f'/{place}' if place > 1 else ''}:{poll}", f"tally:{scope}:{poll}"
+    place_suffix = f"/{place}" if place > 1 else ""
+    return f"vote:{scope}{place_suffix}:{poll}", f"tally:{scope}:{poll}"
 
 
 def parse_vote_key(key: str) -> tuple[str, str, bool, int]:

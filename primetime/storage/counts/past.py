@@ -13,6 +13,6 @@ def marker(show: str) -> str:
 
 
 def since_ms(client: redis.Redis, show: str) -> int | None:
-    """When the show's ballots were removed. Later votes are not in its tallies. None for a current show."""
+    """Return when the show's ballots were removed, or None for a current show. Later votes are not in its tallies."""
     text = client.hget(marker(show), "since_ms")
     return int(text) if text else None

@@ -5,7 +5,7 @@ from typing import Any
 
 
 def describe_broken_link(info: Mapping[str, Any]) -> str:
-    """Why this Redis cannot take over. Empty for a primary, and for a replica that follows it."""
+    """Say why this Redis cannot take over. The text is empty for a primary, and for a replica that follows it."""
     if info["role"] == "master" or info["master_link_status"] == "up":
         return ""
     down_s = info["master_link_down_since_seconds"]  # -1 until a sync has succeeded
@@ -14,6 +14,6 @@ def describe_broken_link(info: Mapping[str, Any]) -> str:
 
 
 def link_down_s(info: Mapping[str, Any]) -> int:
-    """The longest time for which a broken link can have been down."""
+    """Return the longest time for which a broken link can have been down."""
     down_s = int(info["master_link_down_since_seconds"])
     return down_s if down_s >= 0 else int(info["uptime_in_seconds"])

@@ -39,17 +39,18 @@ def create_table(host: str, port: int, name: str, splits: Sequence[bytes], *, ma
         raise ValueError(f"{name}: split keys must be distinct and not empty: {splits!r}")
     versions = ALL_VERSIONS if name == VERSIONED else 1
     attributes = COMPRESSED if name == VERSIONED and may_compress else None
-    table = api.Table(_table_name(name), [api.Family(FAMILY, attributes, blockSize=BLOCK_BYTES, maxVersions=versions)])
+    family = api.Family(FAMILY, attributes, blockSize=BLOCK_BYTES, maxVersions=versions)
+    table = api.Table(_table_name(name), [family])
     with _gateway(host, port) as gateway, ThreadPoolExecutor(max_workers=1) as pool, _gateway(host, port) as creating:
         if name in _tables(gateway):
             return
-        created = pool.submit(creating.call, "createTable", table=table, splitKeys=sorted(splits))
+        creation = pool.submit(creating.call, "createTable", table=table, splitKeys=sorted(splits))
         # The gateway polls for the table with a growing interval, so it responds about a second late.
-        while not wait([created], POLL_S).done:
+        while not wait([creation], POLL_S).done:
             if _is_available(gateway, name):
                 return  # closing the connection ends the call
         try:
-            created.result()
+            creation.result()
         except HbaseUnavailable:
             if name not in _tables(gateway):  # otherwise another client created it, or only the response was lost
                 raise
@@ -72,7 +73,8 @@ def keep_receipts(host: str, port: int) -> None:
 def is_compressed(host: str, port: int) -> bool:
     """Whether `events` compresses its new files, by any method. A table of version 0.7.0 or earlier does not."""
     with _gateway(host, port) as gateway:
-        return bool(_family(gateway).attributes.get(b"COMPRESSION", b"NONE").upper() != b"NONE")
+        compression = _family(gateway).attributes.get(b"COMPRESSION", b"NONE")
+        return bool(compression.upper() != b"NONE")
 
 
 def compress(host: str, port: int) -> None:
@@ -84,11 +86,11 @@ def compress(host: str, port: int) -> None:
 
 
 def risks_of_loss(host: str, port: int, name: str) -> list[str]:
-    """The attributes of a table with which HBase drops cells, or acknowledges them before they are on disk."""
+    """Describe the attributes of a table with which HBase drops cells, or acknowledges them before they are on disk."""
     with _gateway(host, port) as gateway:
         table = gateway.call("getTableDescriptor", table=_table_name(name))
-    lives_s = [int(family.attributes.get(b"TTL", FOREVER_S)) for family in table.columns if family.name == FAMILY]
-    risks = [f"{name} has a time to live (TTL) of {life_s} s" for life_s in lives_s if life_s not in (FOREVER_S, -1)]
+    ttls_s = [int(family.attributes.get(b"TTL", FOREVER_S)) for family in table.columns if family.name == FAMILY]
+    risks = [f"{name} has a time to live (TTL) of {ttl_s} s" for ttl_s in ttls_s if ttl_s not in (FOREVER_S, -1)]
     durability = (table.attributes or {}).get(b"DURABILITY", b"USE_DEFAULT").decode().upper()
     if durability not in ("USE_DEFAULT", "FSYNC_WAL"):
         risks.append(f"{name} has the DURABILITY {durability}, which does not wait for the disk")

@@ -19,18 +19,24 @@ Rows = Mapping[bytes, list[Cell]]
 def put_all(hbase: Hbase, table: str, batches: Iterable[Rows]) -> None:
     """Store all batches, or raise the errors of `Hbase.put`. The next batch is computed while HBase stores some."""
     with ExitStack() as connections:
-        direct = [connections.enter_context(closing(each)) for _ in range(AT_ONCE) if (each := hbase.direct())]
-        writer = _Writer(hbase, direct, table)
+        direct_clients = []
+        for _ in range(AT_ONCE):
+            client = hbase.direct()
+            if client:
+                direct_clients.append(connections.enter_context(closing(client)))
+        writer = _Writer(hbase, direct_clients, table)
         for rows in batches:
             writer.start(rows)
         writer.finish(0)
 
 
 class _Writer:
-    """Has an unfinished batch for each direct client. The gateway waits for regions that move, split or flush."""
+    """Keeps one batch in progress on each direct client. The gateway waits for regions that move, split or flush."""
 
     def __init__(self, gateway: Hbase, direct: Sequence[Hbase], table: str) -> None:
-        self._gateway, self._idle, self._table = gateway, list(direct), table
+        self._gateway = gateway
+        self._idle = list(direct)
+        self._table = table
         self._sent = deque[tuple[Hbase, Rows, Callable[[], None]]]()
         self._failures = 0
 
@@ -43,9 +49,9 @@ class _Writer:
                 return
         self._put_through_gateway(rows)
 
-    def finish(self, most_left: int) -> None:
-        """Wait for the oldest batches."""
-        while len(self._sent) > (0 if self._failures else most_left):
+    def finish(self, max_pending: int) -> None:
+        """Wait for the oldest batches until at most `max_pending` are left. After a failure, wait for all."""
+        while len(self._sent) > (0 if self._failures else max_pending):
             direct, rows, wait = self._sent.popleft()
             self._idle.append(direct)
             try:

@@ -28,7 +28,8 @@ class CellBlocks(EncodedRows):
 
     def add(self, rows: Iterable[int], ids: bytes, events: list[bytes], time_ms: int, verified: bool = True) -> bytes:
         """Add a cell for each event, and return their digests. `ids` is the concatenation of their ids."""
-        columns, values = self._columns, loops.Texts(events)
+        columns = self._columns
+        values = loops.Texts(events)
         columns.rows += rows
         columns.ids += ids
         digests = values.digests() if verified else unverified(values.digests())
@@ -41,10 +42,10 @@ class CellBlocks(EncodedRows):
     def encoded(self) -> Iterator[EncodedPut]:
         """Yield each row, in several parts if it exceeds a call. Raises ValueError for an invalid cell."""
         blocks = loops.cells(list(map(cell_start, self._keys)), self._columns)
-        cells = Counter(self._columns.rows)
+        cell_counts = Counter(self._columns.rows)
         for key, index in self._keys.items():
             if blocks and len(blocks[index]) <= CALL_BYTES:
-                yield EncodedPut(key, cells[index], blocks[index])
+                yield EncodedPut(key, cell_counts[index], blocks[index])
             else:
                 yield from (encoded(*put) for put in split_into_puts({key: self[key]}))
 
@@ -60,7 +61,8 @@ class CellBlocks(EncodedRows):
 
     def _by_row(self) -> dict[bytes, list[Cell]]:
         columns = self._columns
-        ids, digests = loops.cut(columns.ids, ID_LENGTH), loops.cut(columns.digests, DIGEST_LENGTH)
+        ids = loops.cut(columns.ids, ID_LENGTH)
+        digests = loops.cut(columns.digests, DIGEST_LENGTH)
         stamps = loops.cut(columns.stamps, loops.STAMP_LENGTH)
         rows: list[list[Cell]] = [[] for _ in self._keys]
         for row, id_, digest, stamp, event in zip(columns.rows, ids, digests, stamps, columns.values, strict=True):

@@ -47,7 +47,7 @@ class Hbase:
 
     @property
     def _arguments(self) -> tuple[str, int, float, list[Address]]:
-        """For a further client, which need not find a working gateway again."""
+        """The arguments of a further client, which need not find a working gateway again."""
         (host, port), *others = self._gateway.addresses
         return host, port, self._gateway_timeout_s, others
 
@@ -57,7 +57,7 @@ class Hbase:
         return self._gateway.address
 
     def answering_address(self) -> Address:
-        """A gateway that answers, or the only one."""
+        """Return a gateway that answers, or the only one."""
         self._gateway.find_answering()
         return self.address
 
@@ -110,7 +110,8 @@ class Hbase:
 
     def table_names(self) -> list[str]:
         """Return the names of all tables but HBase's own. This needs a master."""
-        return sorted(map(api.full_name, self._gateway.call("getTableNamesByPattern", regex=".*", system=False)))
+        names = self._gateway.call("getTableNamesByPattern", regex=".*", system=False)
+        return sorted(map(api.full_name, names))
 
     def _table_state(self, table: str) -> Any:
         state = api.Get(table.encode(), [api.Column(b"table", b"state")])
@@ -118,7 +119,8 @@ class Hbase:
 
     def get(self, table: str, row: bytes) -> dict[bytes, bytes]:
         """Return a row's values by qualifier, or nothing if it does not exist. Use `scan` for wide rows."""
-        result = self._gateway.call("get", table=table.encode(), get=api.Get(validated_key(row), [api.Column(FAMILY)]))
+        get = api.Get(validated_key(row), [api.Column(FAMILY)])
+        result = self._gateway.call("get", table=table.encode(), get=get)
         return {cell.qualifier: cell.value for cell in result.columnValues}
 
     def scan(
@@ -151,8 +153,9 @@ class Hbase:
 
     def scan_except(self, table: str, start: bytes, stop: bytes, skipped: Sequence[RowRange]) -> Iterator[ScannedCell]:
         """Like `scan`, but without the rows of these ranges, which do not overlap."""
-        bounds = sorted(key for each in skipped for key in each)
+        bounds = sorted(key for row_range in skipped for key in row_range)
         cells = self._hinted_scan(table, start, stop, Hint(skipped=skipped))
+        # A row is outside all ranges if an even number of bounds precede it.
         return (cell for cell in cells if bisect_right(bounds, cell[0]) % 2 == 0)
 
     def _hinted_scan(self, table: str, start: bytes, stop: bytes, hint: Hint) -> Iterator[ScannedCell]:
@@ -180,22 +183,27 @@ class Hbase:
             batchSize=PART_CELLS,
             readType=api.ReadType.PREAD,
         )
-        versions = period is not None
+        has_versions = period is not None
         if period:
-            scan.maxVersions, scan.timeRange = ALL_VERSIONS, api.TimeRange(*period)
+            scan.maxVersions = ALL_VERSIONS
+            scan.timeRange = api.TimeRange(*period)
         # The first page needs no scanner, and most scans end there. The others continue after its last cell.
         # Without PREAD, HBase reopens its files for all but the smallest scans, which takes half of their CPU time.
-        requested, last = paging.parts, (b"", b"", b"", 0)
+        requested = paging.parts
+        last = (b"", b"", b"", 0)
         page = self._gateway.call("getScannerResults", table=table.encode(), scan=scan, rows=requested)
         # The scanner reads at a later time. Only events never change, so other rows must not be split between the two.
-        left_out = page[-1].row if len(page) == requested and table != "events" else None
+        is_full = len(page) == requested
+        deferred_row = page[-1].row if is_full and table != "events" else None
         for cell in _cells(page, paging):
-            if cell[0] != left_out:
+            if cell[0] != deferred_row:
                 last = cell
                 yield cell
-        if len(page) == requested:
-            scan.startRow, scan.readType = page[-1].row, None
-            yield from (cell for cell in self._scan_with_scanner(table, scan, paging) if is_after(cell, last, versions))
+        if is_full:
+            scan.startRow = page[-1].row
+            scan.readType = None
+            remaining = self._scan_with_scanner(table, scan, paging)
+            yield from (cell for cell in remaining if is_after(cell, last, has_versions))
 
     def pages(self, table: str, start: bytes, stop: bytes, paging: Paging | None = None) -> Iterator[KeyValues]:
         """Yield the cells of `scan` in pages."""

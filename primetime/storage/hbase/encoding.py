@@ -65,7 +65,8 @@ def split_into_calls(items: Iterable[tuple[int, T]]) -> Iterator[list[T]]:
     for item_bytes, item in items:
         if call and item_bytes > free_bytes:
             yield call
-            call, free_bytes = [], CALL_BYTES
+            call = []
+            free_bytes = CALL_BYTES
         call.append(item)
         free_bytes -= item_bytes
     if call:
@@ -101,4 +102,6 @@ def scan_filter(prefix: bytes, keys_only: bool) -> bytes | None:
     return b" AND ".join(filters) or None
 
 
-checked, size = validated_key, validated_size  # their names in version 0.2.0
+# Their names in version 0.2.0.
+checked = validated_key
+size = validated_size

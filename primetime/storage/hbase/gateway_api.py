@@ -10,7 +10,11 @@ from typing import Any, ClassVar
 
 from thriftpy2.thrift import TException, TPayload, TType, gen_init
 
-BINARY, BOOL, I32, I64, TEXT = TType.BINARY, TType.BOOL, TType.I32, TType.I64, TType.STRING
+BINARY = TType.BINARY
+BOOL = TType.BOOL
+I32 = TType.I32
+I64 = TType.I64
+TEXT = TType.STRING
 
 Field = tuple[str, Any]  # name and type: a constant from above, a structure, a list with one, or a dict with a pair
 
@@ -22,12 +26,15 @@ def _structure(name: str, fields: dict[int, Field], base: type = TPayload) -> An
 
 
 def _spec(name: str, kind: Any) -> tuple[Any, ...]:
-    field_name, required = name.removesuffix("?"), not name.endswith("?")
+    field_name = name.removesuffix("?")
+    required = not name.endswith("?")
     if isinstance(kind, list):
         return TType.LIST, field_name, _element(kind[0]), required
     if isinstance(kind, dict):
         return TType.MAP, field_name, next(iter(kind.items())), required
-    return (kind, field_name, required) if isinstance(kind, int) else (TType.STRUCT, field_name, kind, required)
+    if isinstance(kind, int):
+        return kind, field_name, required
+    return TType.STRUCT, field_name, kind, required
 
 
 def _element(kind: Any) -> Any:
@@ -141,5 +148,7 @@ for _method, (_result, _arguments) in METHODS.items():
 
 
 def full_name(table: Any) -> str:
-    """A TableName as HBase writes it: `events`, or `team:events` in another namespace."""
-    return str((table.qualifier if table.ns in (None, b"", b"default") else table.ns + b":" + table.qualifier).decode())
+    """Return a TableName as HBase writes it: `events`, or `team:events` in another namespace."""
+    if table.ns in (None, b"", b"default"):
+        return str(table.qualifier.decode())
+    return f"{table.ns.decode()}:{table.qualifier.decode()}"

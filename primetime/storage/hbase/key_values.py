@@ -32,7 +32,11 @@ _MALFORMED = "the lengths of a cell do not fit"
 
 def is_after(cell: ScannedCell, last: ScannedCell, versions: bool) -> bool:
     """Whether a scan that has ended with `last` has yet to return `cell`. Versions come newest first."""
-    return cell[:2] > last[:2] or (versions and cell[:2] == last[:2] and cell[3] < last[3])
+    column = cell[:2]  # row and qualifier
+    last_column = last[:2]
+    if column != last_column:
+        return column > last_column
+    return versions and cell[3] < last[3]
 
 
 class KeyValues:
@@ -48,25 +52,32 @@ class KeyValues:
 
     def cells(self, part: slice = ALL) -> list[ScannedCell]:
         cells = []
-        data, head, layouts = self.data, _lengths.size, self._layouts
+        data = self.data
+        head_size = _lengths.size
+        layouts = self._layouts
         for at in self.starts[part]:
-            row, qualifier, time_ms, value = layouts[data[at : at + head]][0](data, at)
+            read_cell, _ = layouts[data[at : at + head_size]]
+            row, qualifier, time_ms, value = read_cell(data, at)
             cells.append((row, qualifier, value, time_ms))
         return cells
 
     def rows(self) -> list[tuple[bytes, slice]]:
         """Return the key of each run of cells with the same row, and its part. Needs the library."""
-        found = loops.zeros(len(self))
-        firsts = found[: loops.call("find_rows", len(self), self.data, self.starts, found)]
-        bounds = pairwise([*firsts, len(self)])
-        return [(self.cells(slice(first, first + 1))[0][0], slice(first, end)) for first, end in bounds]
+        firsts = loops.zeros(len(self))  # the index of each run's first cell
+        count = loops.call("find_rows", len(self), self.data, self.starts, firsts)
+        rows = []
+        for first, end in pairwise([*firsts[:count], len(self)]):
+            [(row, _, _, _)] = self.cells(slice(first, first + 1))
+            rows.append((row, slice(first, end)))
+        return rows
 
     def lines(self, part: slice = ALL) -> bytes:
         """Return the values, each followed by a newline."""
         if not loops.library():
             return b"".join([value + b"\n" for _, _, value, _ in self.cells(part)])
         starts = self.starts[part]
-        lines = bytearray(loops.call("value_lines", len(starts), self.data, starts, None))
+        size = loops.call("value_lines", len(starts), self.data, starts, None)
+        lines = bytearray(size)
         loops.call("value_lines", len(starts), self.data, starts, lines)
         return bytes(lines)
 
@@ -79,15 +90,20 @@ class KeyValues:
     def columns(self, part: slice = ALL) -> tuple[Sequence[bytes], Sequence[bytes], Sequence[int]]:
         """Return the values, the digests with which the qualifiers end, and the times."""
         starts = self.starts[part]
-        digests, times = bytearray(len(starts) * DIGEST_LENGTH), loops.zeros(len(starts))
+        digests = bytearray(len(starts) * DIGEST_LENGTH)
+        times = loops.zeros(len(starts))
         if loops.library() and loops.call("digests_and_times", len(starts), self.data, starts, digests, times):
             return self.values(part), unpack(f"{DIGEST_LENGTH}s" * len(starts), digests), times
         cells = self.cells(part)
-        return [cell[2] for cell in cells], [cell[1][-DIGEST_LENGTH:] for cell in cells], [cell[3] for cell in cells]
+        values = [value for _, _, value, _ in cells]
+        qualifier_ends = [qualifier[-DIGEST_LENGTH:] for _, qualifier, _, _ in cells]
+        times_ms = [time_ms for _, _, _, time_ms in cells]
+        return values, qualifier_ends, times_ms
 
     def digests_and_times(self) -> tuple[bytes, array[int]]:
         """Return the last two of the `columns`, with the digests one after the other."""
-        digests, times = bytearray(len(self) * DIGEST_LENGTH), loops.zeros(len(self))
+        digests = bytearray(len(self) * DIGEST_LENGTH)
+        times = loops.zeros(len(self))
         if loops.library() and loops.call("digests_and_times", len(self), self.data, self.starts, digests, times):
             return bytes(digests), times
         cells = self.cells()
@@ -102,22 +118,26 @@ class KeyValues:
             ordered = array("Q", ranks)
             loops.call("sort_cells", len(self), self.data, ordered, self.starts, loops.zeros(4 * len(self)))
             return ordered
-        ranked = sorted(zip(ranks, map(itemgetter(1), self.cells()), self.starts, strict=True))
+        qualifiers = map(itemgetter(1), self.cells())
+        ranked = sorted(zip(ranks, qualifiers, self.starts, strict=True))
         self.starts = array("Q", map(itemgetter(2), ranked))
         return [rank for rank, _, _ in ranked]
 
     def _find_starts(self) -> array[int]:
         data = self.data
         if loops.library():
-            if (count := loops.call("find_cells", len(data), data, None)) < 0:
+            count = loops.call("find_cells", len(data), data, None)
+            if count < 0:
                 raise ValueError(_MALFORMED)
             starts = loops.zeros(count)
             loops.call("find_cells", len(data), data, starts)
             return starts
-        starts, at = array("Q"), 0
+        starts = array("Q")
+        at = 0
         while at + _lengths.size <= len(data):
             starts.append(at)
-            at += self._layouts[data[at : at + _lengths.size]][1]
+            _, size = self._layouts[data[at : at + _lengths.size]]
+            at += size
         if at != len(data):
             raise ValueError(_MALFORMED)
         return starts
@@ -127,15 +147,18 @@ class PageRows(EncodedRows):
     """Some rows of cells that are in HBase's order, for a put."""
 
     def __init__(self, page: KeyValues, parts: Mapping[bytes, slice]) -> None:
-        self._page, self._parts = page, parts
+        self._page = page
+        self._parts = parts
 
     def encoded(self) -> Iterator[EncodedPut]:
         """See EncodedRows.encoded."""
-        data, starts = memoryview(self._page.data), self._page.starts
+        data = memoryview(self._page.data)
+        starts = self._page.starts
         for key, part in self._parts.items():
             for first in range(part.start, part.stop, PART_CELLS):
                 end = min(first + PART_CELLS, part.stop)
-                yield EncodedPut(key, end - first, data[starts[first] : starts[end] if end < len(starts) else None])
+                end_offset = starts[end] if end < len(starts) else None
+                yield EncodedPut(key, end - first, data[starts[first] : end_offset])
 
     def __getitem__(self, row: bytes) -> list[Cell]:
         return [cell[1:] for cell in self._page.cells(self._parts[row])]
@@ -147,12 +170,12 @@ class PageRows(EncodedRows):
         return len(self._parts)
 
 
-def in_puts(page: KeyValues, most_cells: int) -> Iterator[PageRows]:
-    """Cut cells in HBase's order into puts of `most_cells`."""
+def in_puts(page: KeyValues, max_cells: int) -> Iterator[PageRows]:
+    """Cut cells in HBase's order into puts of `max_cells`."""
     puts: dict[int, dict[bytes, slice]] = defaultdict(dict)
     for key, part in page.rows():
-        for begin in range(part.start - part.start % most_cells, part.stop, most_cells):
-            puts[begin][key] = slice(max(begin, part.start), min(begin + most_cells, part.stop))
+        for begin in range(part.start - part.start % max_cells, part.stop, max_cells):
+            puts[begin][key] = slice(max(begin, part.start), min(begin + max_cells, part.stop))
     return (PageRows(page, parts) for parts in puts.values())
 
 
@@ -161,16 +184,18 @@ def in_pages(cells: Iterable[ScannedCell]) -> Iterator[KeyValues]:
     remaining = iter(cells)
     while page := list(islice(remaining, PAGE_CELLS)):
         rows = groupby(page, itemgetter(0))
-        yield KeyValues(b"".join([encoded(row, [cell[1:] for cell in group]).block for row, group in rows]))
+        blocks = [encoded(row, [cell[1:] for cell in group]).block for row, group in rows]
+        yield KeyValues(b"".join(blocks))
 
 
 class _Layouts(dict[bytes, tuple[Callable[[bytes, int], tuple[Any, ...]], int]]):
     """Maps the leading lengths of a cell to a function that reads (row, qualifier, time, value), and to its size."""
 
     def __missing__(self, head: bytes) -> tuple[Callable[[bytes, int], tuple[Any, ...]], int]:
-        size, key, value, row = _lengths.unpack(head)
-        if key < row + KEY_FIXED or size < 2 * _LENGTH + key + value:
+        cell_size, key_size, value_size, row_size = _lengths.unpack(head)
+        qualifier_size = key_size - row_size - KEY_FIXED
+        if qualifier_size < 0 or cell_size < 2 * _LENGTH + key_size + value_size:
             raise ValueError(_MALFORMED)
-        cell = Struct(f">{_lengths.size}x{row}s{1 + len(FAMILY)}x{key - row - KEY_FIXED}sqx{value}s")
-        self[head] = cell.unpack_from, _LENGTH + size
+        cell = Struct(f">{_lengths.size}x{row_size}s{1 + len(FAMILY)}x{qualifier_size}sqx{value_size}s")
+        self[head] = cell.unpack_from, _LENGTH + cell_size
         return self[head]

@@ -65,17 +65,25 @@ def cell_start(row: bytes) -> bytes:
 
 def encoded(row: bytes, cells: list[Cell]) -> EncodedPut:
     """Encode cells for KeyValueCodec. Raises ValueError for a cell that HBase can never store."""
-    start = cell_start(row)
-    fixed = KEY_FIXED + len(row)
+    key_start = cell_start(row)
+    fixed_size = KEY_FIXED + len(row)
     pieces: list[bytes] = []
     previous_ms = None
     for qualifier, value, time_ms in cells:
         if time_ms != previous_ms:  # the events of a record have the same time
             if time_ms < 0:
                 validated_size(row, cells)  # raises the error
-            end, previous_ms = time_and_type(time_ms, PUT), time_ms
-        key, length = fixed + len(qualifier), len(value)
-        pieces += lengths(AFTER_LENGTH + key + length, key, length), start, qualifier, end, value
+            key_end = time_and_type(time_ms, PUT)
+            previous_ms = time_ms
+        key_size = fixed_size + len(qualifier)
+        value_size = len(value)
+        pieces += (
+            lengths(AFTER_LENGTH + key_size + value_size, key_size, value_size),
+            key_start,
+            qualifier,
+            key_end,
+            value,
+        )
     block = b"".join(pieces)
     if len(block) > MAX_CELL_BYTES:
         validated_size(row, cells)
@@ -87,10 +95,10 @@ def request(actions: Sequence[RegionAction]) -> bytes:
     parts = []
     for action in actions:
         region = field(1, _REGION_BY_NAME + field(2, action.region))
-        mutations = (
-            field(3, field(1, index) + field(2, field(1, put.row) + _MUTATE_TYPE_PUT + field(8, put.cells)))
-            for index, put in enumerate(action.puts)
-        )
+        mutations = []
+        for index, put in enumerate(action.puts):
+            mutation = field(1, put.row) + _MUTATE_TYPE_PUT + field(8, put.cells)
+            mutations.append(field(3, field(1, index) + field(2, mutation)))
         condition = _condition(action.puts[0].row, *action.condition) if action.condition else b""
         parts.append(field(1, region + b"".join(mutations) + condition))
     return b"".join(parts)
@@ -98,15 +106,17 @@ def request(actions: Sequence[RegionAction]) -> bytes:
 
 def parse_response(message: bytes, actions: Sequence[RegionAction]) -> Response:
     """Parse the MultiResponse to these actions. A put without a result of its own is an error."""
-    results, unchanged = list(messages(message, 1)), set[bytes]()
+    results = list(messages(message, 1))
+    unchanged = set[bytes]()
     if len(results) != len(actions):
         return Response(f"confirmed {len(results)} of {len(actions)} regions", unchanged)
     for action, result in zip(actions, results, strict=True):
         for error in messages(result, 2):
             return Response(first_line(error), unchanged)
         rows = list(messages(result, 1))
-        for error in (error for row in rows for error in messages(row, 3)):
-            return Response(first_line(error), unchanged)
+        for row in rows:
+            for error in messages(row, 3):
+                return Response(first_line(error), unchanged)
         if len(rows) != len(action.puts):
             return Response(f"confirmed {len(rows)} of {len(action.puts)} puts", unchanged)
         if action.condition and not dict(fields(result)).get(3):  # RegionActionResult.processed

@@ -23,7 +23,8 @@ from primetime.storage.hbase.scan_request import Page
 from primetime.storage.hbase.thrift_gateway import Address, HbaseUnavailable
 
 CONNECT_S = 0.5  # hosts of an earlier version do not accept connections from here
-SCANS_PER_SERVER, MAX_SCANS = 2, 16  # at once; each takes a core of its server, and a page of memory here
+SCANS_PER_SERVER = 2  # at once; each takes a core of its server, and a page of memory here
+MAX_SCANS = 16
 RESPONSE_S = 10.0  # HBase sends heartbeats during a long search; after a timeout, the gateway finds another server
 
 
@@ -37,7 +38,9 @@ class ReadingHbase(Hbase):
         self, host: str, port: int, timeout_s: float, others: Iterable[Address], addresses: Mapping[str, str]
     ) -> None:
         super().__init__(host, port, timeout_s, others)
-        self._addresses, self._is_direct, self._close_count = addresses, True, 0
+        self._addresses = addresses
+        self._is_direct = True
+        self._close_count = 0
         self.parallel_scans = min(SCANS_PER_SERVER * max(len(addresses), 1), MAX_SCANS)
         self._servers = RegionServers(
             self._gateway, min(RESPONSE_S, timeout_s), "primetime", addresses, connect_s=CONNECT_S
@@ -51,8 +54,10 @@ class ReadingHbase(Hbase):
 
     def direct(self) -> Hbase | None:
         """See Hbase.direct."""
+        if not self._is_direct:
+            return None
         host, port, timeout_s, others = self._arguments
-        return DirectHbase(host, port, timeout_s, others=others, addresses=self._addresses) if self._is_direct else None
+        return DirectHbase(host, port, timeout_s, others=others, addresses=self._addresses)
 
     def scan(
         self,
@@ -104,7 +109,8 @@ class ReadingHbase(Hbase):
     ) -> Iterator[KeyValues]:
         last: ScannedCell | None = None
         close_count = self._close_count
-        if self._is_direct and not (stop and start >= stop):
+        is_empty_range = bool(stop) and start >= stop
+        if self._is_direct and not is_empty_range:
             try:
                 for cells in self._direct_pages(table, start, stop, prefix, keys_only, period, hint):
                     [last] = cells.cells(slice(-1, None))
@@ -117,7 +123,11 @@ class ReadingHbase(Hbase):
                 self._is_direct = not isinstance(error, OSError)  # also a timeout
         resume_at = last[0] if last else start
         remaining = self._scan(table, resume_at, stop, prefix, keys_only, paging, period)
-        yield from in_pages(dropwhile(lambda cell: last and not is_after(cell, last, period is not None), remaining))
+
+        def was_yielded(cell: ScannedCell) -> bool:
+            return last is not None and not is_after(cell, last, period is not None)
+
+        yield from in_pages(dropwhile(was_yielded, remaining))
 
     def _direct_pages(
         self, table: str, start: bytes, stop: bytes, prefix: bytes, keys_only: bool, period: Period | None, hint: Hint

@@ -24,7 +24,10 @@ class RegionServers:
         connect_s: float = CONNECT_S,
     ) -> None:
         self.timeout_s = timeout_s
-        self._gateway, self._user, self._addresses, self._connect_s = gateway, user, addresses, connect_s
+        self._gateway = gateway
+        self._user = user
+        self._addresses = addresses
+        self._connect_s = connect_s
         self._regions: dict[str, Regions] = {}  # by table
         self._connections: dict[Server, Connection] = {}
 

@@ -16,7 +16,10 @@ from primetime.storage.protobuf import fields, messages
 MAX_REGIONS = 10_000
 META = b"hbase:meta"
 _PROTOBUF_MAGIC = b"PBUF"
-_START_KEY, _END_KEY, _IS_SPLIT = 3, 4, 6
+# Fields of RegionInfo.
+_START_KEY = 3
+_END_KEY = 4
+_IS_SPLIT = 6
 
 
 class Server(NamedTuple):
@@ -80,7 +83,8 @@ def region_offline_error(table: str, region: Region) -> HbaseUnavailable:
 
 def _by_start(rows: Iterable[Any]) -> dict[bytes, Region]:
     """Parse rows of hbase:meta. A range of keys that no row covers becomes a region without a server."""
-    regions, ends = dict[bytes, Region](), {b""}
+    regions = dict[bytes, Region]()
+    ends = {b""}
     for row in rows:
         cells = {cell.qualifier: cell.value for cell in row.columnValues}
         info = cells.get(b"regioninfo", b"").removeprefix(_PROTOBUF_MAGIC)
@@ -88,7 +92,9 @@ def _by_start(rows: Iterable[Any]) -> dict[bytes, Region]:
         if not info or dict(fields(info)).get(_IS_SPLIT):
             continue
         host, _, port = cells.get(b"server", b"").decode().rpartition(":")
-        server = Server(host, int(port)) if host and cells.get(b"state") == b"OPEN" else None
-        regions[next(messages(info, _START_KEY), b"")] = Region(row.row, server)
+        is_open = bool(host) and cells.get(b"state") == b"OPEN"
+        server = Server(host, int(port)) if is_open else None
+        start_key = next(messages(info, _START_KEY), b"")
+        regions[start_key] = Region(row.row, server)
         ends.update(messages(info, _END_KEY))
     return {start: Region(start, None) for start in ends} | regions

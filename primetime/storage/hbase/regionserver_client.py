@@ -45,7 +45,8 @@ class _Write:
     def fail(self, server: Server, reason: str, *, is_connection: bool = True) -> None:
         """Record an error. A server whose connection failed gets no further calls."""
         error = HbaseUnavailable(f"RegionServer {server.host}:{server.port}: {reason}")
-        self.errors.setdefault(server._replace(connection=0) if is_connection else None, error)
+        failed_server = server._replace(connection=0) if is_connection else None
+        self.errors.setdefault(failed_server, error)
 
 
 class DirectHbase(Hbase):
@@ -62,7 +63,8 @@ class DirectHbase(Hbase):
     ) -> None:
         super().__init__(host, port, timeout_s, others)
         self._servers = RegionServers(self._gateway, timeout_s, user, addresses)
-        self._user, self._addresses = user, addresses
+        self._user = user
+        self._addresses = addresses
 
     def another(self) -> DirectHbase:
         """See Hbase.another."""
@@ -75,7 +77,10 @@ class DirectHbase(Hbase):
 
     def start_put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> Callable[[], None]:
         """See Hbase.start_put. On return, the last call has been sent and all earlier ones have their responses."""
-        puts = rows.encoded() if isinstance(rows, EncodedRows) else (encoded(*put) for put in split_into_puts(rows))
+        if isinstance(rows, EncodedRows):
+            puts = rows.encoded()
+        else:
+            puts = (encoded(row, cells) for row, cells in split_into_puts(rows))
         write = None
         with self._reset_after_errors():
             for part in split_into_calls((len(put.block), put) for put in puts):
@@ -83,7 +88,9 @@ class DirectHbase(Hbase):
                 self._receive(write)
                 by_server = _group_by_server(write, part)
                 self._send(write, _spread_over_connections(by_server))
-        return partial(self._finish, write) if write else lambda: None
+        if write is None:
+            return lambda: None
+        return partial(self._finish, write)
 
     def put_if(self, table: str, puts: Iterable[ConditionalPut]) -> set[bytes]:
         """See Hbase.put_if."""
@@ -95,7 +102,8 @@ class DirectHbase(Hbase):
                 if region.server is None:
                     write.errors.setdefault(None, region_offline_error(table, region))
                     continue
-                action = RegionAction(region.name, [encoded(put.row, put.cells)], (put.qualifier, put.expected or b""))
+                condition = put.qualifier, put.expected or b""
+                action = RegionAction(region.name, [encoded(put.row, put.cells)], condition)
                 by_server.setdefault(region.server, []).append(action)
             self._send(write, by_server)
         self._finish(write)
@@ -127,7 +135,8 @@ class DirectHbase(Hbase):
                 write.fail(server, f"cannot be reached ({error})")
 
     def _receive(self, write: _Write) -> None:
-        calls, write.calls = write.calls, []
+        calls = write.calls
+        write.calls = []
         for server, connection, actions in calls:
             if server._replace(connection=0) in write.errors:
                 continue

@@ -40,7 +40,8 @@ class Connection:
     """
 
     def __init__(self, host: str, port: int, timeout_s: float, user: str, connect_s: float = CONNECT_S) -> None:
-        self._call = self._received = 0
+        self._call = 0  # the number of the last call that was sent
+        self._received = 0  # the number of the last call that has its response
         self._timeout_ms = int(stretch(timeout_s) * 1000)
         self._sock = connections.connect((host, port), stretch(min(connect_s, timeout_s)))
         self._sock.settimeout(stretch(timeout_s))
@@ -98,8 +99,9 @@ class Connection:
     def _read(self, length: int) -> bytes:
         parts = []
         while length:
-            parts.append(self._sock.recv(length))
-            if not parts[-1]:
+            part = self._sock.recv(length)
+            if not part:
                 raise ProtocolError("closed by the server")
-            length -= len(parts[-1])
+            parts.append(part)
+            length -= len(part)
         return b"".join(parts)

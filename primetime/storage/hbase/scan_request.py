@@ -50,10 +50,13 @@ def open_request(
 
     With a `period`, it asks for all versions of that time.
     """
-    scan = field(1, field(1, FAMILY)) + field(3, start) + (field(4, stop) if stop else b"")
+    scan = field(1, field(1, FAMILY)) + field(3, start)
+    if stop:
+        scan += field(4, stop)
     scan += _filter(prefix, keys_only, hint)
     if period is not None:
-        scan += field(6, field(1, period[0]) + field(2, period[1])) + field(7, ALL_VERSIONS)
+        since_ms, until_ms = period
+        scan += field(6, field(1, since_ms) + field(2, until_ms)) + field(7, ALL_VERSIONS)
     scan += field(10, PAGE_BYTES) + field(17, MAX_ROWS) + field(18, 1) + field(23, _PREAD)
     return field(1, _REGION_BY_NAME + field(2, region)) + field(2, scan) + _PAGES
 
@@ -71,7 +74,10 @@ def close_request(scanner: int) -> bytes:
 def parse_page(message: bytes) -> Page:
     """Parse a ScanResponse."""
     values = dict(fields(_PER_ROW_FIELDS.sub(rb"\1", message, count=1)))
-    return Page(int(values.get(2, 0)), bool(values.get(8, 0)) and bool(values.get(3, 1)))
+    scanner = int(values.get(2, 0))
+    has_more_in_region = bool(values.get(8, 0))
+    has_more_in_scan = bool(values.get(3, 1))
+    return Page(scanner, has_more_in_region and has_more_in_scan)
 
 
 def _filter(prefix: bytes, keys_only: bool, hint: Hint) -> bytes:
@@ -79,7 +85,7 @@ def _filter(prefix: bytes, keys_only: bool, hint: Hint) -> bytes:
     filters = []
     if hint.skipped:
         ranges = (field(1, start) + field(2, 1) + field(3, stop) + field(4, 0) for start, stop in _gaps(hint.skipped))
-        filters.append(_encode_filter(b"MultiRowRangeFilter", b"".join(field(1, each) for each in ranges)))
+        filters.append(_encode_filter(b"MultiRowRangeFilter", b"".join(field(1, row_range) for row_range in ranges)))
     if hint.pattern:
         regex = field(1, hint.pattern.encode()) + field(2, 0) + field(3, b"ISO-8859-1")  # the fastest to decode
         comparison = field(1, _EQUAL) + field(2, _encode_filter(b"RegexStringComparator", regex))
@@ -89,9 +95,8 @@ def _filter(prefix: bytes, keys_only: bool, hint: Hint) -> bytes:
     if keys_only:
         filters.append(_encode_filter(b"KeyOnlyFilter", field(1, 0)))
     if len(filters) > 1:
-        return field(
-            5, _encode_filter(b"FilterList", field(1, _MUST_PASS_ALL) + b"".join(field(2, part) for part in filters))
-        )
+        filter_list = field(1, _MUST_PASS_ALL) + b"".join(field(2, part) for part in filters)
+        return field(5, _encode_filter(b"FilterList", filter_list))
     return field(5, filters[0]) if filters else b""
 
 

@@ -75,9 +75,9 @@ class _Client(TClient):
 
     def is_closed(self) -> bool:
         """Return whether the gateway has closed the idle connection, as it does after a timeout, or has sent data."""
-        idle = select.poll()
-        idle.register(self.sock, select.POLLIN)
-        return bool(idle.poll(0))
+        poll = select.poll()
+        poll.register(self.sock, select.POLLIN)
+        return bool(poll.poll(0))
 
 
 class Gateway:
@@ -115,18 +115,21 @@ class Gateway:
         if method not in _REPEATABLE:
             self.find_answering()
             return self._exchange(method, lambda client: client.send(method, arguments))
-        close_count, errors = self._close_count, []
+        close_count = self._close_count
+        errors = []
         while True:
             try:
                 return self._exchange(method, lambda client: client.send(method, arguments))
             except HbaseUnavailable as error:
                 errors.append(error)
-                of_running = [each for each in errors if not isinstance(each, _GatewayDown)]
-                if self._close_count != close_count or len(of_running) > 1 or len(self._addresses) == 1:
+                running_errors = [earlier for earlier in errors if not isinstance(earlier, _GatewayDown)]
+                was_closed = self._close_count != close_count
+                if was_closed or len(running_errors) > 1 or len(self._addresses) == 1:
                     raise
                 if len(errors) == len(self._addresses):
-                    all_down = HbaseUnavailable(f"{error}, and no other gateway answers")
-                    raise (of_running[0] if of_running else all_down) from error.__cause__
+                    if running_errors:  # a gateway that runs knows more about the cause
+                        raise running_errors[0] from error.__cause__
+                    raise HbaseUnavailable(f"{error}, and no other gateway answers") from error.__cause__
 
     def find_answering(self) -> None:
         """Move on to a gateway that answers, if there is a choice. Through ssh, only a call shows a closed port."""
@@ -153,7 +156,8 @@ class Gateway:
         self._disconnect()
 
     def _disconnect(self) -> None:
-        client, self._client = self._client, None
+        client = self._client
+        self._client = None
         if client is not None:
             with suppress(OSError):
                 client.sock.shutdown(socket.SHUT_RDWR)  # also wakes another thread that waits on it
@@ -163,7 +167,8 @@ class Gateway:
         client = self._connect(method)
         if only_on not in (None, self.connections):
             raise self._unavailable(method, "the connection that the scan began on is lost")
-        self._is_calling, has_response = True, False
+        self._is_calling = True
+        has_response = False
         try:
             send(client)
             response = client.receive(method)
@@ -215,9 +220,9 @@ class Gateway:
 
 
 def _summary(error: Exception) -> str:
-    """An error in one line, because HBase's messages contain Java stack traces."""
+    """Return an error in one line, because HBase's messages contain Java stack traces."""
     message = str(getattr(error, "message", None) or error).strip()
-    first = message.splitlines()[0] if message else type(error).__name__
+    first_line = message.splitlines()[0] if message else type(error).__name__
     # After its retries, HBase's client lists each attempt on a line with its time. The first line has no cause.
     causes = re.findall(r"^\d{4}-.*?, [\w.]+[.$](\w+Exception\b.{0,200})", message, re.MULTILINE)
-    return f"{first} {causes[-1]}" if causes else first
+    return f"{first_line} {causes[-1]}" if causes else first_line

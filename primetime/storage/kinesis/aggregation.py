@@ -14,8 +14,12 @@ from primetime.storage.protobuf import field, messages, varint
 
 MAGIC = b"\xf3\x89\x9a\xc2"
 _DIGEST = 16
-_KEY, _RECORD = 1, 3  # fields of the message
-_KEY_INDEX, _DATA = 1, 3  # fields of an inner record
+# Fields of the message.
+_KEY = 1
+_RECORD = 3
+# Fields of an inner record.
+_KEY_INDEX = 1
+_DATA = 3
 
 
 def aggregated(events: Sequence[bytes], key: str) -> bytes:

@@ -13,7 +13,9 @@ if TYPE_CHECKING:
     from primetime.drivers.aws.kinesis import StreamsDriver
 
 RECORD_BYTES = 50_000  # AWS bills per 25 KB, and a few records must not fill a shard's 1 MB a second
-MAX_RECORDS, MAX_BYTES = 500, 5_000_000  # per call, keys included; AWS's limit is 5 MiB
+# Limits of one call. The bytes include the keys, and AWS allows 5 MiB.
+MAX_RECORDS = 500
+MAX_BYTES = 5_000_000
 
 Record = tuple[str, bytes]  # partition key, data
 
@@ -26,7 +28,8 @@ class Stream:
     """A Kinesis stream. `connect` is retried until it returns a client."""
 
     def __init__(self, name: str, connect: Callable[[], StreamsDriver]) -> None:
-        self._name, self._connect = name, connect
+        self._name = name
+        self._connect = connect
         self._client: StreamsDriver | None = None
 
     def put(self, waiting: list[Record]) -> bool:
@@ -53,7 +56,8 @@ def records(events: Sequence[bytes]) -> Iterator[Record]:
         if size >= RECORD_BYTES or number == len(events):
             key = digest(event).hex()
             yield key, aggregated(events[first:number], key)
-            first, size = number, 0
+            first = number
+            size = 0
 
 
 def _first_call(records: list[Record]) -> list[Record]:

@@ -19,7 +19,10 @@ def record(hbase: Hbase, events: Iterable[ScannedCell]) -> None:
     rows = defaultdict[bytes, list[Cell]](list)
     for _, qualifier, event, received_ms in events:
         fields = select(event)
-        if not isinstance(fields, Rejected) and kind(fields) == "vote" and (poll := poll_and_choice(fields, event)[0]):
+        if isinstance(fields, Rejected) or kind(fields) != "vote":
+            continue
+        poll, _ = poll_and_choice(fields, event)
+        if poll:
             receipt = qualifier[-DIGEST_LENGTH:] + received_ms.to_bytes(8)
             rows[_row(fields["show"], poll)].append((receipt, b"yes", received_ms))
     if rows:
@@ -28,8 +31,9 @@ def record(hbase: Hbase, events: Iterable[ScannedCell]) -> None:
 
 
 def read(hbase: Hbase, show: str, poll: str) -> dict[bytes, list[int]]:
-    """Digest → times of receipt of a poll's erased votes."""
-    votes, row = defaultdict[bytes, list[int]](list), _row(show, poll)
+    """Return digest → times of receipt for a poll's erased votes."""
+    votes = defaultdict[bytes, list[int]](list)
+    row = _row(show, poll)
     with if_table_exists(hbase, TABLE):
         for _, receipt, _, received_ms in hbase.scan(TABLE, row, row + b"\0"):
             votes[receipt[:DIGEST_LENGTH]].append(received_ms)

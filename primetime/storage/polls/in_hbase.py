@@ -12,16 +12,24 @@ from primetime.storage.hbase.key_values import ScannedCell
 from primetime.storage.polls.records import NEVER_MS, Records
 
 TABLE = "polls"
+# Prefixes of row keys.
 ERASED = "erased:"  # the rows of erased_votes.py
-_RECORD, _BALLOTS, _VERSION = "poll:", "ballots:", b"version"
+_RECORD = "poll:"
+_BALLOTS = "ballots:"
+
+_VERSION = b"version"  # a row, and its cell
 
 
 def read(hbase: Hbase, show: str = "") -> Records:
-    """The records of one show, or of all. A store of version 0.3.0 has no such table, and so no records."""
+    """Return the records of one show, or of all. A store of version 0.3.0 has no such table, and so no records."""
     if not hbase.has_table(TABLE):
         return {}
     cells = hbase.scan_few(TABLE, *_rows(f"{_RECORD}{show}:")) if show else _scan(hbase, _RECORD)
-    return {f"{row.decode().removeprefix(_RECORD)}:{name.decode()}": value.decode() for row, name, value, _ in cells}
+    records = {}
+    for row, name, value, _ in cells:
+        show_and_poll = row.decode().removeprefix(_RECORD)
+        records[f"{show_and_poll}:{name.decode()}"] = value.decode()
+    return records
 
 
 def add(hbase: Hbase, records: Records) -> None:
@@ -34,14 +42,14 @@ def add(hbase: Hbase, records: Records) -> None:
 
 def add_unless(hbase: Hbase, records: Records, key: str) -> None:
     """Store records of one poll at once, unless it has the record `key`."""
-    row, _, absent = f"{_RECORD}{key}".encode().rpartition(b":")
+    row, _, absent_qualifier = f"{_RECORD}{key}".encode().rpartition(b":")
     cells = [(name.rpartition(":")[2].encode(), text.encode(), _now_ms()) for name, text in records.items()]
-    hbase.put_if(TABLE, [ConditionalPut(row, cells, absent, None)])
+    hbase.put_if(TABLE, [ConditionalPut(row, cells, absent_qualifier, None)])
     announce_change(hbase)
 
 
 def version(hbase: Hbase) -> bytes:
-    """A value that changes after the records have changed. The table must exist."""
+    """Return a value that changes after the records have changed. The table must exist."""
     return hbase.get(TABLE, _VERSION).get(_VERSION, b"")
 
 
@@ -52,7 +60,8 @@ def announce_change(hbase: Hbase) -> None:
 
 def add_ballots(hbase: Hbase, show: str, digest: str, pieces: Iterable[bytes]) -> None:
     for number, piece in enumerate(pieces):
-        hbase.put(TABLE, {f"{_BALLOTS}{show}:{digest}:{number:06d}".encode(): [(b"zlib", piece, _now_ms())]})
+        row = f"{_BALLOTS}{show}:{digest}:{number:06d}".encode()
+        hbase.put(TABLE, {row: [(b"zlib", piece, _now_ms())]})
 
 
 def read_ballots(hbase: Hbase, show: str, digest: str) -> Iterator[bytes]:
@@ -60,23 +69,24 @@ def read_ballots(hbase: Hbase, show: str, digest: str) -> Iterator[bytes]:
 
 
 def count_erased(hbase: Hbase, show: str) -> int:
-    """The number of receipts of a show's erased votes."""
+    """Return the number of receipts of a show's erased votes."""
     return sum(1 for _ in _scan(hbase, f"{ERASED}{show}:", keys_only=True))
 
 
 def cells_of_show(hbase: Hbase, show: str, *, keys_only: bool = False) -> Iterator[ScannedCell]:
-    """A show's ballots, erased votes and records, in HBase's order."""
+    """Yield a show's ballots, erased votes and records, in HBase's order."""
     if hbase.has_table(TABLE):
-        for kind in (_BALLOTS, ERASED, _RECORD):
-            yield from _scan(hbase, f"{kind}{show}:", keys_only)
+        for prefix in (_BALLOTS, ERASED, _RECORD):
+            yield from _scan(hbase, f"{prefix}{show}:", keys_only)
 
 
 def remove_show(hbase: Hbase, show: str, until_ms: int = NEVER_MS) -> None:
     """Delete the cells of a show that were written until this time."""
-    cells = [cell for cell in cells_of_show(hbase, show, keys_only=True) if cell[3] <= until_ms]
-    for row, name, _, _ in cells:
+    cells = cells_of_show(hbase, show, keys_only=True)
+    old_cells = [(row, name) for row, name, _, written_ms in cells if written_ms <= until_ms]
+    for row, name in old_cells:
         hbase.delete(TABLE, row, name)
-    if cells:
+    if old_cells:
         announce_change(hbase)
 
 
@@ -85,7 +95,7 @@ def _scan(hbase: Hbase, prefix: str, keys_only: bool = False) -> Iterator[Scanne
 
 
 def _rows(prefix: str) -> RowRange:
-    """The rows with a prefix that ends in a colon."""
+    """Return the range of the rows with a prefix that ends in a colon."""
     return prefix.encode(), prefix[:-1].encode() + b";"
 
 

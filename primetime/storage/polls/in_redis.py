@@ -11,17 +11,20 @@ from primetime.storage.polls.records import Records
 if TYPE_CHECKING:
     import redis
 
-KEY, VERSION = "polls", "version"  # also in apply.lua
+# apply.lua has these names too.
+KEY = "polls"
+VERSION = "version"
 
 
 def read(client: redis.Redis, show: str = "") -> Records:
-    """The records of one show, or of all."""
+    """Return the records of one show, or of all."""
     fields: Any = client.hgetall(KEY)
-    return {key: text for key, text in fields.items() if key != VERSION and key.startswith(show and f"{show}:")}
+    prefix = f"{show}:" if show else ""
+    return {key: text for key, text in fields.items() if key != VERSION and key.startswith(prefix)}
 
 
 def version(client: redis.Redis) -> str:
-    """A value that changes together with the records."""
+    """Return a value that changes together with the records."""
     return str(client.hmget(KEY, [VERSION])[0] or "")
 
 
@@ -32,9 +35,11 @@ def add(client: redis.Redis, records: Records, obsolete_keys: Sequence[str] = ()
             transaction.hset(KEY, key, text)
         if obsolete_keys:
             transaction.unlink(*obsolete_keys)
-        return bool(transaction.execute()[-1] and obsolete_keys)
+        replies = transaction.execute()
+        return bool(obsolete_keys and replies[-1])  # the last reply counts the unlinked keys
 
 
 def remove_show(client: redis.Redis, show: str) -> None:
-    if keys := read(client, show):
+    keys = read(client, show)
+    if keys:
         client.hdel(KEY, VERSION, *keys)  # a full Redis still deletes

@@ -17,22 +17,25 @@ _HAS_NUMBER = "SELECT 1 FROM pg_attribute WHERE attrelid = 'poll_results'::regcl
 
 
 def copy_results(postgres: psycopg.Connection[Any], records: Records) -> bool:
-    """Store each poll's latest final result. False if the warehouse is too old for one of them."""
+    """Store each poll's latest final result. Return False if the warehouse is too old for one of them."""
     if not _has_table(postgres):
         return False
-    has_number, is_complete = postgres.execute(_HAS_NUMBER).fetchone(), True
+    has_votes_per_viewer = postgres.execute(_HAS_NUMBER).fetchone()
+    is_complete = True
     with postgres.transaction():
         for (show, name), latest in parse_polls(records).items():
             poll = next((poll for poll in reversed(latest.rounds) if poll.result), latest)
-            if poll.result and poll.spec.votes_per_viewer > 1 and not has_number:
+            if not poll.result:
+                continue
+            if poll.spec.votes_per_viewer > 1 and not has_votes_per_viewer:
                 is_complete = False
-            elif poll.result:
-                postgres.execute("DELETE FROM poll_results WHERE show_id = %s AND poll = %s", [show, name])
-                common = poll.opened_ms, poll.closed_ms, poll.result.ballots_sha256
-                for choice, votes in poll.result.tally.votes.items():
-                    postgres.execute(_INSERT, [show, name, choice, poll.spec.choices[choice], votes, *common])
-                if poll.spec.votes_per_viewer > 1:
-                    postgres.execute(_SET_NUMBER, [poll.spec.votes_per_viewer, show, name])
+                continue
+            postgres.execute("DELETE FROM poll_results WHERE show_id = %s AND poll = %s", [show, name])
+            poll_columns = poll.opened_ms, poll.closed_ms, poll.result.ballots_sha256
+            for choice, votes in poll.result.tally.votes.items():
+                postgres.execute(_INSERT, [show, name, choice, poll.spec.choices[choice], votes, *poll_columns])
+            if poll.spec.votes_per_viewer > 1:
+                postgres.execute(_SET_NUMBER, [poll.spec.votes_per_viewer, show, name])
     return is_complete
 
 

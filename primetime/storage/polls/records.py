@@ -16,9 +16,21 @@ import msgspec
 from primetime.core.poll_spec import AFTER_CLOSE, LIVE, PollSpec
 
 NEVER_MS = 1 << 62
-OPENED, CLOSED, RESULT, TOKEN, REVOKED = "opened", "closed", "result", "token", "revoked"
+
+# Kinds of records.
+OPENED = "opened"
+CLOSED = "closed"
+RESULT = "result"
+TOKEN = "token"
+REVOKED = "revoked"
 REVISION = "revision"
-INVALID, MISNAMED, STRAY, MALFORMED = "invalid", "misnamed", "stray", "malformed"  # the kinds of faulty votes
+
+# Kinds of faulty votes.
+INVALID = "invalid"
+MISNAMED = "misnamed"
+STRAY = "stray"
+MALFORMED = "malformed"
+
 KINDS = ("early", "late", "replaced", "unverified", INVALID, "erased", MISNAMED, STRAY, MALFORMED)  # of uncounted votes
 AUTHENTICATING = frozenset({"marked", "required"})  # values of `collector_tokens`
 
@@ -88,33 +100,46 @@ class Tally(msgspec.Struct):
 
     @property
     def uncounted(self) -> dict[str, int]:
-        return {name: number for name in KINDS if (number := getattr(self, name)) is not None}
+        numbers = {name: getattr(self, name) for name in KINDS}
+        return {name: number for name, number in numbers.items() if number is not None}
 
     @property
     def leaders(self) -> list[str]:
         """The choices with the most votes; none without a vote."""
-        most = max(self.votes.values())
-        return [choice for choice, votes in self.votes.items() if votes == most > 0]
+        top_votes = max(self.votes.values())
+        if top_votes <= 0:
+            return []
+        return [choice for choice, votes in self.votes.items() if votes == top_votes]
 
     def could_change_with(self, more: Mapping[str, int]) -> bool:
         """Whether some of these further votes, by choice, would give other leaders."""
-        most, leaders = max(self.votes.values()), self.leaders
+        top_votes = max(self.votes.values())
+        leaders = self.leaders
         return any(
-            number and leaders != [choice] and self.votes[choice] + number >= most for choice, number in more.items()
+            number and leaders != [choice] and self.votes[choice] + number >= top_votes
+            for choice, number in more.items()
         )
 
     @property
     def ties(self) -> list[list[str]]:
         """The groups of choices with equal numbers of votes, highest first."""
-        numbers = sorted(set(self.votes.values()), reverse=True)
-        groups = ([choice for choice, votes in self.votes.items() if votes == number] for number in numbers)
-        return [group for group in groups if len(group) > 1]
+        ties = []
+        for number in sorted(set(self.votes.values()), reverse=True):
+            choices = [choice for choice, votes in self.votes.items() if votes == number]
+            if len(choices) > 1:
+                ties.append(choices)
+        return ties
 
     @property
     def shared_places(self) -> dict[int, list[str]]:
         """Place → the choices that share it. Choices without a vote have no place."""
         numbers = sorted(self.votes.values(), reverse=True)
-        return {numbers.index(self.votes[tie[0]]) + 1: tie for tie in self.ties if self.votes[tie[0]]}
+        places = {}
+        for tie in self.ties:
+            votes = self.votes[tie[0]]
+            if votes:
+                places[numbers.index(votes) + 1] = tie
+        return places
 
 
 class FaultyVotes(msgspec.Struct):
@@ -125,9 +150,10 @@ class FaultyVotes(msgspec.Struct):
 
     def could_decide(self, tally: Tally) -> bool:
         """Whether some of them could give other leaders."""
-        leaders, unknown = tally.leaders, self.gains.get("", 0)
-        lost = sum(self.losses.get(choice, 0) for choice in leaders)
-        return tally.could_change_with({choice: self.gains.get(choice, 0) + unknown + lost for choice in tally.votes})
+        unknown_gains = self.gains.get("", 0)
+        leaders_losses = sum(self.losses.get(choice, 0) for choice in tally.leaders)
+        swings = {choice: self.gains.get(choice, 0) + unknown_gains + leaders_losses for choice in tally.votes}
+        return tally.could_change_with(swings)
 
 
 class FinalResult(msgspec.Struct, frozen=True):
@@ -182,17 +208,25 @@ class Poll:
     @property
     def is_authenticated(self) -> bool | None:
         """Whether votes needed a token each time that the poll was opened or closed. None if that is unknown."""
-        modes = {mode for _, mark in self.marks if mark.at_ms for mode in mark.tokens or ("",)}
+        modes: set[str] = set()  # "" stands for an unknown mode
+        for _, mark in self.marks:
+            if mark.at_ms:
+                modes.update(mark.tokens or ("",))
         if modes - AUTHENTICATING - {""}:
             return False
-        return True if modes and "" not in modes else None
+        if not modes or "" in modes:
+            return None
+        return True
 
     def record(self, name: str, value: object) -> Records:
-        return record(self.show, self.name, f"{self.round}.{name}" if self.round > 1 else name, value)
+        name_in_round = f"{self.round}.{name}" if self.round > 1 else name
+        return record(self.show, self.name, name_in_round, value)
 
     @property
     def opened_ms(self) -> int | None:
-        return (self.opened.at_ms or None) if self.opened else None
+        if not self.opened:
+            return None
+        return self.opened.at_ms or None
 
     @property
     def closed_ms(self) -> int | None:
@@ -213,10 +247,13 @@ class Poll:
         return "open" if self.opened and now_ms >= self.opened.at_ms else "unopened"
 
     def answer(self, now_ms: int, live_votes: Mapping[str, int] | None, *, has_token: bool) -> dict[str, Any]:
-        """The poll as phones and graphics read it."""
+        """Return the poll as phones and graphics read it."""
         state = self.state(now_ms)
-        spec = self.spec if has_token or self.spec.preview or state != "unopened" else PollSpec({})
-        is_shown = has_token or spec.counts == LIVE or (spec.counts == AFTER_CLOSE and state in ("closed", "final"))
+        is_spec_shown = has_token or self.spec.preview or state != "unopened"
+        spec = self.spec if is_spec_shown else PollSpec({})
+        is_over = state in ("closed", "final")
+        are_votes_shown = has_token or spec.counts == LIVE or (spec.counts == AFTER_CLOSE and is_over)
+        votes = self.result.tally.votes if self.result else live_votes
         return {
             "show": self.show,
             "poll": self.name,
@@ -229,7 +266,7 @@ class Poll:
             "closed_ms": self.closed_ms,
             "round": self.round,
             "revision": self.revision,
-            "votes": (self.result.tally.votes if self.result else live_votes) if is_shown else None,
+            "votes": votes if are_votes_shown else None,
         }
 
 
@@ -238,7 +275,7 @@ def record(show: str, poll: str, name: str, value: object) -> Records:
 
 
 def split_key(key: str) -> tuple[str, str, str]:
-    """(show, poll, name). Only the poll may contain a colon."""
+    """Return (show, poll, name). Only the poll may contain a colon."""
     show, _, rest = key.partition(":")
     poll, _, name = rest.rpartition(":")
     return show, poll, name
@@ -246,33 +283,41 @@ def split_key(key: str) -> tuple[str, str, str]:
 
 def is_plain_mark(key: str) -> bool:
     """Whether a record is an opening or a closing without a revision. Only these can be given while HBase is down."""
-    name, *numbers = split_key(key)[2].split("-")
-    return name.rpartition(".")[2] in (OPENED, CLOSED) and len(numbers) == 1
+    _, _, name = split_key(key)
+    round_and_kind, *numbers = name.split("-")
+    _, _, kind = round_and_kind.rpartition(".")
+    return kind in (OPENED, CLOSED) and len(numbers) == 1
 
 
 def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
-    """The latest round of each poll that has an opening, a closing or a result. Other records are skipped."""
+    """Return the latest round of each poll with an opening, a closing or a result. Other records are skipped."""
     rounds: dict[tuple[str, str, int], list[tuple[str, str]]] = {}
     for key, text in sorted(records.items()):
         show, poll, name = split_key(key)
-        number, _, kind = name.partition("-")[0].rpartition(".")
-        if kind in (OPENED, CLOSED, RESULT) and (not number or number.isdecimal()):
-            rounds.setdefault((show, poll, int(number or 1)), []).append((kind, text))
+        round_and_kind, _, _ = name.partition("-")
+        round_text, _, kind = round_and_kind.rpartition(".")
+        if kind in (OPENED, CLOSED, RESULT) and (not round_text or round_text.isdecimal()):
+            rounds.setdefault((show, poll, int(round_text or 1)), []).append((kind, text))
     polls: dict[tuple[str, str], Poll] = {}
-    for (show, poll, place), texts in sorted(rounds.items()):
-        (marks, result), earlier = _parse_round(texts), polls[show, poll].rounds if (show, poll) in polls else ()
-        valid = dict(marks)
-        spec = (valid.get(OPENED) or valid[CLOSED]).spec
-        polls[show, poll] = Poll(show, poll, spec, valid.get(OPENED), valid.get(CLOSED), result, marks, place, earlier)
+    for (show, poll, number), texts in sorted(rounds.items()):
+        marks, result = _parse_round(texts)
+        earlier = polls[show, poll].rounds if (show, poll) in polls else ()
+        last_marks = dict(marks)  # by kind
+        opened = last_marks.get(OPENED)
+        closed = last_marks.get(CLOSED)
+        spec = (opened or last_marks[CLOSED]).spec
+        polls[show, poll] = Poll(show, poll, spec, opened, closed, result, marks, number, earlier)
     return polls
 
 
 def _parse_round(texts: list[tuple[str, str]]) -> tuple[Marks, FinalResult | None]:
-    if final := dict(texts).get(RESULT):
-        result = msgspec.json.decode(final, type=FinalResult)
+    result_text = dict(texts).get(RESULT)
+    if result_text:
+        result = msgspec.json.decode(result_text, type=FinalResult)
         return result.marks or ((OPENED, result.opened), (CLOSED, result.closed)), result
     marks = [(kind, msgspec.json.decode(text, type=Mark)) for kind, text in texts]
-    return tuple(sorted(marks, key=lambda pair: (pair[1].revision, -pair[1].at_ms))), None
+    marks.sort(key=lambda pair: (pair[1].revision, -pair[1].at_ms))  # the highest revision and earliest time go last
+    return tuple(marks), None
 
 
 def parse_windows(records: Records) -> Windows:
@@ -280,7 +325,14 @@ def parse_windows(records: Records) -> Windows:
 
 
 def parse_tokens(records: Records) -> dict[str, str]:
-    """SHA-256 → show of the read tokens that are not revoked."""
-    names = [(show, *name.partition("-")) for show, _, name in map(split_key, records)]
-    revoked = {digest for _, kind, _, digest in names if kind == REVOKED}
-    return {digest: show for show, kind, _, digest in names if kind == TOKEN and digest not in revoked}
+    """Return SHA-256 → show for the read tokens that are not revoked."""
+    shows = {}
+    revoked = set()
+    for key in records:
+        show, _, name = split_key(key)
+        kind, _, digest = name.partition("-")
+        if kind == TOKEN:
+            shows[digest] = show
+        elif kind == REVOKED:
+            revoked.add(digest)
+    return {digest: show for digest, show in shows.items() if digest not in revoked}

@@ -65,7 +65,9 @@ class VolumeState:
 
     def adopted(self) -> list[Volume]:
         """Return the volumes of other instances that are attached to this one. Its root disk has the same tags."""
-        return [each for each in self.volumes if each.instance == self.instance and each.device in ADOPTED_DEVICES]
+        return [
+            volume for volume in self.volumes if volume.instance == self.instance and volume.device in ADOPTED_DEVICES
+        ]
 
     def own(self) -> list[Volume]:
         """Return the volume that holds this instance's own spool."""
@@ -80,23 +82,27 @@ def request(volume: Volume) -> str:
 def decide(state: VolumeState) -> list[tuple[AdoptionAction, Volume]]:
     """Return the next actions, in order."""
     actions = [action for volume in state.adopted() for action in _next_actions(state, volume)]
-    free = [candidate for candidate in state.volumes if candidate.state == "available"]
-    actions += [
-        (AdoptionAction.DELETE, candidate)
-        for candidate in free
-        # Dozens of guards leave together after a show, so each deletes only what it has detached.
-        if SHIPPED in candidate.tags and (not state.is_terminating or candidate.id in state.detached)
-    ]
-    orphans = [
-        candidate
-        for candidate in free
-        if candidate.zone == state.zone
-        and not {SHIPPED, KEPT} & set(candidate.tags)
-        and state.free_s[candidate.id] >= state.orphan_after_s
-    ]
+    unattached = [volume for volume in state.volumes if volume.state == "available"]
+    actions += [(AdoptionAction.DELETE, volume) for volume in unattached if _may_delete(state, volume)]
+    orphans = [volume for volume in unattached if _is_orphan(state, volume)]
     if orphans and not state.is_terminating and len(state.adopted()) < MAX_ADOPTED:
-        actions.append((AdoptionAction.ATTACH, min(orphans, key=lambda candidate: _sort_key(state, candidate))))
+        chosen = min(orphans, key=lambda volume: _sort_key(state, volume))
+        actions.append((AdoptionAction.ATTACH, chosen))
     return actions
+
+
+def _may_delete(state: VolumeState, volume: Volume) -> bool:
+    """Return whether this guard may delete an unattached volume."""
+    if SHIPPED not in volume.tags:
+        return False
+    # Dozens of guards leave together after a show, so each deletes only what it has detached.
+    return not state.is_terminating or volume.id in state.detached
+
+
+def _is_orphan(state: VolumeState, volume: Volume) -> bool:
+    """Return whether an unattached volume in this zone has waited long enough for its inspection."""
+    is_inspected = SHIPPED in volume.tags or KEPT in volume.tags
+    return volume.zone == state.zone and not is_inspected and state.free_s[volume.id] >= state.orphan_after_s
 
 
 def _next_actions(state: VolumeState, volume: Volume) -> list[tuple[AdoptionAction, Volume]]:
@@ -106,9 +112,14 @@ def _next_actions(state: VolumeState, volume: Volume) -> list[tuple[AdoptionActi
     result = state.results.get(request(volume))
     if result is None:
         return [] if request(volume) in state.requested else [(AdoptionAction.ASK, volume)]
-    if result == EMPTY or (NO_TRACE in result and volume.is_new):
-        return [*([] if SHIPPED in volume.tags else [(AdoptionAction.MARK, volume)]), (AdoptionAction.DETACH, volume)]
-    return [*([] if KEPT in volume.tags else [(AdoptionAction.KEEP, volume)]), (AdoptionAction.DETACH, volume)]
+    actions = []
+    is_empty = result == EMPTY or (NO_TRACE in result and volume.is_new)
+    if is_empty and SHIPPED not in volume.tags:
+        actions.append((AdoptionAction.MARK, volume))
+    if not is_empty and KEPT not in volume.tags:
+        actions.append((AdoptionAction.KEEP, volume))
+    actions.append((AdoptionAction.DETACH, volume))
+    return actions
 
 
 def _sort_key(state: VolumeState, volume: Volume) -> bytes:
@@ -155,14 +166,18 @@ class Adoption:
         zone: str,
         tags: Mapping[str, str],
         volumes: Callable[[], Volumes],
-        desk: AdoptionChannel,
+        channel: AdoptionChannel,
         clock: Callable[[], float] = time.monotonic,
-        patience_s: float = ORPHAN_S,
-        look_every_s: float = POLL_S,
+        orphan_after_s: float = ORPHAN_S,
+        poll_interval_s: float = POLL_S,
     ) -> None:
         """`tags` are those of the instance's group. Its volumes carry the same owner and name tags."""
-        self._orphan_after_s, self._poll_interval_s = patience_s, look_every_s
-        self._instance, self._zone, self._channel, self._clock = instance, zone, desk, clock
+        self._orphan_after_s = orphan_after_s
+        self._poll_interval_s = poll_interval_s
+        self._instance = instance
+        self._zone = zone
+        self._channel = channel
+        self._clock = clock
         self._tags = {OWNER: tags[OWNER], NAME: tags[NAME]}
         self._volumes = volumes
         self._free_since: dict[str, float] = {}
@@ -177,8 +192,9 @@ class Adoption:
         return any(request(volume) not in answered for volume in self._adopted)
 
     def step(self, going: bool) -> list[AdoptionAction]:
-        """Poll the volumes if a poll is due, and return the actions carried out. `going`: the instance is terminating.
+        """Poll the volumes if a poll is due, and return the actions that were carried out.
 
+        `going` means that the instance is terminating.
         Raises PrimetimeError if an action failed for a volume, after all other volumes have been handled.
         """
         if self._clock() < self._polled_s + self._poll_interval_s:
@@ -188,23 +204,24 @@ class Adoption:
         if not going and not self._is_own_unmarked:
             self._unmark_own(state)
         self._adopted = state.adopted()
-        done, errors = [], dict[str, str]()
-        for act, volume in decide(state):
+        done = []
+        errors: dict[str, str] = {}  # by volume id
+        for action, volume in decide(state):
             if volume.id in errors:
                 continue  # later actions for this volume depend on the failed one
             try:
-                if self._apply(act, volume, state):
-                    log.info("%s: %s", volume.id, act.value)
-                    done.append(act)
+                if self._apply(action, volume, state):
+                    log.info("%s: %s", volume.id, action.value)
+                    done.append(action)
             except (PrimetimeError, OSError) as error:
-                errors[volume.id] = f"{volume.id}: {act.value}: {error}"
+                errors[volume.id] = f"{volume.id}: {action.value}: {error}"
         if errors:
             raise PrimetimeError("; ".join(errors.values()))
         return done
 
     def mark_own(self) -> None:
         """Tag this instance's own volume as shipped, so that no guard needs to inspect it."""
-        for volume in self._observe(going=True).own():
+        for volume in self._observe(is_terminating=True).own():
             self._volumes().ex_mark_volume(volume.id, {SHIPPED: self._now()})
 
     def _unmark_own(self, state: VolumeState) -> None:
@@ -214,33 +231,40 @@ class Adoption:
                 self._volumes().ex_unmark_volume(volume.id, [SHIPPED])
         self._is_own_unmarked = True
 
-    def _observe(self, going: bool) -> VolumeState:
+    def _observe(self, is_terminating: bool) -> VolumeState:
         volumes = self._volumes().list_volumes(self._tags)  # of all zones, since one may have no guard
         free = [volume.id for volume in volumes if volume.state == "available"]
         self._free_since = {volume_id: self._free_since.get(volume_id, self._clock()) for volume_id in free}
         free_s = {volume_id: self._clock() - since for volume_id, since in self._free_since.items()}
-        asked, answered = self._channel.pending(), self._channel.answered()
         return VolumeState(
-            self._instance, self._zone, volumes, free_s, asked, answered, going, self._orphan_after_s, self._detached
+            instance=self._instance,
+            zone=self._zone,
+            volumes=volumes,
+            free_s=free_s,
+            requested=self._channel.pending(),
+            results=self._channel.answered(),
+            is_terminating=is_terminating,
+            orphan_after_s=self._orphan_after_s,
+            detached=self._detached,
         )
 
-    def _apply(self, act: AdoptionAction, volume: Volume, state: VolumeState) -> bool:
+    def _apply(self, action: AdoptionAction, volume: Volume, state: VolumeState) -> bool:
         """Carry out an action. Return False if another guard was faster."""
         volumes = self._volumes()
         try:
-            if act is AdoptionAction.ATTACH:
+            if action is AdoptionAction.ATTACH:
                 in_use = {adopted.device for adopted in state.adopted()}
                 device = next(name for name in ADOPTED_DEVICES if name not in in_use)
                 volumes.attach_volume(volume.id, self._instance, device)
                 self._polled_s = float("-inf")  # poll again at once, to request the shipping
-            elif act is AdoptionAction.ASK:
+            elif action is AdoptionAction.ASK:
                 self._channel.request(request(volume))
-            elif act is AdoptionAction.MARK:
+            elif action is AdoptionAction.MARK:
                 volumes.ex_mark_volume(volume.id, {SHIPPED: self._now()})
-            elif act is AdoptionAction.KEEP:
+            elif action is AdoptionAction.KEEP:
                 reason = state.results[request(volume)].encode()[:REASON_BYTES].decode(errors="ignore")
                 volumes.ex_mark_volume(volume.id, {KEPT: reason})
-            elif act is AdoptionAction.DETACH:
+            elif action is AdoptionAction.DETACH:
                 volumes.detach_volume(volume.id, self._instance)
                 self._detached |= {volume.id}
             else:

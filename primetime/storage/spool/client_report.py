@@ -32,16 +32,16 @@ class ClientReport(NamedTuple):
 
 def parse(line: bytes) -> ClientReport | None:
     """Return the report in a line of the spool, or None if it has another form."""
-    found = _FORM.fullmatch(line)
-    if found is None:
+    match = _FORM.fullmatch(line)
+    if match is None:
         return None
-    *acked, retries, refusals, errors = map(int, found.groups()[2:])
-    return ClientReport(found[1].decode(), found[2].decode(), acked, retries, refusals, errors)
+    *acked, retries, refusals, errors = map(int, match.groups()[2:])
+    return ClientReport(match[1].decode(), match[2].decode(), acked, retries, refusals, errors)
 
 
 def separate(lines: list[bytes]) -> tuple[list[bytes], list[bytes]]:
     """Return the events and the reports among lines of the spool."""
-    marked = [line for line in lines if line < b" " and line.startswith(START)]  # comparing is faster than a call
-    if not marked:
+    reports = [line for line in lines if line < b" " and line.startswith(START)]  # comparing is faster than a call
+    if not reports:
         return lines, []
-    return [line for line in lines if line >= b" " or not line.startswith(START)], marked
+    return [line for line in lines if line >= b" " or not line.startswith(START)], reports

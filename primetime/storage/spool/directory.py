@@ -63,7 +63,8 @@ class Spool:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self._segments: dict[SegmentId, Kind] = {}
-        self._changed_ns, self._scanned_s = -1, float("-inf")
+        self._changed_ns = -1
+        self._scanned_s = float("-inf")
 
     def scan(self) -> dict[SegmentId, Kind]:
         """Return all segments, ordered by source and number. A concurrent rename may hide one until the next scan."""
@@ -71,14 +72,20 @@ class Spool:
         now = time.monotonic()
         if changed_ns != self._changed_ns or now > self._scanned_s + _RESCAN_S:
             self._segments = self._scan()
-            self._changed_ns, self._scanned_s = changed_ns, now
+            self._changed_ns = changed_ns
+            self._scanned_s = now
         return self._segments
 
     def _scan(self) -> dict[SegmentId, Kind]:
         suffixes: dict[SegmentId, set[str]] = {}
         for segment, suffix in self._names():
             suffixes.setdefault(segment, set()).add(suffix)
-        return {segment: kind for segment in sorted(suffixes) if (kind := _kind(suffixes[segment]))}
+        kinds = {}
+        for segment in sorted(suffixes):
+            kind = _kind(suffixes[segment])
+            if kind:
+                kinds[segment] = kind
+        return kinds
 
     def ulid(self) -> str:
         """Return the spool's name, which is empty until a collector has started on it."""
@@ -87,10 +94,11 @@ class Spool:
         return ""
 
     def has_collector(self) -> bool:
-        """Return whether a collector's worker holds its place in the spool."""
+        """Return whether a collector's worker holds a lock on the spool."""
         with contextlib.suppress(FileNotFoundError), (self.directory / "spool.ulid").open("rb") as file:
-            lock = fcntl.fcntl(file, fcntl.F_GETLK, _FLOCK.pack(fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0))
-            return bool(_FLOCK.unpack(lock)[0] != fcntl.F_UNLCK)
+            request = _FLOCK.pack(fcntl.F_RDLCK, os.SEEK_SET, 0, 0, 0)
+            lock_type, *_ = _FLOCK.unpack(fcntl.fcntl(file, fcntl.F_GETLK, request))
+            return bool(lock_type != fcntl.F_UNLCK)
         return False
 
     def is_undrained(self) -> bool:
@@ -105,8 +113,9 @@ class Spool:
         """Return, for each source, the number of the last segment that its worker created."""
         with contextlib.suppress(FileNotFoundError):
             ulid = (self.directory / "spool.ulid").read_text().strip()
-            numbers = (_last_number(path, ulid) for path in sorted(self.directory.glob("w[0-9][0-9].number")))
-            return dict(last for last in numbers if last)
+            number_files = sorted(self.directory.glob("w[0-9][0-9].number"))
+            last_segments = [_last_number(path, ulid) for path in number_files]
+            return {segment.source: segment.number for segment in last_segments if segment}
         return {}
 
     def path(self, segment: SegmentId, suffix: str) -> Path:
@@ -135,7 +144,8 @@ class Spool:
         """Return the reader state for a segment scanned as `kind`. A damaged sidecar guarantees no valid bytes."""
         if kind is Kind.CLOSED:
             try:
-                return Closed(int(json.loads(self.path(segment, "closed").read_bytes())["bytes"]))
+                sidecar = json.loads(self.path(segment, "closed").read_bytes())
+                return Closed(int(sidecar["bytes"]))
             except (ValueError, TypeError, KeyError):
                 return Closed()
         return Sealed() if kind is Kind.SEALED else Live()
@@ -148,9 +158,9 @@ class Spool:
 
     def rename_to_new_source(self, segment: SegmentId) -> SegmentId:
         """Rename a segment that has no writer to number 1 of a new source, and return the new name."""
-        ulid_ = ulid(time.time_ns() // 1_000_000, int.from_bytes(os.urandom(10)))
-        renamed = SegmentId(f"{ulid_}-w{segment.worker:02d}", 1)
-        # a sidecar left behind by a crash is an orphan, and is written again
+        new_ulid = ulid(time.time_ns() // 1_000_000, int.from_bytes(os.urandom(10)))
+        renamed = SegmentId(f"{new_ulid}-w{segment.worker:02d}", 1)
+        # A crash between these renames leaves the sidecar behind as an orphan. It is then written again.
         for suffix in ("sealed", "open", "closed"):
             with contextlib.suppress(FileNotFoundError):
                 self.path(segment, suffix).rename(self.path(renamed, suffix))
@@ -161,7 +171,8 @@ class Spool:
     def declare_format(self) -> None:
         """Signal to the collector that this shipper reads P2 records (unverified events) and client reports."""
         for name in ("spool.P2", "spool.reports"):
-            if not (path := self.directory / name).exists():
+            path = self.directory / name
+            if not path.exists():
                 path.touch(0o640)
 
     def remove_orphans(self) -> None:
@@ -175,7 +186,8 @@ class Spool:
     def _names(self) -> Iterator[tuple[SegmentId, str]]:
         with os.scandir(self.directory) as entries:
             for entry in entries:
-                if matched := _NAME.fullmatch(entry.name):
+                matched = _NAME.fullmatch(entry.name)
+                if matched:
                     yield SegmentId(matched[1], int(matched[2])), matched[3]
 
 
@@ -190,7 +202,9 @@ def _kind(suffixes: set[str]) -> Kind | None:
 def adopted(directory: Path) -> list[Path]:
     """Return the spools that this host adopted from terminated instances. Each is on its own volume."""
     parent = directory.with_name(f"{directory.name}-adopted")
-    return sorted(path for path in parent.iterdir() if path.is_dir()) if parent.is_dir() else []
+    if not parent.is_dir():
+        return []
+    return sorted(path for path in parent.iterdir() if path.is_dir())
 
 
 @contextlib.contextmanager
@@ -219,6 +233,7 @@ def _last_number(path: Path, ulid: str) -> SegmentId | None:
         return None
     source = f"{worker_ulid or ulid}-{path.stem}"
     with contextlib.suppress(FileNotFoundError):  # the number may be reserved for a segment that does not exist yet
-        if int(path.with_name(f"{path.stem}.next").stat().st_mtime) == int(number):
+        reserved = int(path.with_name(f"{path.stem}.next").stat().st_mtime)
+        if reserved == int(number):
             return SegmentId(source, int(number) - 1)
     return SegmentId(source, int(number))

@@ -85,19 +85,22 @@ def parse(
         return Malformed(f"record {int(number)} where {seq} belongs")
     if end > len(buffer):
         return Truncated(base + payload_at, int(count))
-    crc, view = int(checksum, 16), memoryview(buffer)
-    if crc32(view[payload_at:end], crc32(view[at : payload_at - _CRC_AND_NEWLINE])) != crc:
+    crc = int(checksum, 16)
+    view = memoryview(buffer)
+    header_crc = crc32(view[at : payload_at - _CRC_AND_NEWLINE])
+    if crc32(view[payload_at:end], header_crc) != crc:
         return Malformed("wrong checksum")
-    place = base + at, base + payload_at, base + end, int(received_ms)
+    location = base + at, base + payload_at, base + end, int(received_ms)
     has_reports = buffer.find(MARK, payload_at, end) >= 0
     if unsplit:  # the checksum matches, so the header's event count can be trusted
-        return Record(*place, [buffer[payload_at : end - 1]], crc, int(count), int(unverified), has_reports)
+        return Record(*location, [buffer[payload_at : end - 1]], crc, int(count), int(unverified), has_reports)
     events = buffer[payload_at:end].split(b"\n")
-    if events.pop() or len(events) != int(count):
+    after_last_newline = events.pop()
+    if after_last_newline or len(events) != int(count):
         return Malformed(f"{len(events)} events where the header says {int(count)}")
     if int(unverified) > len(events):
         return Malformed(f"{int(unverified)} unverified events of {len(events)}")
-    return Record(*place, events, crc, 0, int(unverified), has_reports)
+    return Record(*location, events, crc, 0, int(unverified), has_reports)
 
 
 def has_later_record(written: bytes, seq: int) -> bool:
@@ -107,7 +110,8 @@ def has_later_record(written: bytes, seq: int) -> bool:
     continues only after the previous record is on disk.
     """
     for header in _HEADER.finditer(written):
-        if int(header[2]) > seq and isinstance(parse(written, header.start(), 0, int(header[2])), Record):
+        number = int(header[2])
+        if number > seq and isinstance(parse(written, header.start(), 0, number), Record):
             return True
     return any(int(trailer[1]) >= seq for trailer in _TRAILER.finditer(written))
 
@@ -117,11 +121,8 @@ def _not_a_header(buffer: bytes, at: int, base: int) -> Trailer | Malformed | Tr
     if trailer:
         return Trailer(int(trailer[1]), int(trailer[2]), int(trailer[3]), base + trailer.end())
     line = buffer[at : at + LINE_MAX]
-    if (
-        b"\n" not in line
-        and len(line) < LINE_MAX
-        and any(kind.startswith(line[:3]) for kind in (b"P1 ", b"P2 ", b"E1 "))
-    ):
+    is_unfinished = b"\n" not in line and len(line) < LINE_MAX
+    if is_unfinished and any(start.startswith(line[:3]) for start in (b"P1 ", b"P2 ", b"E1 ")):
         return Truncated()
     return Malformed("neither a record nor the end of a segment")
 
@@ -141,8 +142,14 @@ def head(line: bytes) -> Header | None:
     match = _HEADER.match(line)
     if match is None:
         return None
-    payload = int(match[3])
-    return Header(match.end() + payload, payload, int(match[4]), int(match[5]), int(match[7], 16))
+    payload_bytes = int(match[3])
+    return Header(
+        bytes=match.end() + payload_bytes,
+        payload_bytes=payload_bytes,
+        events=int(match[4]),
+        received_ms=int(match[5]),
+        crc=int(match[7], 16),
+    )
 
 
 def ends(line: bytes) -> bool:

@@ -65,13 +65,20 @@ class SegmentReader:
         error_timeout_s: float = UNREADABLE_S,
         unsplit: bool = False,
     ) -> None:
-        self.offset, self.records, self.events = offset, records, events
-        self._error_timeout_s, self._unreadable_since = error_timeout_s, float("inf")
+        self.offset = offset
+        self.records = records
+        self.events = events
+        self._error_timeout_s = error_timeout_s
+        self._unreadable_since = float("inf")
         self.finished = False
         self.fault: Fault | None = None
-        self._fd, self.unsplit = fd, unsplit
-        self._from_start = offset == 0  # and never read while live: only then is its verdict final
-        self._buffer, self._base, self._at = b"", offset, 0
+        self._fd = fd
+        self.unsplit = unsplit
+        # The reader's verdict is final only if it began at the start, and never read the segment while it was live.
+        self._from_start = offset == 0
+        self._buffer = b""
+        self._base = offset  # the offset of the buffer in the segment
+        self._at = 0  # the cursor in the buffer
         self._chunk = _CHUNK_MIN
         self._is_final = False
 
@@ -98,9 +105,10 @@ class SegmentReader:
 
     def _read(self, state: State, max_events: int, records: list[Record]) -> None:
         """Append to `records`. An appended record counts as read, even if a later read raises."""
-        count, until = 0, self.offset + MAX_READ_BYTES
+        count = 0
+        stop_offset = self.offset + MAX_READ_BYTES
         self._update_state(state)
-        while count < max_events and self.offset < until and not self.ended:
+        while count < max_events and self.offset < stop_offset and not self.ended:
             item = parse(self._buffer, self._at, self._base, self.records + 1, self.unsplit)
             if isinstance(item, Record):
                 records.append(item)
@@ -125,11 +133,13 @@ class SegmentReader:
 
     def _update_state(self, state: State) -> None:
         """Once the segment is final, drop buffered bytes: the writer may have rolled them back after a failed write."""
-        live = isinstance(state, Live)
-        if not live and not self._is_final:
+        is_live = isinstance(state, Live)
+        if not is_live and not self._is_final:
             self._is_final = True
-            self._buffer, self._base, self._at = b"", self.offset, 0
-        self._from_start = self._from_start and not live
+            self._buffer = b""
+            self._base = self.offset
+            self._at = 0
+        self._from_start = self._from_start and not is_live
 
     def _is_overlong(self, item: Truncated) -> bool:
         """Return whether a damaged header claims more bytes than its record has. Slow, so only for large records."""
@@ -148,11 +158,12 @@ class SegmentReader:
     def _fill(self) -> bool:
         """Read another chunk into the buffer. Return False if nothing more has been written."""
         data = os.pread(self._fd, self._chunk, self._base + len(self._buffer))
-        full = len(data) == self._chunk
+        is_full = len(data) == self._chunk
         unwritten = data.find(0)
         if unwritten >= 0:
-            data, full = data[:unwritten], False
-        self._chunk = min(self._chunk * 4, _CHUNK_MAX) if full else _CHUNK_MIN
+            data = data[:unwritten]
+            is_full = False
+        self._chunk = min(self._chunk * 4, _CHUNK_MAX) if is_full else _CHUNK_MIN
         self._buffer = self._buffer[self._at :] + data
         self._base += self._at
         self._at = 0
@@ -186,12 +197,14 @@ class SegmentReader:
     def _was_acknowledged(self) -> bool:
         """Return whether the partial record at this offset was acknowledged, which a later record proves."""
         end = _written_end(self._fd, self.offset)
-        return end > self.offset and has_later_record(
-            os.pread(self._fd, end - self.offset, self.offset), self.records + 1
-        )
+        if end <= self.offset:
+            return False
+        rest = os.pread(self._fd, end - self.offset, self.offset)
+        return has_later_record(rest, self.records + 1)
 
     def _trailer_fault_reason(self, item: Trailer, state: State) -> str | None:
-        declared, actual = (item.records, item.events, item.bytes), (self.records, self.events, self.offset)
+        declared = (item.records, item.events, item.bytes)
+        actual = (self.records, self.events, self.offset)
         if declared != actual:
             return "its last line says {} records, {} events, {} bytes; found {}, {}, {}".format(*declared, *actual)
         if isinstance(state, Sealed) and _written_end(self._fd, item.end) > item.end:
@@ -215,12 +228,9 @@ class SegmentReader:
             self.fault = Fault(self.offset, f"no record begins at this position ({reason})")
 
     def _has_consistent_counts(self, reread: SegmentReader) -> bool:
-        own_counts, reread_counts = (self.records, self.events), (reread.records, reread.events)
-        return (
-            own_counts == reread_counts
-            if reread.offset == self.offset
-            else own_counts[0] >= reread_counts[0] and own_counts[1] >= reread_counts[1]
-        )
+        if reread.offset == self.offset:
+            return self.records == reread.records and self.events == reread.events
+        return self.records >= reread.records and self.events >= reread.events
 
 
 def _written_end(fd: int, offset: int) -> int:
@@ -228,6 +238,7 @@ def _written_end(fd: int, offset: int) -> int:
     end = offset
     while data := os.pread(fd, _CHUNK_MAX, offset):
         offset += len(data)
-        if written := len(data.rstrip(b"\0")):
+        written = len(data.rstrip(b"\0"))
+        if written:
             end = offset - len(data) + written
     return end

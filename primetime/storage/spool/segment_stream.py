@@ -64,7 +64,10 @@ class SourceReader:
     def __init__(
         self, spool: Spool, source: str, position: str, settle_s: float = GRACE_PERIOD_S, *, unsplit: bool = False
     ) -> None:
-        self._spool, self._source, self._settle_s, self._unsplit = spool, source, settle_s, unsplit
+        self._spool = spool
+        self._source = source
+        self._settle_s = settle_s
+        self._unsplit = unsplit
         self._reader: SegmentReader | None = None
         self._fd = -1
         self.seek(position)
@@ -76,7 +79,8 @@ class SourceReader:
         if matched is None:
             raise InvalidPosition(f"{position!r} is not a segment's number and an offset")
         self.position = position
-        self.number, self._offset = int(matched[1]), int(matched[2])
+        self.number = int(matched[1])
+        self._offset = int(matched[2])
         self._missing_since: float | None = None
 
     def advance(self, move: Move) -> None:
@@ -116,7 +120,9 @@ class SourceReader:
     def close(self) -> None:
         if self._fd >= 0:
             os.close(self._fd)
-        self._reader, self._fd, self._is_positioned = None, -1, False
+        self._reader = None
+        self._fd = -1
+        self._is_positioned = False
         self._queue: deque[Record] = deque()
         self._consumed = 0  # events already consumed from the first queued record
 
@@ -144,25 +150,31 @@ class SourceReader:
 
     def _build_move(self, max_events: int, borders_ms: Sequence[int]) -> Move:
         """Build a move from up to `max_events` queued events of the same quarter of an hour."""
-        events, unverified, reports = list[bytes](), list[bytes](), list[tuple[int, bytes]]()
-        receipts, count = list[tuple[int, bool, list[bytes]]](), 0
+        events: list[bytes] = []
+        unverified: list[bytes] = []
+        reports: list[tuple[int, bytes]] = []
+        receipts: list[tuple[int, bool, list[bytes]]] = []
+        count = 0
         first_ms = self._queue[0].received_ms if self._queue else 0
-        quarter, period = first_ms // QUARTER_MS, bisect_right(borders_ms, first_ms)
+        quarter = first_ms // QUARTER_MS
+        period = bisect_right(borders_ms, first_ms)
         while self._queue and count < max_events and self._queue[0].received_ms // QUARTER_MS == quarter:
             record = self._queue[0]
             if bisect_right(borders_ms, record.received_ms) != period:
                 break
             part = record.events[self._consumed : self._consumed + max_events - count]
-            verified, marked = self._separate_unverified(record, part)
+            verified_part, unverified_part = self._separate_unverified(record, part)
             if record.has_reports:
-                verified, lines = self._separate_reports(verified)
+                verified_part, lines = self._separate_reports(verified_part)
                 reports += [(record.received_ms, line) for line in lines]
-            events += verified
-            unverified += marked
-            receipts += (record.received_ms, True, verified), (record.received_ms, False, marked)
+            events += verified_part
+            unverified += unverified_part
+            receipts.append((record.received_ms, True, verified_part))
+            receipts.append((record.received_ms, False, unverified_part))
             count += record.unsplit_count or len(part)
             self._consumed += len(part)
-            self._offset = record.payload_at + sum(map(len, record.events[: self._consumed])) + self._consumed
+            consumed_bytes = sum(map(len, record.events[: self._consumed])) + self._consumed  # with the newlines
+            self._offset = record.payload_at + consumed_bytes
             if self._consumed == len(record.events):
                 self._queue.popleft()
                 self._consumed = 0
@@ -192,12 +204,14 @@ class SourceReader:
         if not (self._unsplit and part):
             return separate(part)
         events, reports = separate(part[0].split(b"\n"))
-        return [b"\n".join(events)] if events else [], reports
+        if not events:
+            return [], reports
+        return [b"\n".join(events)], reports
 
     def _skip_gap(self, kinds: Mapping[int, Kind], segment: SegmentId) -> Move | None:
         """Return a move past missing segments, once it is certain that they will not appear."""
-        later = min((number for number in kinds if number > self.number), default=None)
-        if later is None or self._spool.exists(segment):
+        next_number = min((number for number in kinds if number > self.number), default=None)
+        if next_number is None or self._spool.exists(segment):
             self._missing_since = None
             return None
         self.close()
@@ -205,4 +219,4 @@ class SourceReader:
         self._missing_since = self._missing_since or now
         if now < self._missing_since + self._settle_s:
             return None
-        return Move(self.position, f"{later}:0", gap=True)
+        return Move(self.position, f"{next_number}:0", gap=True)

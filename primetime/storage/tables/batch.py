@@ -42,7 +42,7 @@ class Progress:
     stored: Counter[str] = field(default_factory=Counter)
     unfit: Counter[str | None] = field(default_factory=Counter)
     forgotten: int = 0  # events of forgotten viewers
-    probes: int = 0  # and client reports
+    probes: int = 0  # probe events and client reports
     digests: dict[str, DigestList] = field(default_factory=dict)  # of the stored events, by show
 
     def add_digests(self, show: str, digests: builtins.bytes, received_ms: int) -> None:
@@ -60,7 +60,8 @@ class Progress:
         return replace(row, state=GATED if row.gated else DONE)
 
     def _add_counts(self, row: Row, gated: int) -> Row:
-        stored, unfit = self.stored.total(), self.unfit.total()
+        stored = self.stored.total()
+        unfit = self.unfit.total()
         read_by_show = Counter(row.read_by_show) + self.stored
         read_by_show.update({show: count for show, count in self.unfit.items() if show})
         return replace(
@@ -83,10 +84,12 @@ class _SecondRows(dict[int, int]):
     """Maps a salt to the row number for one second of a show. A row is created with its first event."""
 
     def __init__(self, rows: CellBlocks, show: str, second: int) -> None:
-        self._rows, self._show, self._second = rows, show.encode(), second
+        self._rows = rows
+        self._show = show.encode()
+        self._second = second
 
-    def __missing__(self, slice_: int) -> int:
-        row = self[slice_] = self._rows.row(row_prefix(slice_, self._show, self._second))
+    def __missing__(self, salt_: int) -> int:
+        row = self[salt_] = self._rows.row(row_prefix(salt_, self._show, self._second))
         return row
 
 
@@ -108,7 +111,8 @@ class Batch:
     ) -> None:
         """Add records read from a segment. `finished` and `fault` tell whether and how the segment ends after them."""
         progress = self.progress.setdefault(segment, Progress())
-        progress.finished, progress.fault = finished, fault
+        progress.finished = finished
+        progress.fault = fault
         for record in records:
             self._add_record(segment, progress, record)
             progress.records += 1
@@ -125,24 +129,30 @@ class Batch:
                 self.reports += [(record.received_ms, line) for line in reports]
                 progress.probes += len(reports)
                 indexes = (index for index in indexes if not record.events[index].startswith(START))
-            if excluded := self.forgotten.places(events):
-                progress.forgotten += len(excluded)
-                for event in map(events.__getitem__, excluded):
+            forgotten_places = self.forgotten.places(events)
+            if forgotten_places:
+                progress.forgotten += len(forgotten_places)
+                for place in forgotten_places:
+                    event = events[place]
                     identity = digest(event) if record.has_verified(first) else unverified(digest(event))
                     self.erased.append((b"", identity, event, record.received_ms))
-                indexes = [index for place, index in enumerate(indexes) if place not in excluded]
+                indexes = [index for place, index in enumerate(indexes) if place not in forgotten_places]
                 events = [record.events[index] for index in indexes]
-            if valid := decode_row_fields(events):
+            valid = decode_row_fields(events)
+            if valid:
                 self._add_valid(progress, events, valid, record.received_ms, record.has_verified(first))
             else:
                 self._add_one_by_one(segment, progress, record, indexes)
 
     def _add_one_by_one(self, segment: SegmentId, progress: Progress, record: Record, indexes: Iterable[int]) -> None:
         for index in indexes:
-            event, verified = record.events[index], record.has_verified(index)
-            if probe_id := probe.id_of(event):
+            event = record.events[index]
+            verified = record.has_verified(index)
+            probe_id = probe.id_of(event)
+            if probe_id:
                 ids = probe_id.encode()
-                self.rows.add([self._second(probe.SHOW, 0)[salt(ids)]], ids, [event], record.received_ms, verified)
+                row = self._second(probe.SHOW, 0)[salt(ids)]
+                self.rows.add([row], ids, [event], record.received_ms, verified)
                 progress.probes += 1
                 continue
             selected = select(event)
@@ -152,28 +162,31 @@ class Batch:
                 self.dead.append(DeadLetter(*origin, event, selected.reason, verified))
                 continue
             fields = RowFields(selected["id"], selected["show"], selected["pos_ms"])
-            self._add_valid(
-                progress, [event], ValidEvents([fields], fields.id.encode(), None), record.received_ms, verified
-            )
+            valid = ValidEvents([fields], fields.id.encode(), None)
+            self._add_valid(progress, [event], valid, record.received_ms, verified)
 
     def _add_valid(
         self, progress: Progress, events: list[bytes], valid: ValidEvents[RowFields], received_ms: int, verified: bool
     ) -> None:
         """Add valid events. This is the hot path, and the events often share one second of one show."""
         if valid.second:
-            rows = map(self._second(*valid.second).__getitem__, salts(valid.ids))
-            progress.stored[valid.second[0]] += len(events)
-            shows = [valid.second[0]]
+            show, second = valid.second
+            rows_by_salt = self._second(show, second)
+            rows = map(rows_by_salt.__getitem__, salts(valid.ids))
+            progress.stored[show] += len(events)
+            shows = [show]
         else:
-            shows, seconds = [event.show for event in valid.events], [event.pos_ms // 1000 for event in valid.events]
-            rows = map(getitem, map(self._second, shows, seconds), salts(valid.ids))
+            shows = [event.show for event in valid.events]
+            seconds = [event.pos_ms // 1000 for event in valid.events]
+            second_rows = map(self._second, shows, seconds)
+            rows = map(getitem, second_rows, salts(valid.ids))
             progress.stored.update(shows)
         digests = self.rows.add(rows, valid.ids, events, received_ms, verified)
         if len(set(shows)) == 1:
             progress.add_digests(shows[0], digests, received_ms)
         else:
-            for show, digest in zip(shows, cut(digests, DIGEST_LENGTH), strict=True):
-                progress.add_digests(show, digest, received_ms)
+            for show, event_digest in zip(shows, cut(digests, DIGEST_LENGTH), strict=True):
+                progress.add_digests(show, event_digest, received_ms)
 
     def _second(self, show: str, second: int) -> _SecondRows:
         rows = self._seconds.get((show, second))
@@ -187,4 +200,5 @@ def _chunks(record: Record) -> Iterator[tuple[int, int]]:
     total = len(record.events)
     verified = total - record.unverified
     for start, stop in ((0, verified), (verified, total)):
-        yield from ((first, min(first + CHUNK_EVENTS, stop)) for first in range(start, stop, CHUNK_EVENTS))
+        for first in range(start, stop, CHUNK_EVENTS):
+            yield first, min(first + CHUNK_EVENTS, stop)

@@ -45,21 +45,25 @@ class DeadLetters:
     """The dead letter table, for the sources that one sink reads."""
 
     def __init__(self, hbase: Hbase, limit: int = MAX_PER_SOURCE) -> None:
-        self._hbase, self._limit = hbase, limit
+        self._hbase = hbase
+        self._limit = limit
         self.identity = ""  # of the table before the last `store`
         self._stored: dict[str, set[bytes]] = {}  # rows by source
         self._used: dict[str, int] = {}  # rows that count against the limit, by source
 
     def store(self, letters: Sequence[DeadLetter]) -> list[DeadLetter]:
         """Store letters, and return those over their source's limit. Safe to retry after HbaseUnavailable."""
-        if (identity := self._hbase.identity(TABLE)) != self.identity:
+        identity = self._hbase.identity(TABLE)
+        if identity != self.identity:
             self.identity = identity
             self.clear_cache()
         admitted: dict[bytes, list[Cell]] = {}
         refused = []
-        remaining = {source: self._remaining(source) for source in {letter.segment.source for letter in letters}}
+        sources = {letter.segment.source for letter in letters}
+        remaining = {source: self._remaining(source) for source in sources}
         for letter in letters:
-            source, row = letter.segment.source, letter.row()
+            source = letter.segment.source
+            row = letter.row()
             if row not in self._stored_rows(source):
                 if remaining[source] <= 0:
                     refused.append(letter)
@@ -68,7 +72,8 @@ class DeadLetters:
             admitted[row] = letter.cells()
         if admitted:
             self._hbase.put(TABLE, admitted)
-        for row in admitted.keys() - set().union(*(self._stored[source] for source in remaining)):
+        known_rows = set[bytes]().union(*(self._stored[source] for source in sources))
+        for row in admitted.keys() - known_rows:
             self._stored[_source(row)].add(row)
             self._used[_source(row)] += 1
         return refused
@@ -86,7 +91,8 @@ class DeadLetters:
         if source not in self._stored:
             cells = list(self._hbase.scan(TABLE, *rows_of(source), prefix=b"re", keys_only=True))
             rows = {row for row, name, *_ in cells if name == b"reason"}
-            self._used[source] = len(rows - {row for row, name, *_ in cells if name == REPLAYED})
+            replayed_rows = {row for row, name, *_ in cells if name == REPLAYED}
+            self._used[source] = len(rows - replayed_rows)
             self._stored[source] = rows
         return self._stored[source]
 

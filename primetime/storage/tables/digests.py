@@ -22,7 +22,11 @@ from primetime.storage.tables import evidence
 
 ROW_BYTES = 4096 * DIGEST_LENGTH  # keeps the pages of a scan small
 PUT_EVENTS = 50_000
-_DIGESTS, _GONE, _SHOW, _SWEPT = b"digests:", b"gone:", b"show:", b"swept:"
+# Prefixes of row keys.
+_DIGESTS = b"digests:"
+_GONE = b"gone:"
+_SHOW = b"show:"
+_SWEPT = b"swept:"
 POLLS = b"polls:"  # the rows of segment_polls.py
 
 
@@ -36,7 +40,8 @@ class DigestList:
 
     def extend(self, digests: bytes | bytearray, first_ms: int, last_ms: int) -> None:
         self.digests += digests
-        self.first_ms, self.last_ms = min(self.first_ms, first_ms), max(self.last_ms, last_ms)
+        self.first_ms = min(self.first_ms, first_ms)
+        self.last_ms = max(self.last_ms, last_ms)
 
 
 @dataclass
@@ -60,11 +65,12 @@ def add(hbase: Hbase, origin: str, table: str, shows: Mapping[str, DigestList], 
     """
     rows: dict[bytes, list[Cell]] = {}
     for show in {*shows, *stored}:
-        listed, key = shows.get(show, DigestList(0)), key_of(_DIGESTS, show) + origin.encode()
+        digest_list = shows.get(show, DigestList(0))
+        key = key_of(_DIGESTS, show) + origin.encode()
         rows[_SHOW + show.encode()] = [(b"table:" + table.encode(), b"yes", time.time_ns() // 1_000_000)]
-        rows[key] = [(b"stored", b"%d" % stored.get(show, 0), listed.first_ms)]
-        for index, part in enumerate(_split(listed.digests)):
-            rows[key + b"/%d" % index] = [(b"digests", part, listed.first_ms)]
+        rows[key] = [(b"stored", b"%d" % stored.get(show, 0), digest_list.first_ms)]
+        for index, part in enumerate(_split(digest_list.digests)):
+            rows[key + b"/%d" % index] = [(b"digests", part, digest_list.first_ms)]
     if rows:
         with suppress(NoSuchTable):  # a shipper may be converged before the store
             hbase.put(evidence.TABLE, rows)
@@ -72,12 +78,15 @@ def add(hbase: Hbase, origin: str, table: str, shows: Mapping[str, DigestList], 
 
 def add_cells(hbase: Hbase, origin: str, show: str, cells: Iterable[tuple[bytes, bytes, bytes, int]]) -> None:
     """Record cells of the present table `events` that no shipper has listed."""
-    table, remaining = hbase.identity(), iter(cells)
+    table = hbase.identity()
+    remaining = iter(cells)
     for index in count():
-        if not (some := list(islice(remaining, PUT_EVENTS))):
+        chunk = list(islice(remaining, PUT_EVENTS))
+        if not chunk:
             return
-        joined = bytearray().join([cell[1][-DIGEST_LENGTH:] for cell in some])
-        add(hbase, f"{origin}/{index}", table, {show: DigestList(min(cell[3] for cell in some), joined)}, {})
+        joined = bytearray().join([qualifier[-DIGEST_LENGTH:] for _, qualifier, _, _ in chunk])
+        first_ms = min(received_ms for _, _, _, received_ms in chunk)
+        add(hbase, f"{origin}/{index}", table, {show: DigestList(first_ms, joined)}, {})
 
 
 def read(hbase: Hbase, show: str, after_ms: int) -> Iterator[tuple[bytes, int]]:
@@ -91,10 +100,14 @@ def read_lists(hbase: Hbase, show: str, first_ms: Mapping[str, int]) -> Iterator
     """Yield the digests of some lists, with one scan. `first_ms`: origin → the time of its list."""
     if not first_ms:
         return
-    prefix, period = key_of(_DIGESTS, show), (min(first_ms.values()), max(first_ms.values()) + 1)
+    prefix = key_of(_DIGESTS, show)
+    period = (min(first_ms.values()), max(first_ms.values()) + 1)
     for page in hbase.versions(evidence.TABLE, prefix, prefix[:-1] + b"\1", *period):
         for row, name, value, _ in page.cells():
-            if name == b"digests" and row.removeprefix(prefix).rpartition(b"/")[0].decode() in first_ms:
+            if name != b"digests":
+                continue
+            origin, _, _ = row.removeprefix(prefix).rpartition(b"/")
+            if origin.decode() in first_ms:
                 yield value
 
 
@@ -104,22 +117,22 @@ def origin_of(segment: SegmentId, crc: int) -> str:
 
 def delete(hbase: Hbase, show: str, until_ms: int) -> None:
     """Delete the lists and summaries of a show that was deleted at this time."""
-    rows = [
-        prefix + row
-        for prefix in (key_of(POLLS, show), key_of(_DIGESTS, show))
-        for row, *_, first_ms in evidence.scan(hbase, prefix, keys_only=True)
-        if first_ms <= until_ms
-    ]
+    rows = []
+    for prefix in (key_of(POLLS, show), key_of(_DIGESTS, show)):
+        cells = evidence.scan(hbase, prefix, keys_only=True)
+        rows += [prefix + row for row, *_, first_ms in cells if first_ms <= until_ms]
     for start in range(0, len(rows), 2000):
         hbase.delete_rows(evidence.TABLE, rows[start : start + 2000])
 
 
 def write_off(hbase: Hbase, show: str, qualifiers: Iterable[bytes]) -> None:
     """Record that these events may be absent. Call it before they are deleted."""
-    now_ms, parts = time.time_ns() // 1_000_000, _split(b"".join(name[-DIGEST_LENGTH:] for name in qualifiers))
-    rows = {
-        key_of(_GONE, show) + blake2b(part, digest_size=16).digest(): [(b"digests", part, now_ms)] for part in parts
-    }
+    now_ms = time.time_ns() // 1_000_000
+    digests = b"".join(qualifier[-DIGEST_LENGTH:] for qualifier in qualifiers)
+    rows = {}
+    for part in _split(digests):
+        row = key_of(_GONE, show) + blake2b(part, digest_size=16).digest()
+        rows[row] = [(b"digests", part, now_ms)]
     if rows:
         with evidence.if_table_exists(hbase):
             hbase.put(evidence.TABLE, rows)
@@ -150,13 +163,14 @@ def swept(hbase: Hbase) -> set[bytes]:
 def read_notes(hbase: Hbase) -> defaultdict[str, ShowNotes]:
     notes = defaultdict[str, ShowNotes](ShowNotes)
     for row, qualifier, value, written_ms in evidence.scan(hbase, _SHOW):
-        of_show, name = notes[row.decode()], qualifier.decode()
+        show_notes = notes[row.decode()]
+        name = qualifier.decode()
         if name.startswith("table:"):
-            of_show.tables.add(name.removeprefix("table:"))
-        elif hasattr(of_show, name):
-            setattr(of_show, name, int(value))
+            show_notes.tables.add(name.removeprefix("table:"))
+        elif hasattr(show_notes, name):
+            setattr(show_notes, name, int(value))
         if name == "accepted":
-            of_show.accepted_ms = written_ms
+            show_notes.accepted_ms = written_ms
     return notes
 
 

@@ -1,4 +1,4 @@
-"""What was erased for good: forgotten viewers and deleted shows. Also the backup places that must learn of it.
+"""Records of forgotten viewers and deleted shows, and of the backup places that must learn of these erasures.
 
 All are rows of the table `forgotten`. An erasure is recorded before its data is deleted.
 """
@@ -24,7 +24,9 @@ WATCH_S = 5.0  # well below the time that `forget` waits for the shippers
 
 @dataclass(frozen=True)
 class Erasures:
-    """`shows`: name → epoch ms. Events received until then are erased, so the name can be used again.
+    """The erased viewers, shows and tokens.
+
+    `shows`: name → epoch ms. Events received until then are erased, so the name can be used again.
 
     `tokens`: the digests of revoked read tokens. The store has them among the records of polls, not in this table.
     """
@@ -40,17 +42,19 @@ class Erasures:
     def __or__(self, other: Erasures) -> Erasures:
         salts = {viewers.salt for viewers in (self.viewers, other.viewers) if viewers.hashes}
         if len(salts) > 1:
+            topologies = " and ".join(sorted(salt.decode() for salt in salts))
             raise PrimetimeError(
-                f"viewers were forgotten in two topologies, {' and '.join(sorted(salt.decode() for salt in salts))}",
+                f"viewers were forgotten in two topologies, {topologies}",
                 hint="use the backups of a topology only under its own name",
             )
-        viewers = ForgottenViewers(salts.pop() if salts else b"", self.viewers.hashes | other.viewers.hashes)
+        salt = salts.pop() if salts else b""
+        viewers = ForgottenViewers(salt, self.viewers.hashes | other.viewers.hashes)
         names = {*self.shows, *other.shows}
         shows = {name: max(self.shows.get(name, 0), other.shows.get(name, 0)) for name in names}
         return Erasures(viewers, shows, self.tokens | other.tokens)
 
     def since(self, earlier: Erasures) -> Erasures:
-        """The viewers and the deletions of shows that `earlier` lacks."""
+        """Return the viewers and the deletions of shows that `earlier` lacks."""
         shows = {show: until_ms for show, until_ms in self.shows.items() if until_ms > earlier.shows.get(show, -1)}
         return Erasures(ForgottenViewers(self.viewers.salt, self.viewers.hashes - earlier.viewers.hashes), shows)
 
@@ -70,20 +74,24 @@ class Erasures:
 
     def to_json(self) -> dict[str, Any]:
         hashes = sorted(digest.hex() for digest in self.viewers.hashes)
-        plain = {"salt": self.viewers.salt.decode(), "viewers": hashes, "shows": dict(sorted(self.shows.items()))}
-        return {**plain, "tokens": sorted(self.tokens)} if self.tokens else plain
+        fields = {"salt": self.viewers.salt.decode(), "viewers": hashes, "shows": dict(sorted(self.shows.items()))}
+        return {**fields, "tokens": sorted(self.tokens)} if self.tokens else fields
 
 
 class ErasureCache:
     """Follows the store's erasures while a command copies events. A store of version 0.1.0 has none."""
 
     def __init__(self, hbase: Hbase, known: Erasures | None = None) -> None:
-        self._hbase, self._read_at, self._new = hbase, time.monotonic(), Erasures()
+        self._hbase = hbase
+        self._read_at = time.monotonic()
+        self._new = Erasures()
         self.known = self._read() if known is None else known
 
     def new(self) -> Erasures:
         """Read the erasures that were recorded since the start."""
-        self._read_at, self._new = time.monotonic(), self._read().since(self.known)
+        started_s = time.monotonic()
+        self._new = self._read().since(self.known)
+        self._read_at = started_s  # only after a success
         return self._new
 
     def cached_new(self) -> Erasures:
@@ -94,9 +102,9 @@ class ErasureCache:
         return read(self._hbase) if self._hbase.has_table(TABLE) else Erasures()
 
 
-def from_json(plain: Mapping[str, Any]) -> Erasures:
-    viewers = ForgottenViewers(plain["salt"].encode(), frozenset(map(bytes.fromhex, plain["viewers"])))
-    return Erasures(viewers, plain["shows"], frozenset(plain.get("tokens", ())))
+def from_json(fields: Mapping[str, Any]) -> Erasures:
+    viewers = ForgottenViewers(fields["salt"].encode(), frozenset(map(bytes.fromhex, fields["viewers"])))
+    return Erasures(viewers, fields["shows"], frozenset(fields.get("tokens", ())))
 
 
 def is_of_show(event: bytes, show: str) -> bool:
@@ -113,7 +121,9 @@ def read(hbase: Hbase) -> Erasures:
 
 
 def from_cells(cells: Iterable[tuple[bytes, bytes, bytes, int]]) -> Erasures:
-    salt, hashes, shows = b"", set[bytes](), dict[str, int]()
+    salt = b""
+    hashes: set[bytes] = set()
+    shows: dict[str, int] = {}
     for row, _, value, _ in cells:
         if row == SALT:
             salt = value
@@ -126,15 +136,16 @@ def from_cells(cells: Iterable[tuple[bytes, bytes, bytes, int]]) -> Erasures:
 
 def record(hbase: Hbase, new: Erasures) -> Erasures:
     """Add erasures to those of the store, and return all. Deletes no data."""
-    before, now_ms = read(hbase), time.time_ns() // 1_000_000
+    before = read(hbase)
+    now_ms = time.time_ns() // 1_000_000
     after = before | new
-    rows: dict[bytes, list[Cell]] = {
-        VIEWER + digest: [(b"since", b"%d" % now_ms, now_ms)] for digest in after.viewers.hashes - before.viewers.hashes
-    }
-    if rows and not before.viewers.hashes:  # first: hashes are useless without it
+    new_hashes = after.viewers.hashes - before.viewers.hashes
+    rows: dict[bytes, list[Cell]] = {VIEWER + digest: [(b"since", b"%d" % now_ms, now_ms)] for digest in new_hashes}
+    if rows and not before.viewers.hashes:  # the salt goes first, because hashes are useless without it
         hbase.put(TABLE, {SALT: [(SALT, after.viewers.salt, now_ms)]})
     for show, until_ms in after.shows.items():
-        if before.shows.get(show) != until_ms:  # as the cell's time too, so that the latest deletion wins
+        if before.shows.get(show) != until_ms:
+            # The cell has the deletion's time, so that the latest deletion wins.
             rows[SHOW + show.encode()] = [(b"until", b"%d" % until_ms, until_ms)]
     if rows:
         hbase.put(TABLE, rows)
@@ -142,21 +153,27 @@ def record(hbase: Hbase, new: Erasures) -> Erasures:
 
 
 def places(hbase: Hbase) -> dict[str, str]:
-    """The places with backups of this store: address → region."""
+    """Return address → region for the places with backups of this store."""
     cells = hbase.scan(TABLE, PLACE, PLACE[:-1] + b";")
     return {row.removeprefix(PLACE).decode(): region.decode() for row, _, region, _ in cells}
 
 
 def backup_sets(hbase: Hbase, address: str) -> set[str]:
-    """The sets of completed backups in a place. Versions before 0.5.0 recorded only the place, which has one."""
+    """Return the sets of completed backups in a place. Versions before 0.5.0 recorded only a place, with one set."""
     if address not in places(hbase):
         return set()
-    return set(hbase.get(TABLE, SETS + address.encode()).get(b"names", FIRST_SET.encode()).decode().split())
+    cells = hbase.get(TABLE, SETS + address.encode())
+    names = cells.get(b"names", FIRST_SET.encode())
+    return set(names.decode().split())
 
 
 def add_place(hbase: Hbase, address: str, region: str, backup_set: str | None = None) -> None:
-    row, sets = SETS + address.encode(), backup_sets(hbase, address) | ({backup_set} if backup_set else set())
-    if hbase.get(TABLE, row).get(b"names") != (names := " ".join(sorted(sets)).encode()):
+    row = SETS + address.encode()
+    sets = backup_sets(hbase, address)
+    if backup_set:
+        sets.add(backup_set)
+    names = " ".join(sorted(sets)).encode()
+    if hbase.get(TABLE, row).get(b"names") != names:
         overwrite(hbase, row, b"names", names)
     if places(hbase).get(address) != region:
         hbase.put(TABLE, {PLACE + address.encode(): [(b"region", region.encode(), time.time_ns() // 1_000_000)]})
@@ -169,4 +186,5 @@ def remove_place(hbase: Hbase, address: str) -> None:
 def overwrite(hbase: Hbase, row: bytes, qualifier: bytes, value: bytes) -> None:
     """Write a cell of this table, also if a machine with a later clock has written the row before."""
     last_ms = max((at_ms for *_, at_ms in hbase.scan(TABLE, row, row + b"\0")), default=0)
-    hbase.put(TABLE, {row: [(qualifier, value, max(time.time_ns() // 1_000_000, last_ms + 1))]})
+    time_ms = max(time.time_ns() // 1_000_000, last_ms + 1)
+    hbase.put(TABLE, {row: [(qualifier, value, time_ms)]})

@@ -61,15 +61,21 @@ def event_lines(hbase_factory: Callable[[], Hbase], show: str, from_ms: int, to_
 
 def viewer_events(hbase: Hbase, show: str, viewer: str, from_ms: int, to_ms: int | None) -> list[bytes]:
     """Like `events`, but only those of one viewer, for which the RegionServers search."""
-    wanted, hint = range(from_ms, MAX_POS_MS + 1 if to_ms is None else to_ms), hint_for([viewer])
+    end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
+    wanted_ms = range(from_ms, end_ms)
+    hint = hint_for([viewer])
 
     def search(client: Hbase, slice_: int) -> Iterator[list[tuple[int, bytes, bytes]]]:
-        start, stop = (row_prefix(slice_, show.encode(), ms // 1000) for ms in (wanted.start, wanted.stop + 999))
+        start = row_prefix(slice_, show.encode(), from_ms // 1000)
+        stop = row_prefix(slice_, show.encode(), (end_ms + 999) // 1000)
         for page in client.versions("events", start, stop, hint=hint):
             yield [(_pos_ms(line, row), name, line) for row, name, line, _ in page.cells() if viewer_of(line) == viewer]
 
-    cells = with_retries(lambda: set(chain.from_iterable(read_slices(hbase, search))), deadline(RETRY_TIMEOUT_S))
-    return [event for pos_ms, _, event in sorted(cells) if pos_ms in wanted]
+    def search_all() -> set[tuple[int, bytes, bytes]]:
+        return set(chain.from_iterable(read_slices(hbase, search)))
+
+    cells = with_retries(search_all, deadline(RETRY_TIMEOUT_S))
+    return [event for pos_ms, _, event in sorted(cells) if pos_ms in wanted_ms]
 
 
 def received_events(
@@ -102,7 +108,9 @@ def _fields(
     all_versions: bool = False,
 ) -> Iterator[T]:
     end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
-    second, stop, name = from_ms // 1000, -(-end_ms // 1000), show.encode()
+    second = from_ms // 1000
+    stop_second = (end_ms + 999) // 1000
+    show_key = show.encode()
     readers = [hbase_factory()]
     readers += [readers[0].another() for _ in range(READERS - 1)]
 
@@ -110,12 +118,13 @@ def _fields(
         return with_retries(request, deadline(RETRY_TIMEOUT_S))
 
     try:
-        while second < stop:
-            window = retry_request(partial(_window, readers[0], name, second, stop))
-            while (result := retry_request(partial(_read, readers, name, window, all_versions))) is None:
+        while second < stop_second:
+            window = retry_request(partial(_window, readers[0], show_key, second, stop_second))
+            while (result := retry_request(partial(_read, readers, show_key, window, all_versions))) is None:
                 window = window[: max(1, len(window) // 8)]
             cells, pos_ms = result
-            first, last = (bisect_left(pos_ms, bound_ms) for bound_ms in (from_ms, end_ms))
+            first = bisect_left(pos_ms, from_ms)
+            last = bisect_left(pos_ms, end_ms)
             for at in range(first, last, DECODE_CHUNK):
                 yield from extract(cells, slice(at, min(at + DECODE_CHUNK, last)))
             second = window.stop
@@ -131,7 +140,8 @@ def _window(hbase: Hbase, show: bytes, second: int, stop: int) -> range:
     for page in hbase.pages("events", row_prefix(0, show, second), row_prefix(0, show, stop)):
         if remaining < len(page):
             [(row, *_)] = page.cells(slice(remaining, remaining + 1))
-            return range(second, max(second + 1, split_row_key(row)[2]))
+            _, _, sampled_second = split_row_key(row)
+            return range(second, max(second + 1, sampled_second))
         remaining -= len(page)
     return range(second, stop)
 
@@ -145,8 +155,10 @@ def _read(
         return len(pos_ms) > WINDOW_EVENTS and len(window) > 1
 
     def read(hbase: Hbase, paging: Paging, slice_: int) -> tuple[list[bytes], list[int]]:
-        start, stop = row_prefix(slice_, show, window.start), row_prefix(slice_, show, window.stop)
-        pages, pos_ms = [], []
+        start = row_prefix(slice_, show, window.start)
+        stop = row_prefix(slice_, show, window.stop)
+        pages = []
+        pos_ms = []
         scan = hbase.versions("events", start, stop) if all_versions else hbase.pages("events", start, stop, paging)
         for page in scan:
             pages.append(page.data)
@@ -155,7 +167,8 @@ def _read(
                 break
         return pages, pos_ms
 
-    data, all_ms = io.BytesIO(), array("Q")
+    data = io.BytesIO()
+    all_ms = array("Q")
     scans = [partial(read, hbase, Paging()) for hbase in readers]
     with side_by_side(readers) as pool:
         futures = deque(pool.submit(scan, slice_) for slice_, scan in enumerate(scans))
@@ -173,10 +186,15 @@ def _read(
 
 def _positions(page: KeyValues) -> list[int]:
     parsed = positions(page.lines())
-    return parsed if len(parsed) == len(page) else [_pos_ms(event, row) for row, _, event, _ in page.cells()]
+    if len(parsed) == len(page):
+        return parsed
+    return [_pos_ms(event, row) for row, _, event, _ in page.cells()]
 
 
 def _pos_ms(event: bytes, row: bytes) -> int:
     """Return an event's position. An unparsable event (nested too deeply, say) sorts at the start of its second."""
     selected = select(event)
-    return split_row_key(row)[2] * 1000 if isinstance(selected, Rejected) else int(selected["pos_ms"])
+    if isinstance(selected, Rejected):
+        _, _, second = split_row_key(row)
+        return second * 1000
+    return int(selected["pos_ms"])

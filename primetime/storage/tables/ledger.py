@@ -20,11 +20,23 @@ from primetime.storage.tables import dead_letters
 from primetime.storage.tables.segment_ranges import SegmentRanges
 
 TABLE = "ledger"
-OPEN, DONE, CORRUPT, GATED, LOST = "open", "done", "corrupt", "gated", "lost"
-RESTORED, ACCEPTED = "restored", "accepted"  # notes of a row: the backup's name, and the date
+# States of a row.
+OPEN = "open"
+DONE = "done"
+CORRUPT = "corrupt"
+GATED = "gated"
+LOST = "lost"
+
+# Notes of a row.
+RESTORED = "restored"  # the backup's name
+ACCEPTED = "accepted"  # the date
+
 MERGED = "merged."  # starts the key of a row that replaces many finished ones (ledger_merge.py)
-RANGES, SEGMENTS = "ranges", "segments"  # notes of such a row: the segments that it covers, and their number
-POLLS = "polls"  # a further one, if known: the hashes of the polls that these segments name, as a JSON list
+# Notes of a merged row.
+RANGES = "ranges"  # the segments that it covers
+SEGMENTS = "segments"  # their number
+POLLS = "polls"  # if known, the hashes of the polls that these segments name, as a JSON list
+
 
 LOOK_BACK = 100_000  # segment numbers per worker: 11 days at one per 10 s, scanned in a second or two
 
@@ -123,17 +135,20 @@ def readable(texts: Mapping[str, str]) -> Row:
         return from_texts(texts)
     except ValueError:
         numbers = {name: text for name, text in texts.items() if name in _COUNTERS or ":" in name}
-        bad = next(f"{name} = {text!r}" for name, text in numbers.items() if not text.isdecimal())
-        row = Row(state=CORRUPT, notes={"reason": f"its position in the ledger says {bad}", "unreadable": bad})
+        bad_cell = next(f"{name} = {text!r}" for name, text in numbers.items() if not text.isdecimal())
+        row = Row(
+            state=CORRUPT, notes={"reason": f"its position in the ledger says {bad_cell}", "unreadable": bad_cell}
+        )
         return row.with_notes(accepted=texts[ACCEPTED]) if ACCEPTED in texts else row
 
 
 def rows_of(cells: Iterable[tuple[bytes, bytes, bytes, int]]) -> Iterator[tuple[SegmentId, Row, int]]:
     """Yield (segment, row, time of its last write in epoch ms) for the ledger's cells in HBase's order."""
     for key, group in groupby(cells, itemgetter(0)):
-        of_row = list(group)
-        texts = {name.decode(): value.decode(errors="replace") for _, name, value, _ in of_row}
-        yield SegmentId.parse(key.decode()), readable(texts), max(map(itemgetter(3), of_row))
+        row_cells = list(group)
+        texts = {name.decode(): value.decode(errors="replace") for _, name, value, _ in row_cells}
+        written_ms = max(map(itemgetter(3), row_cells))
+        yield SegmentId.parse(key.decode()), readable(texts), written_ms
 
 
 def scan_rows(hbase: Hbase, start: bytes = b"", stop: bytes = b"") -> Iterator[tuple[SegmentId, Row, int]]:
@@ -148,7 +163,9 @@ def everything(hbase: Hbase) -> dict[SegmentId, Row]:
 
 def stored_counts(hbase: Hbase) -> dict[SegmentId, Row]:
     """Like `everything`, with a third of the bytes: a segment's row has only its state, `crc` and stored events."""
-    cells = [cell for name in (b"st", b"crc") for cell in hbase.scan(TABLE, b"", MERGED.encode(), prefix=name)]
+    cells: list[tuple[bytes, bytes, bytes, int]] = []
+    for prefix in (b"st", b"crc"):  # "st" selects `state`, `stored` and `stored:SHOW`
+        cells += hbase.scan(TABLE, b"", MERGED.encode(), prefix=prefix)
     rows = chain(rows_of(sorted(cells)), scan_rows(hbase, MERGED.encode()))
     return without_covered({segment: row for segment, row, _ in rows})
 
@@ -156,28 +173,34 @@ def stored_counts(hbase: Hbase) -> dict[SegmentId, Row]:
 def events_read(hbase: Hbase, show: str) -> dict[bytes, int]:
     """Return the number of a show's events that shippers have read, by row. A merge does not change their sum."""
     name = b"read:" + show.encode()
-    counts = {row: int(text) for row, cell, text, _ in hbase.scan(TABLE, b"", b"", prefix=name) if cell == name}
-    if not (keys := [row for row in counts if row.startswith(MERGED.encode())]):
+    count_cells = hbase.scan(TABLE, b"", b"", prefix=name)
+    counts = {row: int(text) for row, qualifier, text, _ in count_cells if qualifier == name}
+    merged_keys = [row for row in counts if row.startswith(MERGED.encode())]
+    if not merged_keys:
         return counts
-    cells = hbase.scan(TABLE, keys[0], keys[-1] + b"\0", prefix=RANGES.encode())
-    ranges = {row: text.decode(errors="replace") for row, _, text, _ in cells if row in counts}
+    range_cells = hbase.scan(TABLE, merged_keys[0], merged_keys[-1] + b"\0", prefix=RANGES.encode())
+    ranges = {row: text.decode(errors="replace") for row, _, text, _ in range_cells if row in counts}
     covered = SegmentRanges(ranges.values())
-    return {
-        row: count
-        for row, count in counts.items()
-        if (row in ranges if row >= keys[0] else SegmentId.parse(row.decode()) not in covered)
-    }
+
+    def is_counted(row: bytes) -> bool:
+        if row >= merged_keys[0]:
+            return row in ranges  # a merged row is complete only with its ranges
+        return SegmentId.parse(row.decode()) not in covered
+
+    return {row: count for row, count in counts.items() if is_counted(row)}
 
 
 def without_covered(rows: Mapping[SegmentId, Row]) -> dict[SegmentId, Row]:
     """Leave out the remains of an unfinished merge."""
     sources = {segment.source for segment in rows}
-    merged = SegmentRanges(word for word in merged_words(rows) if word.partition(":")[0] in sources)
-    return {
-        segment: row
-        for segment, row in rows.items()
-        if (RANGES in row.notes or row.state == CORRUPT if is_merged(segment) else segment not in merged)
-    }
+    covered = SegmentRanges(text for text in merged_words(rows) if text.partition(":")[0] in sources)
+
+    def is_counted(key: SegmentId, row: Row) -> bool:
+        if is_merged(key):
+            return RANGES in row.notes or row.state == CORRUPT  # a merged row gets its ranges last
+        return key not in covered
+
+    return {key: row for key, row in rows.items() if is_counted(key, row)}
 
 
 def is_merged(key: SegmentId) -> bool:
@@ -191,7 +214,7 @@ def merged_ranges(rows: Mapping[SegmentId, Row]) -> SegmentRanges:
 
 
 def merged_words(rows: Mapping[SegmentId, Row]) -> Iterator[str]:
-    """Yield the same as `SOURCE:FIRST:LAST`."""
+    """Yield the ranges of the merged rows among `rows`, each as `SOURCE:FIRST:LAST`."""
     return chain.from_iterable(row.notes[RANGES].split() for row in rows.values() if RANGES in row.notes)
 
 
@@ -211,7 +234,8 @@ class Ledger:
 
     def load(self, source: str, first: int, last: int) -> dict[int, Row]:
         """Return the rows of a source's segments `first` to `last`, by number."""
-        start, stop = str(SegmentId(source, first)), str(SegmentId(source, last)) + "\0"
+        start = str(SegmentId(source, first))
+        stop = str(SegmentId(source, last)) + "\0"
         texts: dict[int, dict[str, str]] = {}
         for row, qualifier, value, time_ms in self._hbase.scan(TABLE, start.encode(), stop.encode()):
             number = int(row[-10:])
@@ -235,15 +259,14 @@ class Ledger:
 
         Safe to retry after HbaseUnavailable.
         """
-        puts = {
-            segment: ConditionalPut(
-                str(segment).encode(), self._cells(segment, row), b"bytes", b"%d" % positions[segment]
-            )
-            for segment, row in rows.items()
-        }
-        unchanged = self._hbase.put_if(TABLE, puts.values())
+        puts = {}
+        for segment, row in rows.items():
+            key = str(segment).encode()
+            puts[segment] = ConditionalPut(key, self._cells(segment, row), b"bytes", b"%d" % positions[segment])
+        refused_keys = self._hbase.put_if(TABLE, puts.values())
+        refused = {segment: rows[segment] for segment, put in puts.items() if put.row in refused_keys}
         # An earlier attempt may have written a row, and only its response was lost.
-        differing = self.differing({segment: rows[segment] for segment, put in puts.items() if put.row in unchanged})
+        differing = self.differing(refused)
         self._track_losses({segment: row for segment, row in rows.items() if segment not in differing})
         return differing
 
@@ -257,11 +280,10 @@ class Ledger:
         numbers: dict[str, list[int]] = {}
         for segment in rows:
             numbers.setdefault(segment.source, []).append(segment.number)
-        stored = {
-            SegmentId(source, number): (row.state, row.bytes)
-            for source, of_source in numbers.items()
-            for number, row in self.load(source, min(of_source), max(of_source)).items()
-        }
+        stored = {}
+        for source, source_numbers in numbers.items():
+            for number, row in self.load(source, min(source_numbers), max(source_numbers)).items():
+                stored[SegmentId(source, number)] = (row.state, row.bytes)
         table = self.events_table()
         return [
             segment
@@ -271,7 +293,9 @@ class Ledger:
 
     def has_lost_letters(self, row: Row) -> bool:
         """Return whether a segment's dead letters were stored in an earlier table `deadletters`."""
-        return bool(row.dead and row.letters_table) and row.letters_table != self._hbase.identity(dead_letters.TABLE)
+        if not row.dead or not row.letters_table:
+            return False
+        return row.letters_table != self._hbase.identity(dead_letters.TABLE)
 
     def events_table(self) -> str:
         """Return the identity of the table `events`, which can be lost without the ledger."""
@@ -279,18 +303,21 @@ class Ledger:
 
     def load_losses(self, source: str, last: int) -> None:
         """Load the lost segments among a source's latest numbers up to `last`. Later writes keep `lost` current."""
-        start, stop = str(SegmentId(source, max(1, last - LOOK_BACK))), str(SegmentId(source, last)) + "\0"
+        first = max(1, last - LOOK_BACK)
+        start = str(SegmentId(source, first))
+        stop = str(SegmentId(source, last)) + "\0"
         states = list(self._hbase.scan(TABLE, start.encode(), stop.encode(), prefix=b"state"))
         for row, _, state, _ in states:
             if state.decode() == LOST:
                 number = int(row[-10:])
-                self._track_losses({SegmentId(source, number): self.load(source, number, number)[number]})
+                lost_row = self.load(source, number, number)[number]
+                self._track_losses({SegmentId(source, number): lost_row})
 
     def _track_losses(self, rows: Mapping[SegmentId, Row]) -> None:
         for segment, row in rows.items():
             self.lost.pop(segment, None)
             if row.state == LOST:
-                self.lost[segment] = int(row.notes.get("last", segment.number)) - segment.number + 1
+                self.lost[segment] = row.last_number(segment.number) - segment.number + 1
 
     def forget(self, segment: SegmentId) -> None:
         """Drop the timestamp of a segment that has left the spool: its row will not be written again."""
@@ -298,5 +325,6 @@ class Ledger:
 
     def _cells(self, segment: SegmentId, row: Row) -> list[Cell]:
         now_ms = time.time_ns() // 1_000_000
-        time_ms = self._written_ms[segment] = max(now_ms, self._written_ms.get(segment, 0) + 1)
+        time_ms = max(now_ms, self._written_ms.get(segment, 0) + 1)
+        self._written_ms[segment] = time_ms
         return [(name.encode(), text.encode(), time_ms) for name, text in row.texts().items()]

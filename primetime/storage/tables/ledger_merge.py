@@ -31,7 +31,9 @@ MIN_ROWS = 2500  # fewer are read in a fraction of a second, and each merged row
 MAX_ROWS = 100_000  # in one pass, which limits the memory and the size of the ranges
 DELETE_ROWS = 2000
 _SUMMED = ("bytes", "records", "read", "stored", "dead", "gated", "forgotten", "probes")
-_LEASE, _HOLDER, _FREE = b"merge", b"holder", b"nobody"
+_LEASE = b"merge"  # the lease's row in the table `evidence`
+_HOLDER = b"holder"  # its cell
+_FREE = b"nobody"  # starts the cell's value while no merge runs
 
 
 class _UnconfirmedWrite(HbaseUnavailable):
@@ -60,10 +62,11 @@ class _Sum:
 
     def write(self, hbase: Hbase, table: str, polls: set[str] | None, now_ms: int) -> None:
         notes = {} if polls is None else {POLLS: json.dumps(sorted(polls))}
-        # The ranges last: a row with hundreds of shows takes several puts, and counts only when it has them.
+        # The ranges come last: a row with hundreds of shows takes several puts, and counts only when it has them.
         texts = {**self.counts, **notes, "table": table, "state": DONE, SEGMENTS: len(self.keys), RANGES: self.ranges}
         cells = [(name.encode(), str(text).encode(), self.times_ms.get(name, now_ms)) for name, text in texts.items()]
-        key = str(SegmentId(f"{MERGED}{ulid(now_ms, int.from_bytes(os.urandom(10)))}-w00", 1)).encode()
+        merge_id = ulid(now_ms, int.from_bytes(os.urandom(10)))
+        key = str(SegmentId(f"{MERGED}{merge_id}-w00", 1)).encode()
         for _, part in split_into_puts({key: cells}):
             try:
                 hbase.put(ledger.TABLE, {key: part})
@@ -72,7 +75,7 @@ class _Sum:
 
 
 def merge_if_due(hbase: Hbase, now_ms: int, min_rows: int = MIN_ROWS, *, is_quick: bool = False) -> int:
-    """Merge, unless any shipper has begun to within EVERY_MS. Return the number of rows that were removed.
+    """Merge, unless any shipper has begun a merge within EVERY_MS. Return the number of rows that were removed.
 
     A quick merge leaves out the tidying, and the spools without a record: their shippers may be of version 0.3.0, which
     takes merged segments for lost.
@@ -80,12 +83,14 @@ def merge_if_due(hbase: Hbase, now_ms: int, min_rows: int = MIN_ROWS, *, is_quic
     lease = _take_lease(hbase, now_ms)
     if lease is None:
         return 0
-    (holder, since_ms), total = lease, 0
+    holder, since_ms = lease
+    total = 0
     release = [ConditionalPut(_LEASE, [(_HOLDER, _FREE + holder, since_ms + 1)], _HOLDER, holder)]
     try:
         records = spool_records.read_all(hbase)
         while True:
-            total += (removed := _merge_some(hbase, records, holder, now_ms, min_rows, is_quick))
+            removed = _merge_some(hbase, records, holder, now_ms, min_rows, is_quick)
+            total += removed
             if removed < MAX_ROWS // 2:
                 break
     except HbaseUnavailable as error:
@@ -102,44 +107,54 @@ def merge_if_due(hbase: Hbase, now_ms: int, min_rows: int = MIN_ROWS, *, is_quic
 
 
 def _take_lease(hbase: Hbase, now_ms: int) -> tuple[bytes, int] | None:
-    """Return the holder's token, and the time of its cell."""
+    """Return the new holder's token and the time of its cell, or None if no merge is due or another has begun."""
     hbase.put(evidence.TABLE, {_LEASE: [(_HOLDER, _FREE, 0)]})  # any real holder is newer
     for _, _, previous, since_ms in list(hbase.scan(evidence.TABLE, _LEASE, _LEASE + b"\0")):
-        if abs(now_ms + 1 - since_ms) >= (EVERY_MS if previous.startswith(_FREE) else LEASE_MS):
-            lease = os.urandom(8).hex().encode(), max(now_ms, since_ms + 1)
-            put = ConditionalPut(_LEASE, [(_HOLDER, *lease)], _HOLDER, previous)
-            return None if hbase.put_if(evidence.TABLE, [put]) else lease
+        wait_ms = EVERY_MS if previous.startswith(_FREE) else LEASE_MS
+        if abs(now_ms + 1 - since_ms) >= wait_ms:
+            holder = os.urandom(8).hex().encode()
+            taken_ms = max(now_ms, since_ms + 1)
+            put = ConditionalPut(_LEASE, [(_HOLDER, holder, taken_ms)], _HOLDER, previous)
+            refused = hbase.put_if(evidence.TABLE, [put])
+            return None if refused else (holder, taken_ms)
     return None
 
 
 def _merge_some(
     hbase: Hbase, records: Mapping[str, SpoolRecord], holder: bytes, now_ms: int, min_rows: int, is_quick: bool
 ) -> int:
-    identity, merged = hbase.identity(), ledger.read_merged(hbase)
+    """Merge up to MAX_ROWS rows, and delete the rows that are covered. Return the number of deleted rows."""
+    identity = hbase.identity()
+    merged = ledger.read_merged(hbase)
     removed = spool_records.removed(records)
-    sums, covered, rows = defaultdict[str, _Sum](_Sum), list[bytes](), 0
+    sums = defaultdict[str, _Sum](_Sum)  # by the identity of the table `events`
+    covered_keys: list[bytes] = []
+    summed_rows = 0
     for segment, row, written_ms in _old_rows(hbase, removed, merged, now_ms):
         if is_quick and segment.source not in removed:
             continue
         if segment in merged:
             if row.state != LOST:  # a lost range may reach further
-                covered.append(str(segment).encode())
+                covered_keys.append(str(segment).encode())
         elif row.state == DONE and row.is_balanced and RESTORED not in row.notes:
             sums[row.table].add(segment, row, written_ms)
-            rows += 1
-        if rows + len(covered) >= MAX_ROWS:
+            summed_rows += 1
+        if summed_rows + len(covered_keys) >= MAX_ROWS:
             break
-    polls = {table: segment_polls.polls_of(hbase, each.origins) for table, each in sums.items() if rows >= min_rows}
+    has_enough_rows = summed_rows >= min_rows
+    polls = {}
+    if has_enough_rows:
+        polls = {table: segment_polls.polls_of(hbase, table_sum.origins) for table, table_sum in sums.items()}
     # After a return to a snapshot, the rows that were read describe events that are gone.
     if hbase.get(evidence.TABLE, _LEASE).get(_HOLDER) != holder or hbase.identity() != identity:
         return 0
-    if rows >= min_rows:
-        for table, of_table in sums.items():
-            of_table.write(hbase, table, polls[table], now_ms)
-            covered += of_table.keys
-    for start in range(0, len(covered), DELETE_ROWS):
-        hbase.delete_rows(ledger.TABLE, covered[start : start + DELETE_ROWS])
-    return len(covered)
+    if has_enough_rows:
+        for table, table_sum in sums.items():
+            table_sum.write(hbase, table, polls[table], now_ms)
+            covered_keys += table_sum.keys
+    for start in range(0, len(covered_keys), DELETE_ROWS):
+        hbase.delete_rows(ledger.TABLE, covered_keys[start : start + DELETE_ROWS])
+    return len(covered_keys)
 
 
 def _old_rows(
@@ -148,13 +163,15 @@ def _old_rows(
     """Yield the rows that are old enough, and whose segments have left their spools."""
     last_finished = None
     for segment, row, written_ms in ledger.scan_rows(hbase, stop=MERGED.encode()):
-        before = SegmentId(segment.source, segment.number - 1)
-        follows_loss = before.number and before != last_finished and before not in merged
+        previous = SegmentId(segment.source, segment.number - 1)
+        follows_loss = previous.number and previous != last_finished and previous not in merged
         last_finished = segment if row.state == DONE and row.is_balanced else None
         min_age_ms = WITNESS_AGE_MS if follows_loss else MIN_AGE_MS
         if segment.source not in removed:
             min_age_ms = UNRECORDED_AGE_MS
-        if now_ms - written_ms >= min_age_ms and segment.number <= removed.get(segment.source, segment.number):
+        is_old = now_ms - written_ms >= min_age_ms
+        has_left_spool = segment.number <= removed.get(segment.source, segment.number)
+        if is_old and has_left_spool:
             yield segment, row, written_ms
 
 

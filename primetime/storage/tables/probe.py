@@ -12,11 +12,11 @@ _EVENT = re.compile(rb'\{"id":"([0-7][0-9A-HJKMNP-TV-Z]{25})","show":"_probe","p
 
 
 def event(event_id: str) -> bytes:
-    """The probe with this id. Collectors accept exactly these bytes, alone in a batch."""
+    """Return the probe with this id. Collectors accept exactly these bytes, alone in a batch."""
     return f'{{"id":"{event_id}","show":"{SHOW}","pos_ms":0}}'.encode()
 
 
 def id_of(stored: bytes) -> str | None:
-    """The id of a probe, or None for any other event."""
-    found = _EVENT.fullmatch(stored)
-    return found[1].decode() if found else None
+    """Return the id of a probe, or None for any other event."""
+    match = _EVENT.fullmatch(stored)
+    return match[1].decode() if match else None

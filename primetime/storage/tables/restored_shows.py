@@ -13,7 +13,8 @@ from primetime.storage.hbase import Hbase
 from primetime.storage.tables.erasures import overwrite
 from primetime.storage.tables.forgotten import TABLE
 
-_PREFIX, _WRITING = b"restored:", b"writing"
+_PREFIX = b"restored:"
+_WRITING = b"writing"
 
 
 @contextmanager
@@ -25,7 +26,7 @@ def writing(hbase: Hbase, show: str) -> Iterator[None]:
 
 
 def versions(hbase: Hbase) -> dict[str, bytes]:
-    """Show → a value that changes with each restore. It changes with each call while the restore is unfinished."""
+    """Return show → a value that changes with each restore, and with each call while a restore is unfinished."""
     return {
         row.removeprefix(_PREFIX).decode(): _new_version() if value == _WRITING else value
         for row, _, value, _ in hbase.scan(TABLE, _PREFIX, _PREFIX[:-1] + b";")

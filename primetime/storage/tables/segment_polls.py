@@ -36,25 +36,42 @@ class Summary(msgspec.Struct, frozen=True):
 
 
 def name_hash(poll: str) -> str:
-    """A name is a phone's text, which must not outlive the erasure of its event."""
+    """Hash a poll's name. The name is a phone's text, which must not outlive the erasure of its event."""
     return sha256(poll.encode(errors="replace")).hexdigest()[:16]
 
 
 def find_polls(fd: int, size: int) -> list[str] | None:
     """Search a segment's first bytes for all keys `poll`. That costs far less than parsing each event's data."""
-    values, rest = set[bytes](), b""
+    values = set[bytes]()
+    rest = b""
     try:
         for offset in range(0, size, BLOCK_BYTES):
-            block = os.pread(fd, wanted := min(BLOCK_BYTES, size - offset), offset)
+            wanted_bytes = min(BLOCK_BYTES, size - offset)
+            block = os.pread(fd, wanted_bytes, offset)
             lines, _, rest = (rest + block).rpartition(b"\n")
-            if first := _POLL.search(lines) if (keys := lines.count(b"poll")) else None:
-                is_alone = first[1].endswith(b'"') and lines.count(first[0]) == keys
-                values.update([first[1]] if is_alone else _POLL.findall(lines))
-            if len(block) < wanted or len(values) > MAX_POLLS or (b"\\" in lines and _ESCAPED_KEY.search(lines)):
+            values.update(_poll_values(lines))
+            if len(block) < wanted_bytes or len(values) > MAX_POLLS:
                 return None
-        return sorted({name_hash(str(json.loads(value, parse_float=str))) for value in values})
+            if b"\\" in lines and _ESCAPED_KEY.search(lines):
+                return None
+        names = (str(json.loads(value, parse_float=str)) for value in values)
+        return sorted({name_hash(name) for name in names})
     except (OSError, ValueError):
         return None
+
+
+def _poll_values(lines: bytes) -> list[bytes]:
+    """Return the JSON values of the keys `poll`. Nearly always all are the same, which is faster to count."""
+    mentions = lines.count(b"poll")
+    if not mentions:
+        return []
+    first = _POLL.search(lines)
+    if first is None:
+        return []
+    is_string = first[1].endswith(b'"')  # a number could be the start of a longer one
+    if is_string and lines.count(first[0]) == mentions:
+        return [first[1]]
+    return _POLL.findall(lines)
 
 
 def add(
@@ -62,17 +79,18 @@ def add(
 ) -> None:
     """Record a segment's summaries. Call it after `digests.add` with the same `origin`."""
     rows = {}
-    for show, listed in shows.items():
-        summary = msgspec.json.encode(Summary(listed.first_ms, listed.last_ms, stored.get(show, 0), polls))
-        rows[key_of(POLLS, show) + origin.encode()] = [(b"summary", summary, listed.first_ms)]
+    for show, digest_list in shows.items():
+        summary = msgspec.json.encode(Summary(digest_list.first_ms, digest_list.last_ms, stored.get(show, 0), polls))
+        rows[key_of(POLLS, show) + origin.encode()] = [(b"summary", summary, digest_list.first_ms)]
     if rows:
         with suppress(NoSuchTable):  # a shipper may be converged before the store
             hbase.put(evidence.TABLE, rows)
 
 
 def read(hbase: Hbase, show: str, without: SegmentRanges | None = None) -> dict[str, Summary]:
-    """A show's summaries by origin, except those of the segments in `without`."""
-    prefix, summaries = key_of(POLLS, show), {}
+    """Return a show's summaries by origin, except those of the segments in `without`."""
+    prefix = key_of(POLLS, show)
+    summaries = {}
     with evidence.if_table_exists(hbase):
         skipped = without.row_ranges(prefix) if without else []
         for row, _, value, _ in hbase.scan_except(evidence.TABLE, prefix, prefix[:-1] + b"\1", skipped):
@@ -81,20 +99,24 @@ def read(hbase: Hbase, show: str, without: SegmentRanges | None = None) -> dict[
 
 
 def polls_of(hbase: Hbase, origins: Mapping[tuple[str, str], Set[str]]) -> set[str] | None:
-    """The hashes of all polls that segments name; None if that is unknown. `origins` are by show and source."""
+    """Return the hashes of all polls that segments name, or None if unknown. `origins` are by show and source."""
     polls = set[str]()
-    for (show, _), needed in origins.items():
-        prefix, missing = key_of(POLLS, show), set(needed)
-        first, last = (prefix + origin.partition("/")[0].encode() for origin in (min(needed), max(needed)))
-        for row, _, value, _ in hbase.scan(evidence.TABLE, first, last + b"\xff"):
+    for (show, _), source_origins in origins.items():
+        prefix = key_of(POLLS, show)
+        missing = set(source_origins)
+        first_segment = min(source_origins).partition("/")[0]
+        last_segment = max(source_origins).partition("/")[0]
+        start = prefix + first_segment.encode()
+        stop = prefix + last_segment.encode() + b"\xff"
+        for row, _, value, _ in hbase.scan(evidence.TABLE, start, stop):
             missing.discard(row.removeprefix(prefix).decode())
             try:
-                named = msgspec.json.decode(value, type=Summary).polls
+                segment_polls = msgspec.json.decode(value, type=Summary).polls
             except msgspec.DecodeError:
                 return None
-            if named is None:
+            if segment_polls is None:
                 return None
-            polls.update(named)
+            polls.update(segment_polls)
         if missing:
             return None
     return polls if len(polls) <= MAX_POLLS else None

@@ -13,9 +13,9 @@ class SegmentRanges:
     def __init__(self, texts: Iterable[str] = ()) -> None:
         self.by_source: dict[str, list[tuple[int, int]]] = {}
         for text in texts:
-            for word in text.split():
+            for range_text in text.split():
                 try:
-                    source, first, last = word.split(":")
+                    source, first, last = range_text.split(":")
                     self.add(source, int(first), int(last))
                 except ValueError:
                     continue

@@ -24,18 +24,21 @@ def read_slices(
 
     Each client is one item ahead of the caller, so an item should be a page or a slice's result.
     """
-    unread, others = iter(salts), min(at_once or hbase.parallel_scans, len(salts)) - 1
+    unread = iter(salts)  # shared by all clients
+    client_count = min(at_once or hbase.parallel_scans, len(salts))
 
     def read_some(client: Hbase) -> Iterator[list[T]]:
         return ([item] for salt in unread for item in read(client, salt))
 
     with ExitStack() as stack:
-        clients = [hbase, *(stack.enter_context(closing(hbase.another())) for _ in range(others))]
+        clients = [hbase]
+        clients += [stack.enter_context(closing(hbase.another())) for _ in range(client_count - 1)]
         pool = stack.enter_context(side_by_side(clients))
         pending = {pool.submit(next, reader, None): reader for reader in map(read_some, clients)}
         while pending:
             for future in wait(pending, return_when=FIRST_COMPLETED).done:
                 reader = pending.pop(future)
-                if items := future.result():
+                items = future.result()
+                if items:
                     pending[pool.submit(next, reader, None)] = reader
                     yield from items

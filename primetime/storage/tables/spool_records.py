@@ -12,7 +12,8 @@ from primetime.storage.tables import evidence
 
 HEARTBEAT_S = 5.0  # a shipper writes its record this often
 IN_REDIS = "spools"  # a hash with the records that HBase did not take
-_PREFIX, _CELL = b"spool:", b"record"
+_PREFIX = b"spool:"
+_CELL = b"record"
 
 
 class SpoolState(Enum):
@@ -52,7 +53,8 @@ def write(hbase: Hbase, spool: str, record: SpoolRecord) -> None:
 
 
 def delete(hbase: Hbase, spools: Iterable[str]) -> None:
-    if rows := [_PREFIX + spool.encode() for spool in spools]:
+    rows = [_PREFIX + spool.encode() for spool in spools]
+    if rows:
         hbase.delete_rows(evidence.TABLE, rows)
 
 

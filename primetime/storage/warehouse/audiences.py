@@ -8,7 +8,9 @@ from pathlib import Path
 from primetime.core.errors import PrimetimeError
 from primetime.core.latest_shows import CalendarEntry
 
-SIMILAR, FRIENDS = "similar", "friends"  # sources of suggestions
+# Sources of suggestions.
+SIMILAR = "similar"
+FRIENDS = "friends"
 
 
 @dataclass(frozen=True)
@@ -23,7 +25,9 @@ class Shows:
         """Return the selected shows among `newest_first`."""
         if self.this:
             return newest_first[:1]
-        return newest_first[1 : 1 + self.last] if self.last else [show for show in newest_first if show in self.named]
+        if self.last:
+            return newest_first[1 : 1 + self.last]
+        return [show for show in newest_first if show in self.named]
 
 
 @dataclass(frozen=True)

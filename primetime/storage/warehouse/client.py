@@ -59,7 +59,8 @@ class Lines:
 
 
 class _AsText(Dumper):
-    format, oid = Format.BINARY, 25
+    format = Format.BINARY
+    oid = 25  # of the type `text`
 
     def dump(self, obj: Lines) -> bytes:
         return obj.text
@@ -75,23 +76,28 @@ def with_receipt(lines: bytes, received_ms: int, verified: bool) -> bytes:
 
 
 def lines_for(connection: Connection, piece: bytes) -> Lines:
-    """Return a piece as this warehouse reads it: one of version 0.6.0 would refuse every line with a receipt.
+    """Return a piece as this warehouse reads it. A warehouse of version 0.6.0 would refuse every line with a receipt.
 
-    This asks for the function itself, and each time, because a host that is rolled back keeps its newer columns.
+    Each call inspects the SQL function itself, because a host that is rolled back keeps its newer columns.
     """
     query = "SELECT strpos(prosrc, 'received_ms') > 0 FROM pg_proc WHERE oid = 'lane.add'::regproc"
-    return Lines(piece if fetch_row(connection, query)[0] else _RECEIPT.sub(b"", piece))
+    reads_receipts = fetch_row(connection, query)[0]
+    return Lines(piece if reads_receipts else _RECEIPT.sub(b"", piece))
 
 
 def pieces(texts: list[bytes]) -> list[bytes]:
     """Join texts into pieces of at most PIECE_BYTES, or of one larger text. Raises UnicodeDecodeError if not UTF-8."""
-    joined, first, size = [], 0, 0
+    joined = []
+    first = 0
+    size = 0
     for index, text in enumerate(texts):
         if size + len(text) > PIECE_BYTES and index > first:
             joined.append(b"\n".join(texts[first:index]))
-            first, size = index, 0
+            first = index
+            size = 0
         size += len(text)
-    joined += [b"\n".join(texts[first:])] if texts else []
+    if texts:
+        joined.append(b"\n".join(texts[first:]))
     for piece in joined:
         if not piece.isascii():
             piece.decode()
@@ -123,12 +129,15 @@ def set_aside(connection: Connection, refused: Sequence[str], reasons: Sequence[
             continue
         viewer = selected.get("user")
         is_storable = isinstance(viewer, str) and "\0" not in viewer  # PostgreSQL's text cannot contain NUL
-        values = selected["show"], selected["id"], viewer if is_storable else None, event, reason
-        fetch_row(connection, "SELECT lane.set_aside(%s, %s, %s, %b, %s)", *values)
-        if can_describe and len(event) < len(text.encode()):
-            _, received_ms, flag = text.rsplit("\t", 2)
+        show = selected["show"]
+        event_id = selected["id"]
+        stored_viewer = viewer if is_storable else None
+        query = "SELECT lane.set_aside(%s, %s, %s, %b, %s)"
+        fetch_row(connection, query, show, event_id, stored_viewer, event, reason)
+        if can_describe and len(event) < len(text.encode()):  # the text has a receipt
+            _, received_ms, verified = text.rsplit("\t", 2)
             fields = _storable_fields(selected, event)
-            fetch_row(connection, _DESCRIBE, *values[:2], event, fields, flag == "t", int(received_ms))
+            fetch_row(connection, _DESCRIBE, show, event_id, event, fields, verified == "t", int(received_ms))
 
 
 def _storable_fields(fields: dict[str, Any], event: bytes) -> str:

@@ -60,4 +60,6 @@ def _spreadsheet_cell(text: str) -> str:
     if text.isalnum() or _NEGATIVE_NUMBER.fullmatch(text):
         return text
     escaped = _FORMULA.sub(r"\1'", text)
-    return '"' + escaped.replace('"', '""') + '"' if _NEEDS_QUOTES.search(escaped) else escaped
+    if _NEEDS_QUOTES.search(escaped):
+        return '"' + escaped.replace('"', '""') + '"'
+    return escaped

@@ -148,7 +148,7 @@ def test_a_volume_that_another_guard_took_first_is_no_error(tmp_path: Path) -> N
     taken = raising(InUse(Refusal("VolumeInUse", "", "ec2:AttachVolume")))
     every = [Volume("vol-1", "a", "available", TAGS), Volume("vol-2", "a", "available", {**TAGS, SHIPPED: "now"})]
     volumes: Any = SimpleNamespace(list_volumes=lambda *_: every, attach_volume=taken, destroy_volume=len)
-    adoption = Adoption("i-1", "a", TAGS, lambda: volumes, Folders(tmp_path, tmp_path), patience_s=0)
+    adoption = Adoption("i-1", "a", TAGS, lambda: volumes, Folders(tmp_path, tmp_path), orphan_after_s=0)
     assert adoption.step(going=False) == [AdoptionAction.DELETE]
 
 

@@ -178,7 +178,7 @@ class Stale(Volumes):
 def test_of_two_guards_that_try_at_the_same_time_one_is_refused_and_continues(zone: Zone) -> None:
     first, second = zone.host(), zone.host()
     orphan, stale = zone.volume(), Stale(zone.ec2.connection)
-    late = Adoption(second.id, ZONE, TAGS, lambda: stale, second.adoption_channel, lambda: zone.now, patience_s=0)
+    late = Adoption(second.id, ZONE, TAGS, lambda: stale, second.adoption_channel, lambda: zone.now, orphan_after_s=0)
     late.step(going=True)
     zone.hosts = [first]
     zone.pass_by(ORPHAN_S + POLL_S, works=False)
