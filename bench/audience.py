@@ -189,7 +189,7 @@ def _duck(postgres: psycopg.Connection[Any], config: Config) -> duckdb.DuckDBPyC
     duck = duckdb.connect(config={"threads": config.threads, "memory_limit": f"{config.memory_mb}MB"})
     duck.execute(parquet.view_sql(config.parquet))
     friends = config.parquet / "friends.csv"
-    parquet.bring(postgres, "SELECT viewer, friend FROM friends", friends)
+    parquet.write_csv(postgres, "SELECT viewer, friend FROM friends", friends)
     columns = "columns = {'viewer': 'VARCHAR', 'friend': 'VARCHAR'}"
     duck.execute(f"CREATE TABLE friends AS SELECT * FROM read_csv('{friends}', {parquet.CSV}, {columns})")
     return duck

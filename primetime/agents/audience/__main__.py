@@ -53,7 +53,8 @@ def main() -> int:
             from primetime.agents.audience.forget import forget as remove
 
             text = sys.stdin.buffer.read().decode()
-            print(remove(config, *(json.loads(text) if options.list else [text])))
+            viewers = json.loads(text) if options.list else [text]
+            print(remove(config, *viewers))
         elif options.verb == "export":
             read.export(config, options.show, options.format, sys.stdout.buffer)
         else:
@@ -70,8 +71,11 @@ def _settle(options: argparse.Namespace, config: Config) -> int:
 
     from primetime.agents.audience.settle import settle
 
+    shows = options.shows
+    if not shows and not options.remove:
+        shows = None  # those that are due
     try:
-        result = settle(config, options.shows or ([] if options.remove else None), logging.info, options.remove)
+        result = settle(config, shows, logging.info, options.remove)
     except psycopg.OperationalError as error:
         reason = str(error).strip().splitlines()[-1]
         raise PrimetimeError(f"PostgreSQL: {reason}: nothing has changed, run this again when it answers") from error

@@ -48,7 +48,8 @@ def forget(config: Config, *viewers: str) -> int:
         with postgres.transaction():
             postgres.execute(WITHDRAW, {"viewers": list(viewers)})
             for table in TABLES:
-                if postgres.execute(f"DELETE FROM {table} WHERE viewer = ANY(%s)".encode(), [list(viewers)]).rowcount:
+                deletion = postgres.execute(f"DELETE FROM {table} WHERE viewer = ANY(%s)".encode(), [list(viewers)])
+                if deletion.rowcount:
                     due.mark_outdated(postgres)  # the rows of other viewers were computed from these
             postgres.execute("DELETE FROM friends WHERE friend = ANY(%s)", [list(viewers)])
     return removed

@@ -24,7 +24,8 @@ class Lookup:
     """One PostgreSQL connection that reconnects after errors. `missing` builds the JSON for an unknown viewer."""
 
     def __init__(self, database: str, missing: Callable[[bytes], bytes]) -> None:
-        self._database, self._missing = database.encode(), missing
+        self._database = database.encode()
+        self._missing = missing
         self._loop = asyncio.get_running_loop()
         self._connection: PGconn | None = None
         self._socket = -1  # saved, because libpq no longer returns it once the connection is lost
@@ -43,7 +44,8 @@ class Lookup:
             self._loop.call_later(RECONNECT_S, self.connect)
             return
         connection.nonblocking = 1
-        self._connection, self._socket = connection, connection.socket
+        self._connection = connection
+        self._socket = connection.socket
         self._loop.add_reader(self._socket, self._read)
 
     def fetch(self, viewer: bytes, callback: Callback) -> None:
@@ -60,7 +62,8 @@ class Lookup:
         self._is_send_scheduled = False
         if self._connection is None or not self._waiting:
             return
-        self._in_flight, self._waiting = self._waiting, {}
+        self._in_flight = self._waiting
+        self._waiting = {}
         try:
             self._connection.send_query_prepared(NAME, [array(self._in_flight)])
             self._connection.flush()
@@ -89,7 +92,8 @@ class Lookup:
             return
         if self._deadline:
             self._deadline.cancel()
-        batch, self._in_flight = self._in_flight, {}
+        batch = self._in_flight
+        self._in_flight = {}
         for viewer, callbacks in batch.items():
             answer = answers.get(viewer) or self._missing(viewer)
             for callback in callbacks:
@@ -105,10 +109,12 @@ class Lookup:
             self._loop.remove_reader(self._socket)
             self._connection.finish()
             self._connection = None
-        callbacks = [
-            callback for batch in (self._in_flight, self._waiting) for pending in batch.values() for callback in pending
-        ]
-        self._in_flight, self._waiting = {}, {}
+        callbacks = []
+        for batch in (self._in_flight, self._waiting):
+            for viewer_callbacks in batch.values():
+                callbacks += viewer_callbacks
+        self._in_flight = {}
+        self._waiting = {}
         for callback in callbacks:
             callback(None)
         self._loop.call_later(RECONNECT_S, self.connect)
@@ -116,4 +122,5 @@ class Lookup:
 
 def array(texts: dict[bytes, list[Callback]]) -> bytes:
     """Encode the keys as a PostgreSQL array literal."""
-    return b'{"' + b'","'.join(text.replace(b"\\", b"\\\\").replace(b'"', b'\\"') for text in texts) + b'"}'
+    escaped = (text.replace(b"\\", b"\\\\").replace(b'"', b'\\"') for text in texts)
+    return b'{"' + b'","'.join(escaped) + b'"}'

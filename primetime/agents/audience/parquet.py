@@ -46,7 +46,7 @@ class FileCounts(NamedTuple):
     oversize: int  # left out
 
 
-def bring(postgres: Connection[Any], query: str, into: Path) -> int:
+def write_csv(postgres: Connection[Any], query: str, into: Path) -> int:
     """Write the rows of a query to a CSV file. Return the number of rows that were too long, and are left out."""
     oversize = 0
     with into.open("wb") as file, postgres.cursor().copy(f"COPY ({query}) TO STDOUT (FORMAT csv)") as rows:
@@ -64,11 +64,13 @@ def write(duck: DuckDBPyConnection, postgres: Connection[Any], show: str, folder
     The file never loses an event here, because PostgreSQL may have been created again and have only the late ones.
     Raises PrimetimeError if the file has events and PostgreSQL has none.
     """
-    csv_file, new, target = work / "events.csv", work / "events.parquet", file_of(folder, show)
-    oversize = bring(postgres, f"SELECT {', '.join(COLUMNS)} FROM events WHERE show_id = {literal(show)}", csv_file)
+    csv_file = work / "events.csv"
+    new_file = work / "events.parquet"
+    target = file_of(folder, show)
+    oversize = write_csv(postgres, f"SELECT {', '.join(COLUMNS)} FROM events WHERE show_id = {literal(show)}", csv_file)
     events = 0
     if csv_file.stat().st_size:
-        events = copy(duck, f"SELECT * FROM read_csv({literal(str(csv_file))}, {CSV}, columns = {COLUMNS})", new)
+        events = copy(duck, f"SELECT * FROM read_csv({literal(str(csv_file))}, {CSV}, columns = {COLUMNS})", new_file)
     csv_file.unlink()
     has_old_events = _count_events(duck, target) > 0
     if not events:
@@ -79,15 +81,18 @@ def write(duck: DuckDBPyConnection, postgres: Connection[Any], show: str, folder
             )
         return FileCounts(0, 0, oversize)
     only_old = (
-        f"SELECT old.* FROM {source(target)} AS old LEFT JOIN {source(new)} AS new ON new.id = old.id "
+        f"SELECT old.* FROM {source(target)} AS old LEFT JOIN {source(new_file)} AS new ON new.id = old.id "
         "WHERE new.id IS NULL OR (old.verified AND new.verified IS NOT TRUE)"
     )
-    retained = duck.execute(f"SELECT count(*) FROM ({only_old})").fetchall()[0][0] if has_old_events else 0
+    retained = 0
+    if has_old_events:
+        retained = duck.execute(f"SELECT count(*) FROM ({only_old})").fetchall()[0][0]
     if retained:
         merged = work / "merged.parquet"
-        others = f"SELECT * FROM {source(new)} AS new ANTI JOIN ({only_old}) AS old USING (id)"
-        events, new = copy(duck, f"{others} UNION ALL {only_old}", merged), merged
-    replace(new, target)
+        others = f"SELECT * FROM {source(new_file)} AS new ANTI JOIN ({only_old}) AS old USING (id)"
+        events = copy(duck, f"{others} UNION ALL {only_old}", merged)
+        new_file = merged
+    replace(new_file, target)
     return FileCounts(events, retained, oversize)
 
 
@@ -139,7 +144,9 @@ def _count_events(duck: DuckDBPyConnection, file: Path) -> int:
     import duckdb
 
     try:
-        return int(duck.execute(f"SELECT count(*) FROM {source(file)}").fetchall()[0][0]) if file.exists() else 0
+        if not file.exists():
+            return 0
+        return int(duck.execute(f"SELECT count(*) FROM {source(file)}").fetchall()[0][0])
     except duckdb.InvalidInputException:
         return 0
 
@@ -163,11 +170,12 @@ def text_at(keys: Sequence[str]) -> str:
 
 def measure_shows(duck: DuckDBPyConnection) -> list[Past]:
     """Return the shows of the view `events`, each with the time in the id of its median event."""
-    found = []
+    shows = []
     for show, count in duck.execute("SELECT show_id, count(*) FROM events GROUP BY ALL ORDER BY ALL DESC").fetchall():
-        median = f"SELECT id FROM events WHERE show_id = {literal(show)} ORDER BY id LIMIT 1 OFFSET {count // 2}"
-        found.append(Past(show, count, ulid_time_ms(duck.execute(median).fetchall()[0][0])))
-    return found
+        query = f"SELECT id FROM events WHERE show_id = {literal(show)} ORDER BY id LIMIT 1 OFFSET {count // 2}"
+        median_id = duck.execute(query).fetchall()[0][0]
+        shows.append(Past(show, count, ulid_time_ms(median_id)))
+    return shows
 
 
 def confine(duck: DuckDBPyConnection, folder: Path) -> None:

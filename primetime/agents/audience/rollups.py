@@ -62,7 +62,8 @@ def members(audience: Audience, newest_first: list[str]) -> str:
 
 
 def _one_of(column: str, values: Iterable[str]) -> str:
-    return f"{column} IN ({listed})" if (listed := ", ".join(map(literal, values))) else "false"
+    literals = ", ".join(map(literal, values))
+    return f"{column} IN ({literals})" if literals else "false"
 
 
 def arrows(keys: Sequence[str]) -> str:
@@ -118,8 +119,10 @@ def suggestions(spec: Suggestions) -> Iterator[tuple[str, str]]:
         yield "by_past", _best(f"{goes_with} GROUP BY h.viewer, n.other")
     if FRIENDS in spec.sources:
         sources.append("SELECT viewer, item, score AS friends, place FROM by_friends")
-        theirs = "SELECT f.viewer, h.item, count(*) AS score FROM friends AS f JOIN had AS h ON h.viewer = f.friend"
-        yield "by_friends", _best(f"{theirs} GROUP BY f.viewer, h.item")
+        friends_items = (
+            "SELECT f.viewer, h.item, count(*) AS score FROM friends AS f JOIN had AS h ON h.viewer = f.friend"
+        )
+        yield "by_friends", _best(f"{friends_items} GROUP BY f.viewer, h.item")
     yield (
         "best",
         f"""

@@ -28,7 +28,10 @@ from primetime.agents.audience.lookup import Lookup
 PREFIX = b"/viewers/"
 PLAIN = re.compile(rb"GET /viewers/([\w.~-]+) HTTP/1\.1\r\n")  # a request line for the fast path
 MAX_REQUEST_BYTES = 16_384
-MAX_QUEUED, MAX_UNSENT_BYTES = 1000, 1 << 20  # per connection: queued requests, unsent bytes
+# Limits of one connection.
+MAX_QUEUED = 1000  # requests
+MAX_UNSENT_BYTES = 1 << 20
+
 IDLE_S = 75.0
 SHUTDOWN_S = 2.0  # time for responses in progress at shutdown
 REASONS = {
@@ -74,10 +77,14 @@ class Connection(asyncio.Protocol):
     instances: ClassVar[set[Connection]] = set()
 
     def __init__(self, lookup: Lookup, token: bytes) -> None:
-        self._lookup, self._authorization = lookup, b"Bearer " + token
+        self._lookup = lookup
+        self._authorization = b"Bearer " + token
         self._parser = httptools.HttpRequestParser(self)
-        self._url, self._allowed, self._bytes = b"", False, 0
-        self._ended, self._is_open = 0, False  # requests completed by the last chunk; whether another has begun
+        self._url = b""
+        self._is_authorized = False
+        self._request_bytes = 0
+        self._completed = 0  # requests that the last chunk has completed
+        self._is_open = False  # another request has begun
         # Headers of the last authorized request: most clients send the same ones every time.
         self._headers: bytes | None = None
         self._requests: deque[tuple[bytes, bytes, bool, bool]] = deque()  # method, path, is authorized, keep-alive
@@ -95,58 +102,69 @@ class Connection(asyncio.Protocol):
         if self._is_rejected:
             return
         self.last_read_s = time.monotonic()
-        plain = None if self._is_open or len(data) > MAX_REQUEST_BYTES else PLAIN.match(data)
-        if plain and not self.is_busy and data[plain.end() :] == self._headers:
+        request_line = None if self._is_open or len(data) > MAX_REQUEST_BYTES else PLAIN.match(data)
+        if request_line and not self.is_busy and data[request_line.end() :] == self._headers:
             self.is_busy = self._keep_alive = True
-            self._lookup.fetch(plain[1], self._on_lookup)
+            self._lookup.fetch(request_line[1], self._on_lookup)
             return
         if len(self._requests) > MAX_QUEUED or self._transport.get_write_buffer_size() > MAX_UNSENT_BYTES:
             self._transport.abort()  # the client sends requests without reading responses
             return
-        self._ended = 0
+        self._completed = 0
         try:
             self._parse(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade):
             self._reject(400)
-        if plain and self._ended == 1 and not self._is_open and self._allowed and self._parser.should_keep_alive():
-            self._headers = data[plain.end() :]
+        is_one_request = self._completed == 1 and not self._is_open
+        if request_line and is_one_request and self._is_authorized and self._parser.should_keep_alive():
+            self._headers = data[request_line.end() :]
 
     def _parse(self, data: bytes) -> None:
         """Parse in pieces that end at the limit of a request, so that the limit holds however its bytes arrive."""
-        while data and (room := MAX_REQUEST_BYTES - self._bytes):
-            piece, data = data[:room], data[room:]
-            self._bytes += len(piece)
+        while data:
+            room = MAX_REQUEST_BYTES - self._request_bytes
+            if not room:
+                break
+            piece = data[:room]
+            data = data[room:]
+            self._request_bytes += len(piece)
             self._parser.feed_data(piece)
         if data:
             self._reject(431)
 
     def on_message_begin(self) -> None:
-        self._url, self._allowed, self._is_open = b"", False, True
+        self._url = b""
+        self._is_authorized = False
+        self._is_open = True
 
     def on_url(self, url: bytes) -> None:
         self._url += url
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if len(name) == 13 and name.lower() == b"authorization":
-            self._allowed = hmac.compare_digest(value, self._authorization)
+            self._is_authorized = hmac.compare_digest(value, self._authorization)
 
     def on_message_complete(self) -> None:
-        self._bytes, self._is_open = 0, False
-        self._ended += 1
-        request = self._parser.get_method(), self._url, self._allowed, self._parser.should_keep_alive()
+        self._request_bytes = 0
+        self._is_open = False
+        self._completed += 1
+        request = self._parser.get_method(), self._url, self._is_authorized, self._parser.should_keep_alive()
         if self.is_busy:
             self._requests.append(request)
         else:
             self._handle(*request)
 
-    def _handle(self, method: bytes, url: bytes, allowed: bool, keep_alive: bool) -> None:
-        self.is_busy, self._keep_alive = True, keep_alive
+    def _handle(self, method: bytes, url: bytes, is_authorized: bool, keep_alive: bool) -> None:
+        self.is_busy = True
+        self._keep_alive = keep_alive
         path = url.partition(b"?")[0] if b"?" in url else url
-        if allowed and method == b"GET" and path.startswith(PREFIX) and (viewer := decode_viewer(path[len(PREFIX) :])):
+        is_lookup = is_authorized and method == b"GET" and path.startswith(PREFIX)
+        viewer = decode_viewer(path[len(PREFIX) :]) if is_lookup else b""
+        if viewer:
             self._lookup.fetch(viewer, self._on_lookup)
         elif path == b"/live" and method == b"GET":
             self._send(build_response(200, b'{"live": true}'))
-        elif not allowed:
+        elif not is_authorized:
             self._send(build_response(401))
         elif not path.startswith(PREFIX):
             self._send(build_response(404))
@@ -222,7 +240,8 @@ def serve(database: str, address: str, port: int, token: Path, workers: int) -> 
     secret = token.read_text().strip().encode()
     children = []
     for _ in range(workers):
-        if not (child := os.fork()):
+        child = os.fork()
+        if child == 0:
             try:
                 uvloop.run(_serve(database, address, port, secret))
             except OSError as error:

@@ -86,7 +86,8 @@ def settle(
             for show in shows:
                 progress(f"writing the file of {show}")
                 _write_file(config, postgres, show, work, result)
-            if result.failed and not (result.shows or removed or due.has_new_declaration(postgres, config)):
+            has_other_work = bool(result.shows or removed)
+            if result.failed and not has_other_work and not due.has_new_declaration(postgres, config):
                 raise PrimetimeError("; ".join(result.failed.values()))
             if not removed:  # erasing a show from the tables must not wait for another show
                 _require_files(config, postgres, result)
@@ -110,9 +111,9 @@ def _write_file(config: Config, postgres: psycopg.Connection[Any], show: str, wo
         if postgres.closed:
             raise
         reason = str(error).strip().partition("\n")[0]
-        result.failed[show] = (
-            reason if isinstance(error, PrimetimeError) else f"cannot write the file of {show}: {reason}"
-        )
+        if not isinstance(error, PrimetimeError):
+            reason = f"cannot write the file of {show}: {reason}"
+        result.failed[show] = reason
         return
     result.shows[show] = written.events
     rebuild = f"run primetime warehouse rebuild {show}"
@@ -169,7 +170,7 @@ def _build_tables(
     result: SettleResult,
     progress: Progress,
 ) -> None:
-    parquet.bring(postgres, "SELECT viewer, friend FROM friends", work / "friends.csv")
+    parquet.write_csv(postgres, "SELECT viewer, friend FROM friends", work / "friends.csv")
     duck.execute(parquet.view_sql(config.parquet, "all_events"))
     duck.execute(f"CREATE VIEW events AS {rollups.counted_events(config.unverified)}")
     if not config.unverified:
@@ -229,7 +230,8 @@ def _steps(config: Config, newest_first: list[str]) -> Iterator[tuple[str, str]]
     """Yield (table, query) for the tables computed from all events, in order."""
     yield from rollups.EVERYBODY.items()
     if config.suggestions:
-        yield from rollups.items(config.suggestions, spark.text_at if config.spark else parquet.text_at).items()
+        text_at = spark.text_at if config.spark else parquet.text_at
+        yield from rollups.items(config.suggestions, text_at).items()
         yield from rollups.suggestions(config.suggestions)
     for number, audience in enumerate(config.audiences.values()):
         if not audience.sql:
@@ -242,16 +244,15 @@ def _insert_members(
     """Insert an audience's viewers. If its query fails, insert its previous viewers."""
     try:
         with _query_timeout(duck):
-            duck.execute(
-                f"INSERT INTO audience_members SELECT {literal(name)}, viewer FROM ({_custom_query(duck, sql)}) AS a"
-            )
+            viewers_query = _custom_query(duck, sql)
+            duck.execute(f"INSERT INTO audience_members SELECT {literal(name)}, viewer FROM ({viewers_query}) AS a")
     except Exception as error:
         result.wrong[name] = str(error).strip().partition("\n\n")[0]
-        before = postgres.execute("SELECT viewer FROM public.audience_members WHERE audience = %s", [name]).fetchall()
-        if before:
-            duck.executemany("INSERT INTO audience_members VALUES (?, ?)", [(name, viewer) for (viewer,) in before])
-    counted = duck.execute("SELECT count(*) FROM audience_members WHERE audience = ?", [name]).fetchone()
-    result.audiences[name] = counted[0] if counted else 0
+        previous = postgres.execute("SELECT viewer FROM public.audience_members WHERE audience = %s", [name]).fetchall()
+        if previous:
+            duck.executemany("INSERT INTO audience_members VALUES (?, ?)", [(name, viewer) for (viewer,) in previous])
+    count_row = duck.execute("SELECT count(*) FROM audience_members WHERE audience = ?", [name]).fetchone()
+    result.audiences[name] = count_row[0] if count_row else 0
 
 
 def _custom_query(duck: DuckDBPyConnection, sql: str) -> str:

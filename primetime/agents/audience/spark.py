@@ -69,7 +69,8 @@ def compute(
         steps=list(steps),
     )
     duck.execute(f"COPY friends TO {literal(str(job.friends))} (FORMAT parquet)")
-    job_file, log = work / "job.json", work / "spark.log"
+    job_file = work / "job.json"
+    log = work / "spark.log"
     job_file.write_bytes(msgspec.json.encode(job, enc_hook=str))
     _run(config, job_file, log, progress)
     for table, _ in job.steps:
@@ -94,8 +95,9 @@ def _run(config: Config, job_file: Path, log: Path, progress: Progress) -> None:
             process.stdout.read()  # wait for the JVM to exit: it writes to a directory that is about to be removed
             raise
     if process.returncode:
-        last = log.read_text(errors="replace").strip().splitlines()[-1:] or [f"it ended with {process.returncode}"]
-        raise PrimetimeError(f"Spark: {last[0]}: all tables are as they were")
+        log_lines = log.read_text(errors="replace").strip().splitlines()
+        reason = log_lines[-1] if log_lines else f"it ended with {process.returncode}"
+        raise PrimetimeError(f"Spark: {reason}: all tables are as they were")
 
 
 def main(job_file: Path) -> None:

@@ -19,7 +19,10 @@ if TYPE_CHECKING:
 # Defined in templates/warehouse/schema. Each new table copies the columns and keys of the old one.
 TABLES = ("viewer_shows", "viewer_items", "seconds", "audience_members", "suggestions", "answers")
 STAGING_SCHEMA = "settling"  # holds the new tables; never visible to other transactions
-TRY_S, WAIT_S, LOCK_TIMEOUT_S = 0.2, 0.5, 600.0  # short attempts: new readers queue behind a waiting lock
+# Attempts to lock the tables are short, because new readers queue behind a waiting lock.
+TRY_S = 0.2
+WAIT_S = 0.5
+LOCK_TIMEOUT_S = 600.0
 
 
 def create_new_tables(postgres: psycopg.Connection[Any]) -> None:

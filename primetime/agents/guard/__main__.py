@@ -25,15 +25,16 @@ WAIT_S = 10.0
 
 def _region(metadata: Metadata, stop: Event) -> str:
     """Return this instance's region. Off EC2, log the error once and retry until stopped."""
-    logged = False
+    has_logged = False
     while not stop.is_set():
         try:
-            if region := metadata.get("placement/region"):
+            region = metadata.get("placement/region")
+            if region:
                 return region.strip()
         except PrimetimeError as error:
-            if not logged:
+            if not has_logged:
                 logging.info("waiting: %s", error)
-            logged = True
+            has_logged = True
         stop.wait(WAIT_S)
     raise SystemExit(0)
 

@@ -75,14 +75,19 @@ class Agent:
         connection_tail_s: float = CONNECTION_TAIL_S,
     ) -> None:
         self._connection_tail_s = connection_tail_s
-        self._paths, self._member, self._volumes, self._clock = paths, member, volumes, clock
+        self._paths = paths
+        self._member = member
+        self._volumes = volumes
+        self._clock = clock
         self._adoption: Adoption | None = None
         self._freeze: Quiet | None = None
         self._health = TargetHealth(paths.metrics, member.is_healthy_target, clock) if paths.metrics else None
         self._protected: bool | None = None
-        self._no_backlog, self._on_time, self._terminating, self._draining, self._deregistered = (
-            Stopwatch(clock) for _ in range(5)
-        )
+        self._no_backlog = Stopwatch(clock)
+        self._on_time = Stopwatch(clock)
+        self._terminating = Stopwatch(clock)
+        self._draining = Stopwatch(clock)
+        self._deregistered = Stopwatch(clock)
         self._first_seen: dict[str, float] = {}  # unshipped segment → when it was first seen
         self._heartbeat_s = float("-inf")  # time of the last heartbeat
         self._complete_at_s = float("-inf")  # time of the next attempt
@@ -129,31 +134,36 @@ class Agent:
         """Return the current state of the instance."""
         if not self._has_group:
             self._load_group()
-        own, is_undrained = self._segments(), Spool(self._paths.spool).is_undrained()
-        unshipped, adopting = own - self._unshippable(), self._adoption is not None and self._adoption.is_busy()
-        has_backlog, late = bool(unshipped) or adopting, self._is_late(unshipped) or adopting
-        terminating, draining = self._member.is_terminating(), self._paths.draining.exists()
-        terminating_s = self._terminating.update(terminating)
+        segments = self._segments()
+        is_undrained = Spool(self._paths.spool).is_undrained()
+        unshipped = segments - self._unshippable()
+        is_adopting = self._adoption is not None and self._adoption.is_busy()
+        has_backlog = bool(unshipped) or is_adopting
+        is_late = self._is_late(unshipped) or is_adopting
+        is_terminating = self._member.is_terminating()
+        is_draining = self._paths.draining.exists()
+        terminating_s = self._terminating.update(is_terminating)
         # Nothing registers it again, and all guards of a show share the account's rate of calls.
-        registered = terminating and not (draining or self._deregistered.is_running) and self._is_registered()
+        has_left_balancer = is_draining or self._deregistered.is_running
+        is_registered = is_terminating and not has_left_balancer and self._is_registered()
         return InstanceState(
             has_backlog=has_backlog,
-            is_late=late,
-            is_empty=not own and not is_undrained,
+            is_late=is_late,
+            is_empty=not segments and not is_undrained,
             is_undrained=is_undrained,
             no_backlog_s=self._no_backlog.update(not has_backlog),
-            on_time_s=self._on_time.update(not late),
+            on_time_s=self._on_time.update(not is_late),
             is_protected=self._protected,
-            is_terminating=terminating,
-            is_terminated_by_group=terminating and self._member.is_terminated_by_group(),
+            is_terminating=is_terminating,
+            is_terminated_by_group=is_terminating and self._member.is_terminated_by_group(),
             terminating_s=terminating_s,
-            is_registered=registered,
-            deregistered_s=self._deregistered.update(terminating and not registered),
-            connection_tail_s=self._connection_tail_s if terminating and self._has_balancer() else 0.0,
-            is_interrupted=terminating and self._member.is_interrupted(),
-            is_draining=draining,
-            draining_s=self._draining.update(draining),
-            has_flushed_logs=not terminating or self._has_flushed_logs(),
+            is_registered=is_registered,
+            deregistered_s=self._deregistered.update(is_terminating and not is_registered),
+            connection_tail_s=self._connection_tail_s if is_terminating and self._has_balancer() else 0.0,
+            is_interrupted=is_terminating and self._member.is_interrupted(),
+            is_draining=is_draining,
+            draining_s=self._draining.update(is_draining),
+            has_flushed_logs=not is_terminating or self._has_flushed_logs(),
             since_heartbeat_s=self._clock() - self._heartbeat_s,
         )
 
@@ -169,7 +179,8 @@ class Agent:
             )
         metrics = self._paths.metrics.with_name("freeze.prom") if self._paths.metrics else None
         self._freeze = self._member.show_freeze(self._clock, metrics)
-        self._has_group, self._protected = True, member.protected
+        self._has_group = True
+        self._protected = member.protected
 
     def _is_registered(self) -> bool:
         """Return whether a load balancer still targets the instance. Assumes so if the call fails."""
@@ -208,7 +219,8 @@ class Agent:
     def _unshippable(self) -> set[str]:
         """Return the segments that the shipper reports as unshippable."""
         try:
-            return set(json.loads(self._paths.status.read_text())["sinks"]["hbase"]["kept"])
+            status = json.loads(self._paths.status.read_text())
+            return set(status["sinks"]["hbase"]["kept"])
         except (OSError, ValueError, KeyError, TypeError):
             return set()  # no usable status
 

@@ -63,16 +63,16 @@ def decide(state: InstanceState) -> list[Action]:
     heartbeat = [Action.HEARTBEAT] if state.since_heartbeat_s >= HEARTBEAT_S else []
     if state.is_registered and state.terminating_s < DEREGISTER_TIMEOUT_S:
         return [Action.LEAVE, *heartbeat]
-    if (
-        not state.is_draining
-        and state.deregistered_s < state.connection_tail_s
-        and not (state.is_interrupted and state.terminating_s >= DEREGISTER_TIMEOUT_S)
-    ):
+    is_out_of_time = state.is_interrupted and state.terminating_s >= DEREGISTER_TIMEOUT_S
+    if not state.is_draining and state.deregistered_s < state.connection_tail_s and not is_out_of_time:
         return heartbeat  # serve the connections that still arrive
     if not state.is_draining:
         return [Action.DRAIN, *heartbeat]
     empty_s = min(state.no_backlog_s, state.draining_s)
     is_finished = state.has_flushed_logs and not state.is_undrained
-    if not state.has_backlog and empty_s >= (EMPTY_S if is_finished else EMPTY_S + LOG_FLUSH_TIMEOUT_S):
-        return [*([Action.MARK] if state.is_terminated_by_group and state.is_empty else []), Action.COMPLETE]
-    return heartbeat
+    required_empty_s = EMPTY_S if is_finished else EMPTY_S + LOG_FLUSH_TIMEOUT_S
+    if state.has_backlog or empty_s < required_empty_s:
+        return heartbeat
+    if state.is_terminated_by_group and state.is_empty:
+        return [Action.MARK, Action.COMPLETE]
+    return [Action.COMPLETE]

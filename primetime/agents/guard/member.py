@@ -23,7 +23,9 @@ class Member:
     """This instance as a member of its Auto Scaling group."""
 
     def __init__(self, metadata: Metadata, scaling: AutoScalingDriver, balancing: BalancingDriver) -> None:
-        self._metadata, self._scaling, self._balancing = metadata, scaling, balancing
+        self._metadata = metadata
+        self._scaling = scaling
+        self._balancing = balancing
         self._id = ""
         self._group: str | None = None
         self._targets: tuple[str, ...] = ()
@@ -39,7 +41,8 @@ class Member:
 
     def is_terminated_by_group(self) -> bool:
         """Return whether its group is terminating it, which is final."""
-        return (self._metadata.get("autoscaling/target-lifecycle-state") or "").strip() == "Terminated"
+        state = self._metadata.get("autoscaling/target-lifecycle-state") or ""
+        return state.strip() == "Terminated"
 
     def find_membership(self) -> AutoScaleMember | None:
         """Look up the instance's group, and return its membership. Return None if it is in no group yet."""
@@ -107,11 +110,11 @@ class Member:
         return self._targets
 
     def heartbeat(self) -> None:
-        """Extend the lifecycle action. Raises NotThere before it starts and after it ends."""
+        """Extend the lifecycle action. Raises NotFound before it starts and after it ends."""
         if self._group:
             self._scaling.ex_heartbeat(self._group, DRAIN.name, self._id)
 
     def complete(self) -> None:
-        """Complete the lifecycle action. Raises NotThere before it starts and after it ends."""
+        """Complete the lifecycle action. Raises NotFound before it starts and after it ends."""
         if self._group:
             self._scaling.ex_complete_hook(self._group, DRAIN.name, self._id, proceed=True)

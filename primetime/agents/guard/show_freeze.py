@@ -45,9 +45,10 @@ class FreezeAction(Enum):
 def decide(group: AutoScaleGroup) -> FreezeAction | None:
     """Return the next action, if any."""
     is_show_on = group.min_size > int(group.tags.get(DECLARED_MIN, group.min_size))
-    frozen_tag, suspended = group.tags.get(FROZEN, ""), is_frozen(group.suspended, group.tags)
+    frozen_tag = group.tags.get(FROZEN, "")
+    is_suspended = is_frozen(group.suspended, group.tags)
     if is_show_on:
-        return FreezeAction.SUSPEND if not suspended and frozen_tag not in (BY_HAND, ENDED) else None
+        return FreezeAction.SUSPEND if not is_suspended and frozen_tag not in (BY_HAND, ENDED) else None
     if frozen_tag == BY_CALENDAR:
         return FreezeAction.RESUME
     return FreezeAction.FORGET if frozen_tag == ENDED else None
@@ -63,9 +64,12 @@ class Quiet:
         clock: Callable[[], float] = time.monotonic,
         metrics: Path | None = None,
     ) -> None:
-        self._scaling, self._group, self._clock = scaling, group, clock
+        self._scaling = scaling
+        self._group = group
+        self._clock = clock
         self._polled_s = float("-inf")
-        self._metrics, self._unfrozen_s = metrics, time.time()
+        self._metrics = metrics
+        self._unfrozen_s = time.time()
 
     def step(self) -> FreezeAction | None:
         """Poll the group if a poll is due, and return the action carried out."""
@@ -76,21 +80,21 @@ class Quiet:
         if groups and self._metrics:
             sample = f'{METRIC}{{scaling_group="{self._group}"}} {self._frozen_at(groups[0])}\n'
             files.write_text(self._metrics, sample, mode=0o644)
-        act = decide(groups[0]) if groups else None
-        if act is FreezeAction.SUSPEND:
+        action = decide(groups[0]) if groups else None
+        if action is FreezeAction.SUSPEND:
             self._set_frozen_tag(BY_CALENDAR)  # tag first: guards resume only a suspension that has this tag
             self._scaling.ex_suspend(self._group, SUSPENDED)
-        elif act is FreezeAction.RESUME:
+        elif action is FreezeAction.RESUME:
             self._scaling.ex_resume(self._group, RESUMED)
             self._set_frozen_tag("")
-        elif act is FreezeAction.FORGET:
+        elif action is FreezeAction.FORGET:
             self._set_frozen_tag("")
-        if act:
-            log.info("%s", act.value)
-        return act
+        if action:
+            log.info("%s", action.value)
+        return action
 
     def _frozen_at(self, group: AutoScaleGroup) -> int:
-        """The start of a freeze by hand, or 0. Versions before 0.8.0 do not record it."""
+        """Return the start of a freeze by hand, or 0. Versions before 0.8.0 do not record it."""
         if not is_held(group.tags):
             self._unfrozen_s = time.time()
             return 0

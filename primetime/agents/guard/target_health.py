@@ -20,7 +20,9 @@ class TargetHealth:
     """Writes a file for the host's exporter. While AWS does not answer, the time in it grows old."""
 
     def __init__(self, path: Path, is_healthy: Callable[[], bool], clock: Callable[[], float]) -> None:
-        self._path, self._is_healthy, self._clock = path, is_healthy, clock
+        self._path = path
+        self._is_healthy = is_healthy
+        self._clock = clock
         self._due_s = float("-inf")
 
     def step(self, may_serve: bool) -> None:

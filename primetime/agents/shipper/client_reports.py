@@ -1,7 +1,7 @@
 """Sums client reports by app version and kind of device, for the metrics.
 
-Clients choose their version's name, and each name becomes time series. So a lane has places for a few versions, which
-go to those with the most reports, and change hands slowly. All other versions are summed under one name.
+Clients choose their version's name, and each name becomes time series. So a lane has places for only a few versions.
+Those with the most reports get them, and are replaced slowly. All other versions are summed under one name.
 """
 
 from __future__ import annotations
@@ -44,10 +44,14 @@ class Places:
         return version if version in self.scores else OTHER
 
     def _decay(self) -> None:
-        if halvings := int((self._clock() - self._halved_s) // HALF_LIFE_S):
-            self._halved_s += halvings * HALF_LIFE_S
-            self.scores = {version: score >> halvings for version, score in self.scores.items()}
-            self._candidates = {name: left for name, score in self._candidates.items() if (left := score >> halvings)}
+        """Halve all scores once for each HALF_LIFE_S that has passed. Candidates without a score are dropped."""
+        halvings = int((self._clock() - self._halved_s) // HALF_LIFE_S)
+        if not halvings:
+            return
+        self._halved_s += halvings * HALF_LIFE_S
+        self.scores = {version: score >> halvings for version, score in self.scores.items()}
+        candidates = {version: score >> halvings for version, score in self._candidates.items()}
+        self._candidates = {version: score for version, score in candidates.items() if score}
 
     def _note_candidate(self, version: str) -> None:
         """Count in bounded memory, by the algorithm of Misra and Gries: frequent names outlast many rare ones."""
@@ -90,14 +94,17 @@ class ClientReports:
         return {"clients": list(self._sums.values()), "skipped_reports": dict(self._skipped)}
 
     def _add(self, report: ClientReport) -> None:
-        key = self._places.label(report.version), report.device
+        version = self._places.label(report.version)
+        key = version, report.device
         if key not in self._sums:
-            placed = {*self._places.scores, OTHER}
-            self._sums = {known: sums for known, sums in self._sums.items() if known[0] in placed}
+            labels = {*self._places.scores, OTHER}
+            self._sums = {(label, device): sums for (label, device), sums in self._sums.items() if label in labels}
             zeros = {"acked": [0] * len(report.acked), **dict.fromkeys(COUNTS, 0)}
-            self._sums[key] = {"version": key[0], "device": key[1], **zeros}
+            self._sums[key] = {"version": version, "device": report.device, **zeros}
         sums = self._sums[key]
         sums["acked"] = [before + more for before, more in zip(sums["acked"], report.acked, strict=True)]
-        counts = 1, bool(report.errors or report.refusals), report.retries, report.refusals, report.errors
-        for name, count in zip(COUNTS, counts, strict=True):
-            sums[name] += count
+        sums["reports"] += 1
+        sums["failing_reports"] += bool(report.errors or report.refusals)
+        sums["retries"] += report.retries
+        sums["refusals"] += report.refusals
+        sums["errors"] += report.errors

@@ -40,6 +40,9 @@ def load(path: Path) -> Config:
     sinks = {name: value for name, value in values.items() if isinstance(value, dict)}
     scalars = {name: value for name, value in values.items() if name not in sinks}
     expected = {field.name for field in fields(Config)} - {"sinks"}
-    if wrong := (expected ^ scalars.keys()) - {"drain_file", "node"}:
-        raise PrimetimeError(f"{path}: {', '.join(sorted(wrong))}: missing or unknown", hint="converge this host again")
-    return Config(**{**scalars, "spool": Path(scalars["spool"]), "run": Path(scalars["run"]), "sinks": sinks})
+    wrong_keys = (expected ^ scalars.keys()) - {"drain_file", "node"}
+    if wrong_keys:
+        names = ", ".join(sorted(wrong_keys))
+        raise PrimetimeError(f"{path}: {names}: missing or unknown", hint="converge this host again")
+    paths = {"spool": Path(scalars["spool"]), "run": Path(scalars["run"])}
+    return Config(**{**scalars, **paths, "sinks": sinks})

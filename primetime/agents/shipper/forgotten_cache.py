@@ -29,13 +29,16 @@ class ForgottenCache:
     """A process's copy of the list, reloaded every `every_s` seconds. A failed reload retains the previous copy."""
 
     def __init__(self, load: Callable[[], ForgottenViewers], every_s: float) -> None:
-        self._load, self._every_s, self._read_s = load, every_s, 0.0
+        self._load = load
+        self._every_s = every_s
+        self._read_s = 0.0
         self._list: ForgottenViewers | None = None
 
     def now(self) -> ForgottenViewers:
         """Return the list. Raises HbaseUnavailable until the first load succeeds."""
         if self._list is None:
-            self._list, self._read_s = self._load(), time.monotonic()
+            self._list = self._load()
+            self._read_s = time.monotonic()
         elif time.monotonic() >= self._read_s + self._every_s:
             with suppress(HbaseUnavailable):
                 self._list = self._load()
@@ -45,20 +48,20 @@ class ForgottenCache:
 
 def from_hbase(hbase: Hbase, run: Path, spool: Path | None = None) -> ForgottenCache:
     """Return the cache for an HBase lane, which also writes the list to the files for the other lanes."""
-    passed_on: ForgottenViewers | None = None
+    published: ForgottenViewers | None = None
     saved = _read_file(spool) if spool else None
 
     def load() -> ForgottenViewers:
-        nonlocal passed_on, saved
+        nonlocal published, saved
         try:
             current = read(hbase)
         except HbaseUnavailable:
-            if passed_on or hbase.has_table(TABLE):
+            if published or hbase.has_table(TABLE):
                 raise
             current = saved or ForgottenViewers()  # a store that is new, or of a version without the table
-        if current != passed_on:
+        if current != published:
             lane_status.write(run / FILE, current.to_json())
-            passed_on = current
+            published = current
         if spool and current != saved:
             saved = _save(spool, current)
         return current
@@ -69,13 +72,17 @@ def from_hbase(hbase: Hbase, run: Path, spool: Path | None = None) -> ForgottenC
 def from_file(run: Path, spool: Path | None = None) -> ForgottenCache:
     """Return the cache for any other lane."""
     loaded: ForgottenViewers | None = None
-    loaded_mtime, started, has_warned = 0, time.monotonic(), False
+    loaded_mtime = 0
+    started = time.monotonic()
+    has_warned = False
 
     def load() -> ForgottenViewers:
         nonlocal loaded, loaded_mtime, has_warned
         with suppress(FileNotFoundError):
-            if (mtime := (run / FILE).stat().st_mtime_ns) != loaded_mtime:
-                loaded, loaded_mtime = _read_file(run), mtime
+            mtime = (run / FILE).stat().st_mtime_ns
+            if mtime != loaded_mtime:
+                loaded = _read_file(run)
+                loaded_mtime = mtime
         if not loaded and spool and time.monotonic() >= started + FRESH_WITHIN_S:
             loaded = _read_file(spool)
             if not loaded and not has_warned:
@@ -89,7 +96,7 @@ def from_file(run: Path, spool: Path | None = None) -> ForgottenCache:
 
 
 def _read_file(folder: Path) -> ForgottenViewers | None:
-    """None if the file is missing or damaged."""
+    """Return the list in a folder's file, or None if the file is missing or damaged."""
     try:
         return ForgottenViewers.from_json(files.read_json(folder / FILE) or {})
     except (KeyError, TypeError, ValueError):

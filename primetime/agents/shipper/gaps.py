@@ -17,7 +17,9 @@ class Gaps:
     """Checks the segment numbers of each source in ascending order."""
 
     def __init__(self, spool: Spool, ledger: Ledger, settle_s: float) -> None:
-        self._spool, self._ledger, self._settle_s = spool, ledger, settle_s
+        self._spool = spool
+        self._ledger = ledger
+        self._settle_s = settle_s
         self._accounted: dict[str, int] = {}  # source → number up to which all segments are accounted for
         self._noticed: dict[str, float] = {}  # source → when its current gap was first seen
 
@@ -34,8 +36,11 @@ class Gaps:
 
     def _initial_watermark(self, source: str, lowest: int) -> int:
         """Return the initial watermark: `lowest - 1` if the ledger shows that this segment ended, otherwise 0."""
-        before = self._ledger.load(source, lowest - 1, lowest - 1) if lowest > 1 else {}
-        return lowest - 1 if before and before[lowest - 1].state != OPEN else 0
+        if lowest <= 1:
+            return 0
+        previous = lowest - 1
+        rows = self._ledger.load(source, previous, previous)
+        return previous if rows and rows[previous].state != OPEN else 0
 
     def _account_for(self, source: str, first: int, last: int) -> bool:
         """Return whether the ledger accounts for these numbers. Declares them lost once they stay missing."""
@@ -49,7 +54,8 @@ class Gaps:
         if any(self._spool.exists(SegmentId(source, start)) for start, _ in runs):
             return False
         now = time.monotonic()
-        if now < self._noticed.setdefault(source, now) + self._settle_s:
+        noticed_s = self._noticed.setdefault(source, now)
+        if now < noticed_s + self._settle_s:
             return False
         lost = {}
         for start, end in runs:
@@ -62,16 +68,17 @@ class Gaps:
 
 def _find_unaccounted_runs(rows: dict[int, Row], first: int, last: int) -> Iterator[tuple[int, int]]:
     """Yield the runs (first, last) of numbers that have no ledger row with a final state."""
-    ended: dict[int, int] = {
+    last_covered: dict[int, int] = {
         number: int(row.notes.get("last", number)) for number, row in rows.items() if row.state != OPEN
     }
     start = None
     number = first
     while number <= last:
-        if number in ended:
+        if number in last_covered:
             if start is not None:
                 yield start, number - 1
-            start, number = None, ended[number] + 1
+            start = None
+            number = last_covered[number] + 1
             continue
         if start is None:
             start = number

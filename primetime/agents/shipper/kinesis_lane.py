@@ -64,8 +64,10 @@ class KinesisSink(PositionedSink[Batch]):
         super().__init__(spool, owns, batch_events, settle_s)
         self.store = f"stream {stream}"
         self.repair_hint = f"`primetime archive SHOW --to kinesis:{stream}` sends a show from the store"
-        self._stream, self._rest_s = Stream(stream, connect), rest_s
-        self._selector, self._has_receipts = selector or Selector(), receipts
+        self._stream = Stream(stream, connect)
+        self._rest_s = rest_s
+        self._selector = selector or Selector()
+        self._has_receipts = receipts
         self._positions = Positions(spool.directory, name)
         self._next_s = float("-inf")
 
@@ -82,16 +84,19 @@ class KinesisSink(PositionedSink[Batch]):
         return self._positions.read(source)
 
     def prepare_batch(self, source: str, move: Move) -> Batch:
-        if self._has_receipts:
-            events = [
-                Receipt(event, received_ms, verified).wrap()
-                for received_ms, verified, part in move.receipts
-                if part
-                for event in self._selector.of(self._dropped.without(part))
-            ]
-        else:
-            events = self._selector.of(move.events + move.unverified)
+        events = self._select_events(move)
         return Batch(list(records(events)), len(events), move.end)
+
+    def _select_events(self, move: Move) -> list[bytes]:
+        """Return the events to send. If the flow asks for receipts, each event is wrapped in its own."""
+        if not self._has_receipts:
+            return self._selector.of(move.events + move.unverified)
+        wrapped = []
+        for received_ms, verified, events in move.receipts:
+            if events:
+                selected = self._selector.of(self._dropped.without(events))
+                wrapped += [Receipt(event, received_ms, verified).wrap() for event in selected]
+        return wrapped
 
     def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         """Send the remaining records of a batch. Return None if the stream rejected some of them."""
@@ -110,7 +115,8 @@ class Positions:
     """
 
     def __init__(self, folder: Path, name: str) -> None:
-        self._folder, self._name = folder, name
+        self._folder = folder
+        self._name = name
         self._cached: dict[str, str] = {}
         self._last_error = ""
 

@@ -56,25 +56,27 @@ class Progress:
 
     def _poll(self) -> None:
         """Replace all positions: a sink whose store was created again reports none for a while."""
-        self._numbers = {
-            source: int(position.partition(":")[0])
-            for path in self._files
-            for source, position in read(path).get("positions", {}).items()
-        }
+        numbers = {}
+        for path in self._files:
+            for source, position in read(path).get("positions", {}).items():
+                number, _, _ = position.partition(":")
+                numbers[source] = int(number)
+        self._numbers = numbers
 
 
 class Backlog:
     """Tells whether any lane of the given sinks last reported a backlog of at least a full batch."""
 
     def __init__(self, run: Path, kinds: Iterable[str]) -> None:
-        self._run, self._files = run, tuple(lane_file(run, f"{kind}-").stem for kind in kinds)
+        self._run = run
+        self._prefixes = tuple(lane_file(run, f"{kind}-").stem for kind in kinds)
         self._behind = False
         self._polled_s = float("-inf")
 
     def __call__(self) -> bool:
         now = time.monotonic()
         if now > self._polled_s + _POLL_INTERVAL_S:
-            lanes = [path for path in self._run.iterdir() if path.name.startswith(self._files)]  # faster than glob
+            lanes = [path for path in self._run.iterdir() if path.name.startswith(self._prefixes)]  # faster than glob
             self._behind = any(read(path).get("behind") for path in lanes)
             self._polled_s = now
         return self._behind

@@ -48,13 +48,13 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
     sinks = {name: sink for name, sink in status["sinks"].items() if not sink.get("disabled")}
     for key, (name, help_text) in _SINK.items():
         yield from _family(name, "gauge", help_text, [({"sink": sink}, report[key]) for sink, report in sinks.items()])
-    stored = [
+    last_batches = [
         ({"sink": sink}, report["last_batch_ms"] / 1000) for sink, report in sinks.items() if report["last_batch_ms"]
     ]
-    yield from _family("last_batch_timestamp_seconds", "gauge", "When the sink last took a batch.", stored)
+    yield from _family("last_batch_timestamp_seconds", "gauge", "When the sink last took a batch.", last_batches)
     for key, (name, help_text) in _LANE.items():
-        counted = [(_lane_labels(lane), report[key]) for lane, report in status["lanes"].items() if key in report]
-        yield from _family(name, "counter", help_text, counted)
+        samples = [(_lane_labels(lane), report[key]) for lane, report in status["lanes"].items() if key in report]
+        yield from _family(name, "counter", help_text, samples)
     kept = [({"sink": sink}, len(report["kept"])) for sink, report in sinks.items()]
     yield from _family("kept_segments", "gauge", "Segments that cannot be stored whole and stay in the spool.", kept)
     lost = [({"sink": sink}, sum(report["lost"].values())) for sink, report in sinks.items() if "lost" in report]
@@ -69,24 +69,27 @@ def _lines(status: Mapping[str, Any]) -> Iterator[str]:
         ("report_timestamp_seconds", "gauge", "When the shipper last updated its metrics.", status["at_ms"] / 1000),
     ):
         yield from _family(name, kind, help_text, [({}, value)])
-    votes = [
-        ({"show": poll["show"], "poll": poll["poll"], "outcome": outcome, "lane": lane}, count)
-        for lane, report in status["lanes"].items()
-        for poll in report.get("polls", ())
-        for outcome, count in poll["votes"].items()
-    ]
+    votes = list(_vote_samples(status["lanes"]))
     yield from _family("votes_total", "counter", "Accepted votes of each open poll, by their outcome.", votes)
     yield from _client_lines(status["lanes"])
 
 
+def _vote_samples(lanes: Mapping[str, Any]) -> Iterator[tuple[Labels, float]]:
+    for lane, report in lanes.items():
+        for poll in report.get("polls", ()):
+            for outcome, count in poll["votes"].items():
+                yield {"show": poll["show"], "poll": poll["poll"], "outcome": outcome, "lane": lane}, count
+
+
 def _client_lines(lanes: Mapping[str, Any]) -> Iterator[str]:
-    every = [
+    clients = [
         ({"lane": lane, "version": sums["version"], "device": sums["device"]}, sums)
         for lane, report in lanes.items()
         for sums in report.get("clients", ())
     ]
     for key, help_text in _CLIENT.items():
-        yield from _family(f"client_{key}_total", "counter", help_text, [(labels, sums[key]) for labels, sums in every])
+        samples = [(labels, sums[key]) for labels, sums in clients]
+        yield from _family(f"client_{key}_total", "counter", help_text, samples)
     skipped = [
         ({"lane": lane, "reason": reason}, count)
         for lane, report in lanes.items()
@@ -95,10 +98,10 @@ def _client_lines(lanes: Mapping[str, Any]) -> Iterator[str]:
     yield from _family(
         "client_skipped_reports_total", "counter", "Reports of phones that were late or invalid.", skipped
     )
-    if every:
+    if clients:
         yield f"# HELP {PREFIX}client_ack_seconds Time from a phone's send() to the acknowledgement."
         yield f"# TYPE {PREFIX}client_ack_seconds histogram"
-    for labels, sums in every:
+    for labels, sums in clients:
         for bound, count in zip((*BOUNDS_S, "+Inf"), accumulate(sums["acked"]), strict=True):
             yield _sample("client_ack_seconds_bucket", {**labels, "le": str(bound)}, count)
         yield _sample("client_ack_seconds_count", labels, sum(sums["acked"]))

@@ -30,10 +30,11 @@ class OrphanCloser:
         Raises OSError if one cannot be closed, after all others have been closed.
         """
         segments = self._spool.scan()
-        open_now = [segment for segment, kind in segments.items() if kind is Kind.OPEN]
-        self._free_since = {segment: since for segment, since in self._free_since.items() if segment in open_now}
-        closed, failures = [], list[OSError]()
-        for segment in open_now:
+        open_segments = [segment for segment, kind in segments.items() if kind is Kind.OPEN]
+        self._free_since = {segment: since for segment, since in self._free_since.items() if segment in open_segments}
+        closed = []
+        failures = list[OSError]()
+        for segment in open_segments:
             try:
                 if self._close_if_dead(segment):
                     closed.append(segment)
@@ -53,7 +54,8 @@ class OrphanCloser:
                 self._free_since.pop(segment, None)
                 return False
             now = time.monotonic()
-            if now < self._free_since.setdefault(segment, now) + DEAD_AFTER_S:
+            free_since = self._free_since.setdefault(segment, now)
+            if now < free_since + DEAD_AFTER_S:
                 return False
             if self._spool.ulid() in self._spool.covered():  # the writer went on in the original below the mount
                 return False

@@ -44,20 +44,26 @@ class DeclaredPolls(msgspec.Struct):
     series: dict[str, dict[str, int]]
 
     def current_shows(self, now_ms: int) -> Iterator[str]:
-        """The declared shows, and the broadcasts of each series from the last one to the next one."""
+        """Yield the declared shows, and the broadcasts of each series from the last one to the next one."""
         yield from self.shows
         for name, calendar in self.series.items():
-            first, repeat = calendar["first_day"], calendar["repeat_days"]
-            last = max(0, (now_ms // 86_400_000 - 1 - first) // repeat)  # a day earlier, for all time zones
-            for number in range(last, last + 3):
-                yield f"{name}-{_EPOCH + timedelta(days=first + number * repeat):%Y%m%d}"
+            first_day = calendar["first_day"]
+            repeat_days = calendar["repeat_days"]
+            yesterday = now_ms // 86_400_000 - 1  # a day earlier, for all time zones
+            last_number = max(0, (yesterday - first_day) // repeat_days)
+            for number in range(last_number, last_number + 3):
+                day = _EPOCH + timedelta(days=first_day + number * repeat_days)
+                yield f"{name}-{day:%Y%m%d}"
 
 
 class Publisher:
-    """Keeps what each store has last answered, also across a restart."""
+    """Publishes the polls. It keeps each store's last answer, also across a restart."""
 
     def __init__(self, declared: Path, folder: Path, hbase: Hbase, client: redis.Redis | None) -> None:
-        self._declared, self._folder, self._hbase, self._client = declared, folder, hbase, client
+        self._declared = declared
+        self._folder = folder
+        self._hbase = hbase
+        self._client = client
         self._copies: dict[str, Records] = read_json(folder / RECORDS_FILE) or {}
         self._unsaved_lock = Lock()
         self._parsed: dict[str, Records] | None = None
@@ -66,7 +72,9 @@ class Publisher:
         self._polls: list[Poll] = []
         self._votes: dict[tuple[str, str], dict[str, int]] = {}
         self._redis_version: str | None = None
-        self._hbase_version, self._rescan_s, self._has_table = b"", 0.0, False
+        self._hbase_version = b""
+        self._rescan_s = 0.0
+        self._has_table = False
         self._redis_ms = self._hbase_ms = 0
         self._written: dict[str, bytes] = {}
 
@@ -84,49 +92,64 @@ class Publisher:
         _repeat(self.publish, lambda: is_running() and all(thread.is_alive() for thread in threads))
 
     def read_hbase(self) -> None:
-        if (unsaved := self._copies.get(UNSAVED)) and self._hbase.has_table(in_hbase.TABLE):
+        unsaved = self._copies.get(UNSAVED)
+        if unsaved and self._hbase.has_table(in_hbase.TABLE):
             missing = unsaved.keys() - in_hbase.read(self._hbase).keys()
             if missing:  # openings first: a stored closing implies them
                 in_hbase.add(self._hbase, {key: unsaved[key] for key in sorted(missing, reverse=True)})
             self._copies["hbase"] = in_hbase.read(self._hbase)
             with self._unsaved_lock:
                 self._copies[UNSAVED] = dict(self._copies[UNSAVED].items() - unsaved.items())
-        began_ms, version = _now_ms(), self._read_hbase_version()
+        began_ms = _now_ms()
+        version = self._read_hbase_version()
         if version != self._hbase_version or time.monotonic() >= self._rescan_s:
             self._copies["hbase"] = in_hbase.read(self._hbase)
-            self._hbase_version, self._rescan_s = version, time.monotonic() + RESCAN_S
+            self._hbase_version = version
+            self._rescan_s = time.monotonic() + RESCAN_S
         self._hbase_ms = began_ms
 
     def _read_hbase_version(self) -> bytes:
         """Every shipper asks twice a second, so the table is looked up only at first and after an error."""
-        had_table, self._has_table = self._has_table, False
+        had_table = self._has_table
+        self._has_table = False
         if not had_table and not self._hbase.has_table(in_hbase.TABLE):
             return b""
-        version, self._has_table = in_hbase.version(self._hbase), True
+        version = in_hbase.version(self._hbase)
+        self._has_table = True
         return version
 
     def read_redis(self) -> None:
         if not self._client:
             self._copies.pop("redis", None)
             return
-        began_ms, version = _now_ms(), in_redis.version(self._client)
+        began_ms = _now_ms()
+        version = in_redis.version(self._client)
         if not version or version != self._redis_version:
             records = in_redis.read(self._client)
             self._keep_new_marks(records)
-            self._copies["redis"], self._redis_version = records, version
-        polls, pipeline = [poll for poll in self._polls if not poll.result], self._client.pipeline(transaction=False)
-        for poll in polls:
-            pipeline.hmget(vote_keys(poll.show, poll.name)[1], list(poll.spec.choices))
-        self._votes = {
-            (poll.show, poll.name): dict(zip(poll.spec.choices, (int(count or 0) for count in counts), strict=True))
-            for poll, counts in zip(polls, pipeline.execute(), strict=True)
-        }
+            self._copies["redis"] = records
+            self._redis_version = version
+        self._votes = self._read_tallies(self._client)
         self._redis_ms = began_ms
+
+    def _read_tallies(self, client: redis.Redis) -> dict[tuple[str, str], dict[str, int]]:
+        """Return the live votes by choice for each poll without a final result."""
+        polls = [poll for poll in self._polls if not poll.result]
+        pipeline = client.pipeline(transaction=False)
+        for poll in polls:
+            _, tally_key = vote_keys(poll.show, poll.name)
+            pipeline.hmget(tally_key, list(poll.spec.choices))
+        tallies = {}
+        for poll, replies in zip(polls, pipeline.execute(), strict=True):
+            counts = [int(reply or 0) for reply in replies]
+            tallies[poll.show, poll.name] = dict(zip(poll.spec.choices, counts, strict=True))
+        return tallies
 
     def _keep_new_marks(self, records: Records) -> None:
         """Note Redis' new marks for HBase. A known one is left out, so that a deleted show does not return."""
-        new = records.keys() - self._copies.get("redis", {}).keys() - self._copies.get("hbase", {}).keys()
-        if marks := {key: records[key] for key in new if is_plain_mark(key)}:
+        new_keys = records.keys() - self._copies.get("redis", {}).keys() - self._copies.get("hbase", {}).keys()
+        marks = {key: records[key] for key in new_keys if is_plain_mark(key)}
+        if marks:
             with self._unsaved_lock:
                 self._copies[UNSAVED] = self._copies.get(UNSAVED, {}) | marks
 
@@ -134,18 +157,24 @@ class Publisher:
         """Write the files. Until a store has answered, those of the last run stay, and their age grows."""
         if not self._redis_ms and not self._hbase_ms:
             return
-        if (copies := dict(self._copies)) != self._parsed:
+        copies = dict(self._copies)
+        if copies != self._parsed:
             records = copies.get("redis", {}) | copies.get(UNSAVED, {}) | copies.get("hbase", {})
             self._write(RECORDS_FILE, msgspec.json.encode(copies) if records else b"")
-            self._recorded, self._tokens, self._parsed = parse_polls(records), parse_tokens(records), copies
-        now_ms, declared = _now_ms(), msgspec.json.decode(self._declared.read_bytes(), type=DeclaredPolls)
+            recorded = parse_polls(records)
+            self._tokens = parse_tokens(records)
+            self._recorded = recorded
+            self._parsed = copies
+        now_ms = _now_ms()
+        declared = msgspec.json.decode(self._declared.read_bytes(), type=DeclaredPolls)
         by_age = sorted(self._recorded.items(), key=lambda item: item[1].closed_ms or item[1].opened_ms or 0)
         current = {
             (show, name): self._recorded.get((show, name)) or Poll(show, name, spec)
             for show in declared.current_shows(now_ms)
             for name, spec in declared.polls.items()
         }
-        self._polls = list((dict(by_age[-LATEST_POLLS:]) | current).values())
+        latest = dict(by_age[-LATEST_POLLS:])
+        self._polls = list((latest | current).values())
         lines = [f"token\t{digest}\t{show}\n" for digest, show in self._tokens.items()]
         read_ms = self._redis_ms or self._hbase_ms
         lines += [answer_line(poll, self._votes.get((poll.show, poll.name)), read_ms, now_ms) for poll in self._polls]
@@ -155,23 +184,25 @@ class Publisher:
         """Replace a file if it has changed. A sync would delay the collector's commits."""
         if content == self._written.get(name):
             return
-        path, new = self._folder / name, self._folder / f"{name}.new"
+        path = self._folder / name
+        temporary = self._folder / f"{name}.new"
         if content:
-            new.write_bytes(content)
-            new.chmod(0o644)
-            new.rename(path)
+            temporary.write_bytes(content)
+            temporary.chmod(0o644)
+            temporary.rename(path)
         else:
             path.unlink(missing_ok=True)
         self._written[name] = content
 
 
 def answer_line(poll: Poll, votes: dict[str, int] | None, read_ms: int, now_ms: int) -> str:
-    public, whole = (
-        msgspec.json.encode(poll.answer(now_ms, votes, has_token=has_token)).decode() for has_token in (False, True)
-    )
+    """Return a poll's line of the file, with one answer for the public and one for readers with a token."""
+    public = msgspec.json.encode(poll.answer(now_ms, votes, has_token=False)).decode()
+    with_token = msgspec.json.encode(poll.answer(now_ms, votes, has_token=True)).decode()
     if poll.spec.is_plain and poll.state(now_ms) == "unopened":  # an update must not make even its name public
         public = "{}"
-    return f"poll\t{poll.show}\t{quote(poll.name)}\t{0 if poll.result else read_ms}\t{public}\t{whole}\n"
+    as_of_ms = 0 if poll.result else read_ms
+    return f"poll\t{poll.show}\t{quote(poll.name)}\t{as_of_ms}\t{public}\t{with_token}\n"
 
 
 def _repeat(task: Callable[[], None], wait_for_turn: Callable[[], bool]) -> None:

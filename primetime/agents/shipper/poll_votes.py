@@ -25,7 +25,8 @@ class PollVotes:
     def follow(self, windows: Windows, now_ms: int) -> None:
         """Take over new openings and closings."""
         unclosed = sorted((window.opened_ms, key) for key, window in windows.items() if now_ms < window.closed_ms)
-        self._windows, self._open = windows, {key: windows[key] for _, key in unclosed[-MAX_POLLS:]}
+        self._windows = windows
+        self._open = {key: windows[key] for _, key in unclosed[-MAX_POLLS:]}
         for key in [key for key in self._sums if key[:2] not in self._open]:
             del self._sums[key]
 
@@ -33,20 +34,25 @@ class PollVotes:
         """Add a batch. A vote for an unknown poll may be meant for any open poll of its show, so each gets it."""
         if not outcomes:
             return
-        sums = {key: self._sums[*key, each.opened_ms] for key, each in self._open.items() if each.includes(received_ms)}
-        strays, voting = Counter[tuple[str, str]](), {show for show, _ in sums}
+        sums = {}
+        for key, window in self._open.items():
+            if window.includes(received_ms):
+                sums[key] = self._sums[*key, window.opened_ms]
+        voting_shows = {show for show, _ in sums}
+        strays = Counter[tuple[str, str]]()  # by show and outcome; by series for the outcome "broadcast"
         for (show, poll, outcome), count in outcomes.items():
             if (show, poll) in sums:
                 sums[show, poll][outcome] += count
             elif outcome == UNVERIFIED:
                 continue
-            elif show not in voting:
+            elif show not in voting_shows:
                 strays[_DATE.sub("", show), "broadcast"] += count
             elif (show, poll) not in self._windows:  # otherwise it is only early or late
                 strays[show, "poll" if outcome == COUNTED else outcome] += count
         for (name, outcome), count in strays.items():
             for (show, _), counts in sums.items():
-                if name == (_DATE.sub("", show) if outcome == "broadcast" else show):
+                show_or_series = _DATE.sub("", show) if outcome == "broadcast" else show
+                if name == show_or_series:
                     counts[outcome] += count
 
     def status(self, now_ms: int) -> dict[str, Any]:

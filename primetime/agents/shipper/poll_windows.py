@@ -21,7 +21,8 @@ class PollWindows:
     """`version` is that of Redis' records. apply.lua refuses a batch that was prepared with another one."""
 
     def __init__(self, client: redis.Redis, folder: Path) -> None:
-        self._client, self._file = client, folder / RECORDS_FILE
+        self._client = client
+        self._file = folder / RECORDS_FILE
         self._from_redis: Records = {}
         self._mtime_ns = 0
         self.windows: Windows = {}
@@ -35,10 +36,13 @@ class PollWindows:
         except OSError:
             mtime_ns = 0
         if self.is_outdated:
-            self.version, self._from_redis = in_redis.version(self._client), in_redis.read(self._client)
+            version = in_redis.version(self._client)  # first, so that it is never newer than the records
+            self._from_redis = in_redis.read(self._client)
+            self.version = version
         elif mtime_ns == self._mtime_ns:
             return False
         copies = read_json(self._file) or {}
         self.windows = parse_windows(self._from_redis | copies.get(UNSAVED, {}) | copies.get("hbase", {}))
-        self._mtime_ns, self.is_outdated = mtime_ns, False
+        self._mtime_ns = mtime_ns
+        self.is_outdated = False
         return True

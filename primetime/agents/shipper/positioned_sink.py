@@ -54,7 +54,9 @@ class PositionedSink(Generic[Batch]):
         batch_events: int = 5000,
         settle_s: float = GRACE_PERIOD_S,
     ) -> None:
-        self._spool, self._owns, self._settle_s = spool, owns, settle_s
+        self._spool = spool
+        self._owns = owns
+        self._settle_s = settle_s
         self._batch_events = batch_events
         self._readers: dict[str, SourceReader] = {}
         self._pending: dict[str, tuple[Move, Batch]] = {}
@@ -88,9 +90,10 @@ class PositionedSink(Generic[Batch]):
         for segment, kind in self._spool.scan().items():
             if self._owns(segment):
                 kinds.setdefault(segment.source, {})[segment.number] = kind
-        for source in self._readers.keys() - kinds.keys() if self.watches_ended_sources else ():
-            with suppress(*self.retryable, InvalidPosition):  # no event waits, so the sink is not failing
-                self._record_loss(source)
+        if self.watches_ended_sources:
+            for source in self._readers.keys() - kinds.keys():
+                with suppress(*self.retryable, InvalidPosition):  # no event waits, so the sink is not failing
+                    self._record_loss(source)
         return sum(self._attempt(source, segments) for source, segments in kinds.items())
 
     def discard_batches(self) -> None:
@@ -110,10 +113,16 @@ class PositionedSink(Generic[Batch]):
         }
 
     def _follow_forgotten(self) -> None:
-        """A batch may wait for its store while one of its viewers is forgotten."""
-        if self.forgotten and (current := self.forgotten.now()) is not self._dropped:
-            is_new, self._dropped = current != self._dropped, current
-            for source, (move, _) in self._pending.items() if is_new else ():
+        """Prepare the pending batches again if the list has changed, since a viewer may be forgotten meanwhile."""
+        if not self.forgotten:
+            return
+        current = self.forgotten.now()
+        if current is self._dropped:
+            return
+        has_changed = current != self._dropped
+        self._dropped = current
+        if has_changed:
+            for source, (move, _) in self._pending.items():
                 self._pending[source] = move, self.prepare_batch(source, self._without_forgotten(move))
 
     def _without_forgotten(self, move: Move) -> Move:
@@ -138,22 +147,32 @@ class PositionedSink(Generic[Batch]):
 
     def _reload_position(self, source: str, reader: SourceReader) -> None:
         """Reload the position of an idle source: it may have been repaired, or the store created again."""
-        if self._is_reload_due(source) and (position := self.position(source)) != reader.position:
+        if not self._is_reload_due(source):
+            return
+        position = self.position(source)
+        if position != reader.position:
             reader.seek(position)
 
     def _is_reload_due(self, source: str) -> bool:
-        if is_due := (now := time.monotonic()) >= self._reloaded_s.get(source, 0.0) + POLL_S:
-            self._reloaded_s[source] = now
-        return is_due
+        now = time.monotonic()
+        if now < self._reloaded_s.get(source, 0.0) + POLL_S:
+            return False
+        self._reloaded_s[source] = now
+        return True
 
     def _record_loss(self, source: str) -> None:
-        """For a source without segments. Its next event would show the gap too, but a closed poll may get none."""
+        """Record a gap if the store has lost the end of a source that has no segments.
+
+        The source's next event would show the gap too, but a closed poll may get none.
+        """
         if not self._is_reload_due(source):
             return
-        stored, reached = SourceReader(self._spool, source, self.position(source)), self._readers[source].number
+        stored = SourceReader(self._spool, source, self.position(source))
+        reached = self._readers[source].number
         if stored.number < reached and not self._spool.exists(SegmentId(source, reached - 1)):
             move = Move(stored.position, f"{reached}:0", gap=True)
-            if isinstance(self.apply(source, self.prepare_batch(source, move)), AppliedBatch):
+            batch = self.prepare_batch(source, move)
+            if isinstance(self.apply(source, batch), AppliedBatch):
                 self._log_gap(source, move)
 
     def _log_gap(self, source: str, move: Move) -> None:

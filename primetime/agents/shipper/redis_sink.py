@@ -94,7 +94,8 @@ class RedisSink(PositionedSink[Batch]):
         max_ids: int = 0,
     ) -> None:
         super().__init__(spool, owns, batch_events, settle_s)
-        self._client, self._max_ids = client, max_ids
+        self._client = client
+        self._max_ids = max_ids
         self._keep_s = int(RETENTION_S + grace_s)  # an event may be counted up to `grace_s` late
         self._apply = script(client)
         self._polls = PollWindows(client, spool.directory)
@@ -107,7 +108,10 @@ class RedisSink(PositionedSink[Batch]):
             self.borders_ms = sorted(ms for window in windows for ms in (window.opened_ms, window.closed_ms))
             self._votes.follow(self._polls.windows, time.time_ns() // 1_000_000)
             self.discard_batches()
-        return super().step() or (self.step() if self._polls.is_outdated else 0)
+        events = super().step()
+        if not events and self._polls.is_outdated:
+            return self.step()  # with the new records of polls
+        return events
 
     def report(self) -> dict[str, Any]:
         return super().report() | self._votes.status(time.time_ns() // 1_000_000)
@@ -122,7 +126,8 @@ class RedisSink(PositionedSink[Batch]):
 
     def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         code, position, *counts = self._apply(keys=[f"position:{source}"], args=[batch.argument])
-        self._polls.is_outdated |= code == POLLS_CHANGED
+        if code == POLLS_CHANGED:
+            self._polls.is_outdated = True
         if code in (FENCED, POLLS_CHANGED):
             return None
         if not code:

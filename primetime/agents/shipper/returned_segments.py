@@ -40,7 +40,9 @@ def read_prefix(fd: int, end: int) -> Prefix | None:
         offset += header.bytes
         events += header.events
         crcs += header.crc.to_bytes(4)
-    return Prefix(len(crcs) // 4, events, crc32(crcs)) if offset == end else None
+    if offset != end:
+        return None
+    return Prefix(len(crcs) // 4, events, crc32(crcs))
 
 
 def matching_row(fd: int, row: Row, state: State) -> Row | None:
@@ -50,10 +52,13 @@ def matching_row(fd: int, row: Row, state: State) -> Row | None:
     written by the first version have no `crc`: they are matched by their counts, and are given one.
     """
     prefix = read_prefix(fd, row.bytes)
-    if prefix is None or prefix[:2] != (row.records, row.read) or row.crc not in (0, prefix.crc):
+    if prefix is None or (prefix.records, prefix.events) != (row.records, row.read) or row.crc not in (0, prefix.crc):
         return None
-    if row.state == DONE and SegmentReader(fd, row.bytes, row.records, row.read, error_timeout_s=0).read(state, 1):
-        return None
+    if row.state == DONE:
+        reader = SegmentReader(fd, row.bytes, row.records, row.read, error_timeout_s=0)
+        later_records = reader.read(state, 1)
+        if later_records:
+            return None
     return replace(row, crc=prefix.crc)
 
 
@@ -78,6 +83,7 @@ class ReusedNames:
         """Rename the segments that no longer have a writer."""
         for segment in list(self._segments):
             if scanned.get(segment) in (Kind.SEALED, Kind.CLOSED):
-                log.info("%s: renamed to %s", segment, self._spool.rename_to_new_source(segment))
+                renamed = self._spool.rename_to_new_source(segment)
+                log.info("%s: renamed to %s", segment, renamed)
             if scanned.get(segment) is not Kind.OPEN:
                 self._segments.discard(segment)

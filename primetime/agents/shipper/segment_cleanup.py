@@ -37,7 +37,9 @@ class SegmentCleanup:
     """Removes segments whose ledger row is `done`. `others` holds the other sinks by name."""
 
     def __init__(self, spool: Spool, ledger: Ledger, others: Mapping[str, OtherSink]) -> None:
-        self._spool, self._ledger, self._others = spool, ledger, others
+        self._spool = spool
+        self._ledger = ledger
+        self._others = others
         self._waiting: dict[SegmentId, _Waiting] = {}
         self._stuck: set[SegmentId] = set()  # segments whose deletion failed
 
@@ -83,9 +85,11 @@ class SegmentCleanup:
     def _record_skipped_sinks(self, segment: SegmentId) -> bool:
         """Note in the ledger which sinks have not consumed the segment. Return False if its row is gone."""
         waiting = self._waiting[segment]
-        if skipped := sorted(self._others.keys() - waiting.passed_s.keys()):
+        skipped = sorted(self._others.keys() - waiting.passed_s.keys())
+        if skipped:
             row = waiting.row.with_notes(**dict.fromkeys(skipped, "not waited for"))
-            if self._ledger.advance({segment: row}, {segment: row.bytes}):
+            differing = self._ledger.advance({segment: row}, {segment: row.bytes})
+            if differing:
                 return False
             log.warning(
                 "%s: removed before %s consumed it: that sink will log the repair command when it recovers",
@@ -99,7 +103,8 @@ class SegmentCleanup:
         if not self._others[name].passed(segment):
             waiting.passed_s.pop(name, None)
             return False
-        return now >= waiting.passed_s.setdefault(name, now) + self._others[name].keep_s
+        passed_s = waiting.passed_s.setdefault(name, now)
+        return now >= passed_s + self._others[name].keep_s
 
     def _remove(self, segment: SegmentId) -> bool:
         """Return whether the segment was deleted. On a read-only file system segments stay, and shipping continues."""

@@ -37,15 +37,20 @@ class SegmentDigests:
         if fd < 0:  # the segment cannot be opened, and is kept
             return
         reader = SegmentReader(fd, error_timeout_s=0)
-        while self._start and reader.offset < self._start and (records := reader.read(Live(), READ_EVENTS)):
+        while self._start and reader.offset < self._start:
+            records = reader.read(Live(), READ_EVENTS)
+            if not records:
+                break
             batch = Batch(forgotten)
             batch.add(segment, [record for record in records if record.end <= self._start])
             self._extend(batch.progress[segment].digests)
         self._start = 0
         origin = digests.origin_of(segment, row.crc)
         digests.add(hbase, origin, row.table, self._shows, row.stored_by_show)
-        segment_polls.add(hbase, origin, self._shows, row.stored_by_show, segment_polls.find_polls(fd, row.bytes))
+        polls = segment_polls.find_polls(fd, row.bytes)
+        segment_polls.add(hbase, origin, self._shows, row.stored_by_show, polls)
 
     def _extend(self, shows: Mapping[str, DigestList]) -> None:
         for show, new in shows.items():
-            self._shows.setdefault(show, DigestList(new.first_ms)).extend(new.digests, new.first_ms, new.last_ms)
+            collected = self._shows.setdefault(show, DigestList(new.first_ms))
+            collected.extend(new.digests, new.first_ms, new.last_ms)

@@ -17,13 +17,18 @@ class Selector:
     def __init__(self, shows: Sequence[str] = (), types: Sequence[str] = ()) -> None:
         self._types = frozenset(types)
         self._all = not shows and not types
-        self._has_show: Callable[[str], bool] = cache(lambda show: not shows or bool({show, _series(show)} & {*shows}))
+
+        def has_show(show: str) -> bool:
+            return not shows or show in shows or _series(show) in shows
+
+        self._has_show: Callable[[str], bool] = cache(has_show)
 
     def of(self, events: list[bytes]) -> list[bytes]:
         """Return the selected events, in their original order."""
         if not events or (self._all and decode_row_fields(events)):
             return events
-        if decoded := counted(events):
+        decoded = counted(events)
+        if decoded:
             pairs = zip(events, decoded.events, strict=True)
             return [event for event, fields in pairs if self._matches(fields.show, kind({"type": fields.type}))]
         return [event for event in events if self._matches_event(event)]

@@ -39,7 +39,8 @@ def kind(sink: str) -> Kind | None:
 
 def settings(tables: Mapping[str, Mapping[str, Any]]) -> dict[str, SinkSettings]:
     """Return each sink's settings. Raises PrimetimeError for an unknown kind, or for missing or unknown keys."""
-    if unknown := [name for name in tables if kind(name) is None]:
+    unknown = [name for name in tables if kind(name) is None]
+    if unknown:
         raise PrimetimeError(f"no sink is called {', '.join(sorted(unknown))}", hint="converge this host again")
     return {name: _read(name, table) for name, table in sorted(tables.items(), key=_order)}
 
@@ -54,8 +55,9 @@ def _read(name: str, table: Mapping[str, Any]) -> SinkSettings:
     assert sink_kind
     allowed = {field.name for field in fields(sink_kind.settings)}
     required = {field.name for field in fields(sink_kind.settings) if field.default is MISSING}
-    if wrong := (table.keys() - allowed) | (required - table.keys()):
-        keys = ", ".join(sorted(wrong))
+    wrong_keys = (table.keys() - allowed) | (required - table.keys())
+    if wrong_keys:
+        keys = ", ".join(sorted(wrong_keys))
         raise PrimetimeError(f"[{name}]: {keys}: missing or unknown", hint="converge this host again")
     return sink_kind.settings(**table)
 

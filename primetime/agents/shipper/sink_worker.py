@@ -18,9 +18,12 @@ from primetime.agents.shipper.sink import Sink
 
 log = logging.getLogger("shipper")
 
-BACKOFF_FIRST_S, BACKOFF_MAX_S = 0.1, 5.0
+BACKOFF_FIRST_S = 0.1
+BACKOFF_MAX_S = 5.0
 BACKOFF_SHARE = 0.1  # of the outage so far: most last seconds, for example while a region splits
-REPORT_EVERY_S, REPORT_BUSY_S = 0.5, 0.1  # when idle, and when busy: the reported lag is this stale
+# The time between two reports, when idle and when busy. The reported lag is this stale.
+REPORT_EVERY_S = 0.5
+REPORT_BUSY_S = 0.1
 BACKLOG_POLL_S = 0.02
 SMALL_BATCH_EVENTS = 200  # a lane gets fewer in half a second of an evening, and far more in a burst
 
@@ -32,14 +35,17 @@ class Linger:
     """
 
     def __init__(self, shortest_s: float, longest_s: float) -> None:
-        self._shortest_s, self._longest_s = shortest_s, longest_s
-        self._pause_s, self._last_batch_s = 0.0, 0.0
+        self._shortest_s = shortest_s
+        self._longest_s = longest_s
+        self._pause_s = 0.0
+        self._last_batch_s = 0.0
 
     def pause_s(self, events: int, now_s: float) -> float:
         """Return the pause after a step that has shipped so many events."""
         if events:
             wanted_s = self._pause_s * min(1.5, SMALL_BATCH_EVENTS / events)
-            self._pause_s, self._last_batch_s = max(self._shortest_s, min(wanted_s, self._longest_s)), now_s
+            self._pause_s = max(self._shortest_s, min(wanted_s, self._longest_s))
+            self._last_batch_s = now_s
         elif now_s - self._last_batch_s >= self._longest_s:
             self._pause_s = 0.0
         return self._pause_s
@@ -52,7 +58,9 @@ class Throttle:
     """
 
     def __init__(self, others_are_behind: Callable[[], bool], max_pause_s: float, share: float) -> None:
-        self._others_are_behind, self._max_pause_s, self._share = others_are_behind, max_pause_s, share
+        self._others_are_behind = others_are_behind
+        self._max_pause_s = max_pause_s
+        self._share = share
         self._since: float | None = None
 
     def should_wait(self) -> bool:
@@ -61,7 +69,8 @@ class Throttle:
             self._since = None
             return False
         now = time.monotonic()
-        self._since = now if self._since is None else self._since
+        if self._since is None:
+            self._since = now
         return now < self._since + self._max_pause_s
 
     def reset(self) -> None:
@@ -70,9 +79,10 @@ class Throttle:
 
     def rest_s(self, took_s: float) -> float:
         """Return the pause after a step that took `took_s` seconds. It is 0 unless other sinks are behind."""
-        return (
-            0.0 if self._since is None else min(took_s * (1 - self._share) / max(self._share, 0.001), self._max_pause_s)
-        )
+        if self._since is None:
+            return 0.0
+        rest_s = took_s * (1 - self._share) / max(self._share, 0.001)
+        return min(rest_s, self._max_pause_s)
 
 
 class Lane:
@@ -111,7 +121,8 @@ class Lane:
         `batch_events` is the size of a full batch.
         """
         while not stop.is_set() and os.getppid() == supervisor:
-            self._rest(stop, self._step(batch_events))
+            pause_s = self._step(batch_events)
+            self._rest(stop, pause_s)
             self._report(REPORT_BUSY_S if self._stepped else REPORT_EVERY_S)
         self._report()
 
@@ -137,7 +148,8 @@ class Lane:
         if self._failing_since is not None:
             log.info("recovered after %.1f s", time.monotonic() - self._failing_since)
         self._failing_since = None
-        self._stepped, self._is_idle = events > 0, events == 0
+        self._stepped = events > 0
+        self._is_idle = events == 0
         if self._is_idle and self._throttle:
             self._throttle.reset()
         if events:
@@ -156,7 +168,8 @@ class Lane:
             log.warning("retrying until it works: %s", error)
         self._last_error = str(error)
         self._retries += 1
-        backoff_s = min(BACKOFF_FIRST_S + BACKOFF_SHARE * (time.monotonic() - self._failing_since), BACKOFF_MAX_S)
+        failing_s = time.monotonic() - self._failing_since
+        backoff_s = min(BACKOFF_FIRST_S + BACKOFF_SHARE * failing_s, BACKOFF_MAX_S)
         return random.uniform(backoff_s / 2, backoff_s)
 
     def _report(self, every_s: float = 0) -> None:
@@ -165,12 +178,14 @@ class Lane:
         self._reported_s = time.monotonic()
         failing_s = 0.0 if self._failing_since is None else time.monotonic() - self._failing_since
         content = {
+            **self._sink.report(),
             "failing_s": round(failing_s, 1),
             "retries": self._retries,
             "last_error": self._last_error,
             "last_batch_ms": self._last_batch_ms,
+            "behind": self._behind,
         }
-        content = {**self._sink.report(), **content, "behind": self._behind}
-        if (reported := repr(content)) != self._reported:
+        snapshot = repr(content)
+        if snapshot != self._reported:
             lane_status.write(self._file, content)
-            self._reported = reported
+            self._reported = snapshot

@@ -27,7 +27,8 @@ from primetime.storage.tables.spool_records import HEARTBEAT_S, IN_REDIS, SpoolR
 log = logging.getLogger("shipper")
 
 LAUNCHING = Path("/run/primetime-launching")  # no phone reaches this machine yet (machines/ec2/bootstrap.py)
-POLL_S, RETRY_S = 0.25, 1.0
+POLL_S = 0.25
+RETRY_S = 1.0
 SETTLE_S = 2.0  # a collector that has begun to drain answers its last request within this time
 MERGE_POLL_S = ledger_merge.EVERY_MS / 1000
 FULL_MERGE_S = 3600.0  # also before the first one, so that an upgrade has reached all shippers
@@ -36,9 +37,10 @@ MAX_WAITING_EVENTS = 5000  # with more, a merge would take CPU from a lane that 
 
 
 class SpoolRecorder:
-    """`is_last_run`: the shipper exits when the spool is empty. `waiting` estimates the events that are not stored.
+    """Writes the record of one spool.
 
-    `fallback` gets the record while HBase does not take it.
+    `is_last_run` means that the shipper exits when the spool is empty. `waiting` estimates the events that are not
+    stored. `fallback` gets the record while HBase does not take it.
     """
 
     def __init__(
@@ -51,9 +53,13 @@ class SpoolRecorder:
         node: str = "",
         fallback: redis.Redis | None = None,
     ) -> None:
-        self._fallback, self._is_in_redis = fallback, False
-        self._spool, self._hbase, self._waiting = spool, hbase, waiting
-        self._drain_file, self._is_last_run = drain_file, is_last_run
+        self._fallback = fallback
+        self._is_in_redis = False
+        self._spool = spool
+        self._hbase = hbase
+        self._waiting = waiting
+        self._drain_file = drain_file
+        self._is_last_run = is_last_run
         self._node = node or socket.gethostname()
         self._written: tuple[str, SpoolState, dict[str, int]] | None = None
         self._written_s = float("-inf")
@@ -69,8 +75,8 @@ class SpoolRecorder:
 
     def step(self) -> None:
         """Write the record if it has changed or its heartbeat is due."""
-        # A machine whose launch fails ends without a drain, and has lost nothing.
-        if (name := self._spool.ulid()) and (not LAUNCHING.exists() or any(self._spool.last_numbers().values())):
+        name = self._spool.ulid()
+        if name and self._may_have_events():
             try:
                 self._record_own(name)
             except HbaseUnavailable:
@@ -83,9 +89,14 @@ class SpoolRecorder:
                 self._write(path.stem, SpoolState.DRAINED, last, last)
             path.unlink()
 
+    def _may_have_events(self) -> bool:
+        """A machine whose launch fails ends without a drain and has lost nothing, so it must not get a record."""
+        return not LAUNCHING.exists() or any(self._spool.last_numbers().values())
+
     def _record_own(self, name: str) -> None:
         # In this order: no segment can begin after the first answer, or escape both of the others.
-        has_ended, last = self._has_ended(name), self._spool.last_numbers()
+        has_ended = self._has_ended(name)
+        last = self._spool.last_numbers()
         segments = Spool(self._spool.directory).scan()
         state = SpoolState.DRAINED if has_ended and not segments else SpoolState.OPEN
         if (name, state, last) == self._written and time.monotonic() < self._written_s + HEARTBEAT_S:
@@ -94,14 +105,16 @@ class SpoolRecorder:
         for source, number in segments:
             removed[source] = min(number - 1, removed.get(source, number))
         self._write(name, state, last, removed)
-        self._written, self._written_s = (name, state, last), time.monotonic()
+        self._written = (name, state, last)
+        self._written_s = time.monotonic()
         if state is SpoolState.DRAINED:
             (self._spool.directory / UNDRAINED).unlink(missing_ok=True)
 
     def _record_in_redis(self, name: str) -> None:
         """A new shipper counts nothing before it has reached HBase, so this may be the only trace of its events."""
         if self._fallback and Spool(self._spool.directory).scan():
-            now_ms, last = time.time_ns() // 1_000_000, self._spool.last_numbers()
+            now_ms = time.time_ns() // 1_000_000
+            last = self._spool.last_numbers()
             record = SpoolRecord(self._node, SpoolState.OPEN, now_ms, last, waiting=self._waiting())
             with suppress(redis.RedisError):
                 self._fallback.hset(IN_REDIS, name, msgspec.json.encode(record))
@@ -116,7 +129,8 @@ class SpoolRecorder:
 
     def _has_ended(self, name: str) -> bool:
         """Return whether the spool was told to drain, and can get no further segment."""
-        if not (is_draining := self._drain_file.exists()):
+        is_draining = self._drain_file.exists()
+        if not is_draining:
             self._serving_s = time.monotonic()
         if self._spool.has_collector():
             return is_draining and time.monotonic() >= self._serving_s + SETTLE_S
@@ -135,23 +149,26 @@ class SpoolRecorder:
                 (self._spool.directory / UNDRAINED).touch(0o640)
         highest = {source: max(before.last.get(source, 0), last.get(source, 0)) for source in {*before.last, *last}}
         waiting = self._waiting() if state is SpoolState.OPEN else 0
-        node, now_ms = before.node or self._node, time.time_ns() // 1_000_000
+        node = before.node or self._node
+        now_ms = time.time_ns() // 1_000_000
         spool_records.write(self._hbase, name, SpoolRecord(node, state, now_ms, highest, removed, waiting))
 
 
 def keep_merging(spool: Spool, hbase: Hbase, waiting: Callable[[], int], stop: Event) -> None:
     """Merge the ledger's finished rows until `stop` is set: quickly while events arrive, and fully once an hour."""
-    full_s = time.monotonic() + FULL_MERGE_S
-    numbers = deque[dict[str, int]]([{}], maxlen=QUIET_POLLS)
+    next_full_s = time.monotonic() + FULL_MERGE_S
+    recent_numbers = deque[dict[str, int]]([{}], maxlen=QUIET_POLLS)
     while not stop.wait(MERGE_POLL_S):
         try:
-            numbers.append(spool.last_numbers())
-            is_quick = time.monotonic() < full_s
-            if waiting() > MAX_WAITING_EVENTS or (is_quick and numbers[0] == numbers[-1]):
+            recent_numbers.append(spool.last_numbers())
+            is_quick = time.monotonic() < next_full_s
+            is_quiet = recent_numbers[0] == recent_numbers[-1]
+            if waiting() > MAX_WAITING_EVENTS or (is_quick and is_quiet):
                 continue
             if not is_quick:
-                full_s = time.monotonic() + FULL_MERGE_S
-            if rows := ledger_merge.merge_if_due(hbase, time.time_ns() // 1_000_000, is_quick=is_quick):
+                next_full_s = time.monotonic() + FULL_MERGE_S
+            rows = ledger_merge.merge_if_due(hbase, time.time_ns() // 1_000_000, is_quick=is_quick)
+            if rows:
                 log.info("merged %d finished rows of the ledger", rows)
         except (PrimetimeError, OSError) as error:
             log.warning("the ledger's finished rows will be merged later: %s", error)

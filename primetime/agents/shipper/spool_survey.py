@@ -49,25 +49,26 @@ def survey(spool: Spool, positions: Positions) -> dict[str, Any]:
         except OSError as error:
             fault = Fault(0, f"cannot be read: {error.strerror}")
             segments[str(segment)] = {**_EMPTY, "kind": kind.value, "fault": fault._asdict()}
-    return {"at_ms": at_ms, "last": last, "segments": segments, "spools": list(filter(None, [spool.ulid()]))}
+    name = spool.ulid()
+    return {"at_ms": at_ms, "last": last, "segments": segments, "spools": [name] if name else []}
 
 
 def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions) -> dict[str, Any]:
     """Describe one segment. `seconds` has [received_ms, preceding events] for each second with events."""
-    hbase = positions.get("hbase", {}).get(str(segment), [0, 0, 0])
+    hbase_position = positions.get("hbase", {}).get(str(segment), [0, 0, 0])
     number, _, offset = str(positions.get("redis", {}).get(segment.source, "")).partition(":")
-    redis = int(offset) if number == str(segment.number) and offset.isdecimal() else 0
-    valid = {"hbase": tuple(hbase) == (0, 0, 0), "redis": redis == 0}
+    redis_offset = int(offset) if number == str(segment.number) and offset.isdecimal() else 0
+    valid = {"hbase": tuple(hbase_position) == (0, 0, 0), "redis": redis_offset == 0}
     seconds: list[tuple[int, int]] = []
     with spool.opened(segment) as fd:
         reader = SegmentReader(fd, error_timeout_s=0)
         for record in _records(reader, spool, segment, kind):
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
                 seconds.append((record.received_ms, reader.events - record.number))
-            valid["hbase"] |= [reader.offset, reader.records, reader.events] == list(hbase)
-            valid["redis"] |= record.offset < redis <= record.end and _is_event_boundary(record, redis)
+            valid["hbase"] |= [reader.offset, reader.records, reader.events] == list(hbase_position)
+            valid["redis"] |= record.offset < redis_offset <= record.end and _is_event_boundary(record, redis_offset)
             # The shipper has counted the lines up to its position, and the checksum shows that they are the same.
-            reader.unsplit = not redis and reader.offset < hbase[0]
+            reader.unsplit = not redis_offset and reader.offset < hbase_position[0]
         return {
             "kind": kind.value,
             "bytes": reader.offset,
@@ -109,14 +110,16 @@ def pending(spool: Spool, positions: Mapping[str, str]) -> Iterator[tuple[bytes,
         number, _, offset = (positions.get(segment.source) or "1:0").partition(":")
         if segment.number < int(number):
             continue
-        after = int(offset) if segment.number == int(number) else 0
+        start_offset = int(offset) if segment.number == int(number) else 0
         with contextlib.suppress(FileNotFoundError), spool.opened(segment) as fd:
             for record in _records(SegmentReader(fd, error_timeout_s=0), spool, segment, kind):
                 at = record.payload_at
                 for index, event in enumerate(record.events):
-                    if at >= after:
+                    if at >= start_offset:
                         identity = digest(event)
-                        yield identity if record.has_verified(index) else unverified(identity), record.received_ms
+                        if not record.has_verified(index):
+                            identity = unverified(identity)
+                        yield identity, record.received_ms
                     at += len(event) + 1
 
 
@@ -127,8 +130,8 @@ def main() -> int:
     parser.add_argument("--config", type=Path, required=True, help="the file that the shipper role writes")
     parser.add_argument("--pending", action="store_true", help="the events that Redis has yet to count")
     options = parser.parse_args()
-    own = load(options.config).spool
-    spools = [Spool(path) for path in (own, *adopted(own))]
+    own_spool = load(options.config).spool
+    spools = [Spool(path) for path in (own_spool, *adopted(own_spool))]
     positions = json.load(sys.stdin)
     if options.pending:
         for spool in spools:
@@ -142,11 +145,11 @@ def main() -> int:
 
 def merge(reports: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Merge the surveys of one host's spools. `at_ms` is that of the earliest."""
-    joined: dict[str, Any] = {"at_ms": min(report["at_ms"] for report in reports), "last": {}, "segments": {}}
+    merged: dict[str, Any] = {"at_ms": min(report["at_ms"] for report in reports), "last": {}, "segments": {}}
     for report in reports:
-        joined["last"] |= report["last"]
-        joined["segments"] |= report["segments"]
-    return joined | {"spools": [name for report in reports for name in report["spools"]]}
+        merged["last"] |= report["last"]
+        merged["segments"] |= report["segments"]
+    return merged | {"spools": [name for report in reports for name in report["spools"]]}
 
 
 if __name__ == "__main__":

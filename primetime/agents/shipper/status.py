@@ -16,7 +16,7 @@ from primetime.storage.spool.directory import Kind, SegmentId, Spool
 from primetime.storage.spool.record import LINE_MAX, Header, ends, head
 
 _SUMS = ("batches", "events", "dead_letters", "resent", "retries")
-_OF_LANES = (*_SUMS, "clients", "skipped_reports", "polls")
+_LANE_KEYS = (*_SUMS, "clients", "skipped_reports", "polls")
 _SEARCH_BYTES = 1024 * 1024  # how far to search for a record header
 _HEADER_MARKERS = (b"\nP1 ", b"\nP2 ")
 
@@ -57,13 +57,18 @@ def compose(spool: Spool, lanes: Mapping[str, dict[str, Any]], **supervisor: Any
     for name in dict.fromkeys((*ALONE, *map(sink_of, lanes))):
         reports = [report for lane, report in lanes.items() if sink_of(lane) == name]
         if reports or name == "hbase":
-            sinks[name] = {**_lag(spool, segments, _offsets(segments, reports)), **_merged(reports)}
+            lag = _lag(spool, segments, _offsets(segments, reports))
+            sinks[name] = {**lag, **_merged(reports)}
         else:
             sinks[name] = {"disabled": True}
-    counted = {lane: {key: report[key] for key in _OF_LANES if key in report} for lane, report in lanes.items()}
+    counters = {lane: _lane_counters(report) for lane, report in lanes.items()}
     spool_bytes = sum(_on_disk(spool, segment) for segment in segments)
     summary = {"at_ms": time.time_ns() // 1_000_000, "segments": len(segments), "spool_bytes": spool_bytes}
-    return {**summary, **supervisor, "covered": spool.covered(), "sinks": sinks, "lanes": counted}
+    return {**summary, **supervisor, "covered": spool.covered(), "sinks": sinks, "lanes": counters}
+
+
+def _lane_counters(report: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: report[key] for key in _LANE_KEYS if key in report}
 
 
 def _merged(reports: list[dict[str, Any]]) -> Totals:
@@ -82,9 +87,13 @@ def _offsets(segments: Mapping[SegmentId, Kind], reports: list[dict[str, Any]]) 
 
     A sink reports its progress by segment (`offsets`, `done`, `kept`) or by source (`positions`).
     """
-    offsets = {segment: offset for report in reports for segment, offset in report.get("offsets", {}).items()}
-    ended = {segment for report in reports for key in ("done", "kept") for segment in report.get(key, ())}
-    positions = {source: position for report in reports for source, position in report.get("positions", {}).items()}
+    offsets: dict[str, int] = {}  # by segment
+    positions: dict[str, str] = {}  # by source
+    ended: set[str] = set()
+    for report in reports:
+        offsets.update(report.get("offsets", {}))
+        positions.update(report.get("positions", {}))
+        ended.update(report.get("done", ()), report.get("kept", ()))
     behind = {}
     for segment in segments:
         number, _, offset = positions.get(segment.source, "0:0").partition(":")
@@ -99,11 +108,11 @@ def _lag(spool: Spool, segments: Mapping[SegmentId, Kind], offsets: Mapping[Segm
     oldest_ms = now_ms = time.time_ns() // 1_000_000
     for segment, offset in offsets.items():
         with contextlib.suppress(OSError), spool.opened(segment) as fd:  # gone, or its lane reports the error
-            behind = max(0, _written_end(fd, offset, segments[segment]) - offset)
-            first = _first_unshipped(fd, offset) if behind else None
-            lag_bytes += behind
+            unshipped_bytes = max(0, _written_end(fd, offset, segments[segment]) - offset)
+            first = _first_unshipped(fd, offset) if unshipped_bytes else None
+            lag_bytes += unshipped_bytes
             if first:
-                lag_events += max(1, behind * first.events // first.payload_bytes)
+                lag_events += max(1, unshipped_bytes * first.events // first.payload_bytes)
                 oldest_ms = min(oldest_ms, first.received_ms)
     return {"lag_bytes": lag_bytes, "lag_events": lag_events, "lag_seconds": round((now_ms - oldest_ms) / 1000, 1)}
 
@@ -117,14 +126,18 @@ def _first_unshipped(fd: int, offset: int) -> Header | None:
     line = os.pread(fd, LINE_MAX, offset)
     if ends(line):
         return None
-    if header := head(line):
+    header = head(line)
+    if header:
         return header
-    near = os.pread(fd, _SEARCH_BYTES, offset)
+    after = os.pread(fd, _SEARCH_BYTES, offset)
     before = os.pread(fd, min(offset, _SEARCH_BYTES), max(0, offset - _SEARCH_BYTES))
-    after = min((at for marker in _HEADER_MARKERS if (at := near.find(marker)) >= 0), default=-1)
+    # A marker begins with the newline before its header. Without a marker, these offsets are 0.
+    next_markers = [at for at in map(after.find, _HEADER_MARKERS) if at >= 0]
+    next_at = min(next_markers, default=-1) + 1
+    enclosing_at = max(map(before.rfind, _HEADER_MARKERS)) + 1
     return (
-        head(near[after + 1 :][:LINE_MAX])
-        or head(before[max(map(before.rfind, _HEADER_MARKERS)) + 1 :][:LINE_MAX])
+        head(after[next_at : next_at + LINE_MAX])
+        or head(before[enclosing_at : enclosing_at + LINE_MAX])
         or head(os.pread(fd, LINE_MAX, 0))
     )
 

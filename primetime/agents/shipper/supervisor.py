@@ -41,7 +41,8 @@ STATUS_EVERY_S = 1.0
 STOP_WITHIN_S = 5.0  # a put may block a lane for longer; it is repeated after the next start
 RESTART_MAX_S = 30.0
 STATUS = "status.json"
-METRICS, POLLS = "metrics", "polls"
+METRICS = "metrics"
+POLLS = "polls"
 POLLS_TIMEOUT_S = 5.0
 
 _processes = multiprocessing.get_context("fork")
@@ -60,32 +61,38 @@ class _Child:
 
 def _run_lane(config: Config, sinks: Mapping[str, SinkSettings], name: str, drain: bool, supervisor: int) -> None:
     stop = stop_at_sigterm()
-    sink_name, number = sink_of(name), int(name.rpartition("-")[2])
-    sink_kind, settings, throttle = kind(sink_name), sinks[sink_name], None
+    sink_name = sink_of(name)
+    number = int(name.rpartition("-")[2])
+    sink_kind = kind(sink_name)
+    settings = sinks[sink_name]
+    throttle = None
     assert sink_kind
     if settings.nice:
         os.setpriority(os.PRIO_PROCESS, 0, settings.nice)
     if settings.waits_s:
         higher_priority = takewhile(sink_name.__ne__, sinks)
         throttle = Throttle(lane_status.Backlog(config.run, higher_priority), settings.waits_s, settings.share)
-    sink = sink_kind.make(Assignment(Spool(config.spool), config.run, number, settings.lanes, sinks), settings)
+    assignment = Assignment(Spool(config.spool), config.run, number, settings.lanes, sinks)
+    sink = sink_kind.make(assignment, settings)
     if isinstance(sink, PositionedSink) and config.sinks["hbase"].get("is_declared", True):
         sink.forgotten = from_file(config.run, config.spool)
     if isinstance(settings, hbase_sink.Settings) and number == 0:
         _start_recording(config, settings, sinks.get("redis"), drain, stop)
-    active_s, idle_s = (max(ms / 1000, settings.rest_s) for ms in (config.poll_active_ms, config.poll_idle_ms))
+    active_s = max(config.poll_active_ms / 1000, settings.rest_s)
+    idle_s = max(config.poll_idle_ms / 1000, settings.rest_s)
     has_backlog = sink.has_backlog if isinstance(sink, hbase_sink.HbaseSink) else None
     lane = Lane(name, sink, config.run, active_s, idle_s, throttle, settings.linger_s, has_backlog)
     lane.run(stop, settings.batch_events, supervisor)
 
 
 def _start_recording(
-    config: Config, settings: hbase_sink.Settings, counts: SinkSettings | None, drain: bool, stop: Event
+    config: Config, settings: hbase_sink.Settings, redis_settings: SinkSettings | None, drain: bool, stop: Event
 ) -> None:
     def waiting() -> int:
-        return int(lane_status.read(config.run / STATUS).get("sinks", {}).get("hbase", {}).get("lag_events", 0))
+        sinks = lane_status.read(config.run / STATUS).get("sinks", {})
+        return int(sinks.get("hbase", {}).get("lag_events", 0))
 
-    fallback = redis_sink.client_for(counts) if isinstance(counts, redis_sink.Settings) else None
+    fallback = redis_sink.client_for(redis_settings) if isinstance(redis_settings, redis_sink.Settings) else None
     recorder = SpoolRecorder(
         Spool(config.spool), settings.connect(), Path(config.drain_file), drain, waiting, config.node, fallback
     )
@@ -99,18 +106,22 @@ def _run_exporter(config: Config, supervisor: int) -> None:
 
 
 def _run_publisher(config: Config, sinks: Mapping[str, SinkSettings], declared: Path, supervisor: int) -> None:
-    stop, store, counts = stop_at_sigterm(), sinks["hbase"], sinks.get("redis")
-    assert isinstance(store, hbase_sink.Settings)
-    first, *others = ((host, store.port) for host in store.hosts)
-    client = redis_sink.client_for(counts) if isinstance(counts, redis_sink.Settings) else None
-    Publisher(declared, config.spool, Hbase(*first, POLLS_TIMEOUT_S, others), client).run(stop, supervisor)
+    stop = stop_at_sigterm()
+    hbase_settings = sinks["hbase"]
+    redis_settings = sinks.get("redis")
+    assert isinstance(hbase_settings, hbase_sink.Settings)
+    first, *others = ((host, hbase_settings.port) for host in hbase_settings.hosts)
+    client = redis_sink.client_for(redis_settings) if isinstance(redis_settings, redis_sink.Settings) else None
+    hbase = Hbase(*first, POLLS_TIMEOUT_S, others)
+    Publisher(declared, config.spool, hbase, client).run(stop, supervisor)
 
 
 class Supervisor:
     """Runs the configured lanes, and restarts those that die. With the file `polls`, it also publishes polls."""
 
     def __init__(self, config: Config, polls: Path | None = None, drain: bool = False) -> None:
-        self._config, self._drain = config, drain
+        self._config = config
+        self._drain = drain
         self._spool = Spool(config.spool)
         self._folder = config.spool.stat()
         self._orphan_closer = OrphanCloser(self._spool)
@@ -156,10 +167,12 @@ class Supervisor:
                 continue
             if child.process:
                 child.deaths += 1
-                child.in_a_row = 0 if now > child.start_s + RESTART_MAX_S else min(child.in_a_row + 1, 10)
+                has_run_long = now > child.start_s + RESTART_MAX_S
+                child.in_a_row = 0 if has_run_long else min(child.in_a_row + 1, 10)
                 pause_s = min(2.0**child.in_a_row, RESTART_MAX_S)
                 log.error("%s: exited with code %s: restarting in %d s", name, child.process.exitcode, pause_s)
-                child.process, child.start_s = None, now + pause_s
+                child.process = None
+                child.start_s = now + pause_s
             if now >= child.start_s:
                 child.process = _processes.Process(target=child.run, args=(os.getpid(),), name=name)
                 child.process.start()
@@ -195,10 +208,11 @@ class Supervisor:
         """Return 0 if the spool's drain is complete, 3 if only unshippable segments remain, otherwise None."""
         segments = {str(segment) for segment in self._spool.scan()}
         if not segments:
-            return None if self._spool.is_undrained() and not self._spool.has_collector() else 0
-        kept = {
-            segment: reason for report in self._reports().values() for segment, reason in report.get("kept", {}).items()
-        }
+            awaits_record = self._spool.is_undrained() and not self._spool.has_collector()
+            return None if awaits_record else 0
+        kept: dict[str, str] = {}
+        for report in self._reports().values():
+            kept.update(report.get("kept", {}))
         if segments - kept.keys():
             return None
         for segment in sorted(segments):

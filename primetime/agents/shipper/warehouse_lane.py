@@ -76,22 +76,24 @@ class WarehouseSink(PositionedSink[Batch]):
 
     def apply(self, source: str, batch: Batch) -> AppliedBatch | str | None:
         """Store a batch, one call for each piece. Events stored before the position moves are not stored twice."""
-        *first, last = batch.pieces or [b""]
+        *earlier_pieces, last_piece = batch.pieces or [b""]
         with self._use_connection() as connection:
-            results = [store(connection, source, piece) for piece in first]
-            values = source, batch.start, batch.end, batch.gap, lines_for(connection, last)
+            results = [store(connection, source, piece) for piece in earlier_pieces]
+            move = source, batch.start, batch.end, batch.gap
+            lines = lines_for(connection, last_piece)
             query = "SELECT * FROM lane.take_and_move(%s, %s, %s, %s, %b)"
-            previous, new, refused, reasons = fetch_row(connection, query, *values)
+            previous, new, refused, reasons = fetch_row(connection, query, *move, lines)
             if previous != batch.start:
                 return str(previous)
             results.append(InsertCounts(new or 0, len(refused or ())))
             if refused:
                 with connection.transaction():
                     set_aside(connection, refused, reasons)
-                    previous = fetch_row(connection, "SELECT lane.move(%s, %s, %s, %s)", *values[:4])[0]
+                    previous = fetch_row(connection, "SELECT lane.move(%s, %s, %s, %s)", *move)[0]
                     if previous != batch.start:
                         return str(previous)
-        return AppliedBatch(batch.events, batch.events - sum(map(sum, results)))
+        first_arrivals = sum(result.new + result.refused for result in results)
+        return AppliedBatch(batch.events, resent=batch.events - first_arrivals)
 
     @contextlib.contextmanager
     def _use_connection(self) -> Iterator[Connection]:

@@ -52,7 +52,8 @@ class RefusedEvents:
         if size >= MAX_REFUSED_BYTES:
             return
         with self._file.open("a") as file:
-            file.write(json.dumps({"why": reason, "event": event.decode(errors="backslashreplace")}) + "\n")
+            entry = {"why": reason, "event": event.decode(errors="backslashreplace")}
+            file.write(json.dumps(entry) + "\n")
             file.flush()
             os.fsync(file.fileno())  # before the checkpoint passes the event
         if not size:
@@ -71,7 +72,8 @@ def _signer(file: str) -> Callable[[str], str] | None:
         key = Path(file).read_text().split("\n")[0]
         text = f"v1.{int(time.time()) + TOKEN_S}.{show}.*"
         signature = hmac.new(key.encode(), text.encode(), hashlib.sha256).digest()[:16]
-        return f"Bearer {text}.{base64.urlsafe_b64encode(signature).decode().rstrip('=')}"
+        encoded_signature = base64.urlsafe_b64encode(signature).decode().rstrip("=")
+        return f"Bearer {text}.{encoded_signature}"
 
     return authorization
 
@@ -105,7 +107,7 @@ def _run_flow(name: str, flow: Flow, stop: Event) -> None:
 
 
 def _render_metrics(flows: Mapping[str, Flow]) -> str:
-    """The metrics in Prometheus's text format (docs/metrics.md)."""
+    """Return the metrics in Prometheus' text format (docs/metrics.md)."""
     metrics: dict[str, Callable[[Flow], float]] = {
         "behind_seconds": lambda flow: flow.reader.behind_s,
         "events_total": lambda flow: flow.reader.events,

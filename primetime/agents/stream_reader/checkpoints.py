@@ -20,19 +20,20 @@ class Checkpoints:
     """
 
     def __init__(self, file: Path, stream: str) -> None:
-        self._file, self._stream = file, stream
+        self._file = file
+        self._stream = stream
         saved = json.loads(file.read_text()) if file.exists() else {}
-        named = saved.pop("stream", None)
+        saved_stream = saved.pop("stream", None)
         self._ends: dict[str, str] = saved.pop("ends", {})  # last sequence numbers of the shards that have ended
         self._positions: dict[str, str] = saved
         self._just_ended = set[str]()  # a list of the shards may still show these as open
-        if named not in (None, stream):
-            self.reset(f"they are those of {named}")
-        elif saved and not named:
+        if saved_stream not in (None, stream):
+            self.reset(f"they are those of {saved_stream}")
+        elif saved and not saved_stream:
             self._write()
 
     def position(self, shard: str) -> str:
-        """The saved position; empty if the shard has not been read."""
+        """Return the saved position, or an empty one if the shard has not been read."""
         return self._positions.get(shard, "")
 
     def save(self, shard: str, position: str) -> None:
@@ -49,25 +50,30 @@ class Checkpoints:
         positions = {shard: position for shard, position in self._positions.items() if shard in ends}
         ended = {shard: ends[shard] for shard, position in positions.items() if position == ENDED}
         for shard, end in ended.items():
-            if self._ends.get(shard, end) != end or not (end or shard in self._just_ended):
+            has_other_end = self._ends.get(shard, end) != end
+            is_open_again = not end and shard not in self._just_ended
+            if has_other_end or is_open_again:
                 self.reset(f"{shard} is not the shard that had ended")
                 return False
         closed = {shard: end for shard, end in ended.items() if end}
         if (positions, closed) != (self._positions, self._ends):
-            self._positions, self._ends = positions, closed
+            self._positions = positions
+            self._ends = closed
             self._write()
         return True
 
     def reset(self, reason: str) -> None:
         """Drop all positions, because they describe another stream."""
         log.warning("%s: dropping the positions, and reading from the oldest record: %s", self._stream, reason)
-        self._positions, self._ends, self._just_ended = {}, {}, set()
+        self._positions = {}
+        self._ends = {}
+        self._just_ended = set()
         self._write()
 
     def _write(self) -> None:
-        new = self._file.with_suffix(".new")
-        with new.open("w") as file:
+        temporary = self._file.with_suffix(".new")
+        with temporary.open("w") as file:
             json.dump({"stream": self._stream, "ends": self._ends, **self._positions}, file)
             file.flush()
             os.fsync(file.fileno())
-        new.rename(self._file)
+        temporary.rename(self._file)

@@ -12,9 +12,14 @@ from threading import Event
 
 log = logging.getLogger("stream")
 
-MAX_EVENTS, MAX_BYTES = 100, 250_000  # the collector's limits for a request
+# The collector's limits for a request.
+MAX_EVENTS = 100
+MAX_BYTES = 250_000
+
 TIMEOUT_S = 30.0
-MIN_PAUSE_S, MAX_PAUSE_S = 0.2, 5.0  # between retries
+# Between retries.
+MIN_PAUSE_S = 0.2
+MAX_PAUSE_S = 5.0
 
 OnRefused = Callable[[bytes, str], None]
 
@@ -32,7 +37,10 @@ class Collector:
     def __init__(
         self, address: str, stop: Event, on_refused: OnRefused, authorize: Callable[[str], str] | None = None
     ) -> None:
-        self._address, self._stop, self._on_refused, self._authorize = address, stop, on_refused, authorize
+        self._address = address
+        self._stop = stop
+        self._on_refused = on_refused
+        self._authorize = authorize
         self._connection: http.client.HTTPConnection | None = None
         self._last_error = ""
 
@@ -46,7 +54,8 @@ class Collector:
         """Split a batch by show if tokens are required: a token is valid for one show."""
         shows: dict[str, list[bytes]] = {}
         for event in batch:
-            shows.setdefault(_show_of(event) if self._authorize else "", []).append(event)
+            show = _show_of(event) if self._authorize else ""
+            shows.setdefault(show, []).append(event)
         yield from shows.items()
 
     def _deliver(self, events: list[bytes]) -> None:
@@ -72,7 +81,8 @@ class Collector:
             try:
                 status, message = self._post(batch)
             except (OSError, http.client.HTTPException) as error:
-                status, message = 0, str(error) or type(error).__name__
+                status = 0
+                message = str(error) or type(error).__name__
                 self._close()
             if status in (204, 400, 413):
                 self._last_error = ""
@@ -99,11 +109,13 @@ class Collector:
 
 
 def _batches(events: list[bytes]) -> Iterator[list[bytes]]:
-    batch, size = list[bytes](), 0
+    batch = list[bytes]()
+    size = 0
     for event in events:
         if batch and (len(batch) == MAX_EVENTS or size + len(event) > MAX_BYTES):
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(event)
         size += len(event) + 1
     if batch:
@@ -111,7 +123,7 @@ def _batches(events: list[bytes]) -> Iterator[list[bytes]]:
 
 
 def _show_of(event: bytes) -> str:
-    """The show of an event; empty if it has none."""
+    """Return the show of an event, or an empty text if it has none."""
     with contextlib.suppress(ValueError, TypeError, AttributeError):
         return str(json.loads(event).get("show", ""))
     return ""
@@ -120,4 +132,5 @@ def _show_of(event: bytes) -> str:
 def _split_lines(event: bytes) -> list[bytes]:
     """Split a record of newline-delimited JSON into its events. Empty for any other record."""
     lines = [line for line in event.splitlines() if line.strip()]
-    return lines if len(lines) > 1 and all(line.lstrip()[:1] == b"{" for line in lines) else []
+    are_objects = all(line.lstrip().startswith(b"{") for line in lines)
+    return lines if len(lines) > 1 and are_objects else []

@@ -35,7 +35,9 @@ class Schedule:
     last_error: str = ""
 
     def record_success(self, due_s: float) -> None:
-        self.due_s, self.failures, self.last_error = due_s, 0, ""
+        self.due_s = due_s
+        self.failures = 0
+        self.last_error = ""
 
     def record_failure(self, now_s: float, summary: str, error: PrimetimeError) -> None:
         """Back off. A repeated message is logged once."""
@@ -43,7 +45,8 @@ class Schedule:
         if message != self.last_error:
             log.warning("%s", message)
         self.due_s = now_s + RETRY_PAUSES_S[min(self.failures, len(RETRY_PAUSES_S) - 1)]
-        self.failures, self.last_error = self.failures + 1, message
+        self.failures = self.failures + 1
+        self.last_error = message
 
 
 @dataclass
@@ -70,7 +73,10 @@ class Reader:
         send: Callable[[list[bytes]], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._connect, self._stream, self._checkpoints, self._send = connect, stream, checkpoints, send
+        self._connect = connect
+        self._stream = stream
+        self._checkpoints = checkpoints
+        self._send = send
         self._clock = clock
         self._connected: StreamsDriver | None = None
         self._active: dict[str, ShardState] = {}  # replaced as a whole, because the metrics thread reads it
@@ -82,9 +88,11 @@ class Reader:
     @property
     def behind_s(self) -> float:
         """The lag of the slowest shard: Kinesis's figure, plus the time for which the next page is overdue."""
-        now_s, unlisted_since_s = self._clock(), self._unlisted_since_s
+        now_s = self._clock()
+        unlisted_since_s = self._unlisted_since_s
         lags = [shard.behind_s + max(now_s - shard.unread_since_s, 0.0) for shard in self._active.values()]
-        return max([*lags, 0.0 if unlisted_since_s is None else now_s - unlisted_since_s])
+        unlisted_s = 0.0 if unlisted_since_s is None else now_s - unlisted_since_s
+        return max([*lags, unlisted_s])
 
     @property
     def _client(self) -> StreamsDriver:
@@ -139,7 +147,8 @@ class Reader:
                 self._list_again()
                 return
             # A throttled iterator is still valid, and may be far beyond the checkpoint in a shard with few records.
-            if not (isinstance(error, AwsError) and error.code == THROTTLED):
+            is_throttled = isinstance(error, AwsError) and error.code == THROTTLED
+            if not is_throttled:
                 shard.iterator = ""
             shard.schedule.record_failure(self._clock(), f"{self._stream}: cannot read shard {name}", error)
             return
@@ -151,7 +160,8 @@ class Reader:
             return
         if page.last:
             self._checkpoints.save(name, page.last)
-        shard.iterator, shard.behind_s = page.following, page.behind_ms / 1000
+        shard.iterator = page.following
+        shard.behind_s = page.behind_ms / 1000
         shard.unread_since_s = self._clock() + (BUSY_PAUSE_S if page.behind_ms else IDLE_PAUSE_S)
         shard.schedule.record_success(shard.unread_since_s)
 

@@ -21,7 +21,8 @@ log = logging.getLogger("worker")
 POLL_S = 5  # SQS long-poll time; a shutdown may take this long even without jobs
 RETRY_S = 5.0  # delay after a failed call
 MAX_BACKOFF_S = 300  # the longest backoff before a failed job's message is redelivered
-DONE, FAILED = "done", "failed"
+DONE = "done"
+FAILED = "failed"
 EXTENSIONS = 3  # extensions per visibility timeout
 
 
@@ -54,11 +55,12 @@ class Consumer:
     delays no other queue, and the queues are served in turn.
     """
 
-    # called before a job, if its message is the oldest in flight
+    # It is called before a job whose message is the oldest in flight.
     on_work: Callable[[], None] = staticmethod(lambda: None)
 
     def __init__(self, config: Config, queues: Queues) -> None:
-        self._config, self._queues = config, queues
+        self._config = config
+        self._queues = queues
         self._todo: queue.SimpleQueue[InFlight] = queue.SimpleQueue()
         self._in_flight: list[InFlight] = []
         self._change = threading.Condition()
@@ -84,7 +86,8 @@ class Consumer:
     def metrics(self) -> str:
         """Return the metrics in Prometheus' text format."""
         with self._change:
-            counts, queue_names = dict(self._counts), [delivery.queue.name for delivery in self._in_flight]
+            counts = dict(self._counts)
+            queue_names = [delivery.queue.name for delivery in self._in_flight]
         lines = ["# TYPE app_jobs_total counter"]
         lines += [f'app_jobs_total{{queue="{name}",outcome="{outcome}"}} {n}' for (name, outcome), n in counts.items()]
         lines += ["# TYPE app_jobs_held gauge"]
@@ -111,11 +114,11 @@ class Consumer:
         for thread in self._receivers:
             thread.join(2 * POLL_S)  # a message that still arrives is returned to the queue
         with self._change:
-            finished = self._change.wait_for(lambda: not self._in_flight, max(0.0, until - time.monotonic()))
+            have_finished = self._change.wait_for(lambda: not self._in_flight, max(0.0, until - time.monotonic()))
         self.return_messages()
         with self._change:
             self._change.wait_for(lambda: not self._in_flight, POLL_S)
-        return finished
+        return have_finished
 
     def _receive(self, source: Queue) -> None:
         """Receive the messages of one queue, one at a time."""
@@ -153,7 +156,8 @@ class Consumer:
 
     def _extend_visibility(self, delivery: InFlight) -> None:
         """Extend the message's visibility timeout until its job is done."""
-        source, message = delivery.queue, delivery.message
+        source = delivery.queue
+        message = delivery.message
         while not delivery.done.wait(source.visible_after_s / EXTENSIONS):
             try:
                 self._queues.hide(source.url, message.receipt, source.visible_after_s)
@@ -183,13 +187,14 @@ class Consumer:
     def _run_job(self, delivery: InFlight) -> str:
         """Run the job. Return the reason for its failure, or an empty string on success."""
         with self._change:
-            first = self._in_flight[0] is delivery
-        if first:
+            is_oldest = self._in_flight[0] is delivery
+        if is_oldest:
             self.on_work()
         return delivery.job.run()
 
     def _finish(self, delivery: InFlight, failure: str) -> None:
-        source, message = delivery.queue, delivery.message
+        source = delivery.queue
+        message = delivery.message
         if not failure:
             self._queues.delete_message(source.url, message.receipt)
         with self._change:

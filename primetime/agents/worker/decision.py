@@ -41,12 +41,17 @@ def decide(state: InstanceState, leave_after_s: float) -> list[Action]:
     if not state.is_terminating:
         if not state.idle_s:
             return [] if state.is_protected is True else [Action.PROTECT]
-        released = [] if state.is_protected is False or state.idle_s < RELEASE_AFTER_S else [Action.RELEASE]
-        leaves = leave_after_s and state.idle_s >= leave_after_s and state.is_spare
-        return [*released, *([Action.LEAVE] if leaves else [])]
-    stop = [] if state.is_stopped else [Action.STOP]
+        actions = []
+        if state.is_protected is not False and state.idle_s >= RELEASE_AFTER_S:
+            actions.append(Action.RELEASE)
+        if leave_after_s and state.idle_s >= leave_after_s and state.is_spare:
+            actions.append(Action.LEAVE)
+        return actions
+    actions = [] if state.is_stopped else [Action.STOP]
     if state.idle_s:
-        return [*stop, Action.COMPLETE]
-    if state.is_interrupted and state.terminating_s >= SPOT_GRACE_S:
-        return [*stop, Action.GIVE_BACK]
-    return [*stop, *([Action.HEARTBEAT] if state.since_heartbeat_s >= HEARTBEAT_S else [])]
+        actions.append(Action.COMPLETE)
+    elif state.is_interrupted and state.terminating_s >= SPOT_GRACE_S:
+        actions.append(Action.GIVE_BACK)
+    elif state.since_heartbeat_s >= HEARTBEAT_S:
+        actions.append(Action.HEARTBEAT)
+    return actions

@@ -35,7 +35,8 @@ class Request:
     """Sends the message as POST /jobs/<queue>. Any 2xx status means success."""
 
     def __init__(self, app: str, queue: Queue, message: Message) -> None:
-        self._queue, self._message = queue, message
+        self._queue = queue
+        self._message = message
         self._connection = _connection(app, None)
         self._is_ended = False
 
@@ -57,11 +58,10 @@ class Request:
             return f"the app did not answer: {type(error).__name__}: {error_text.describe(error)}"
         finally:
             self._connection.close()
-        return (
-            ""
-            if 200 <= response.status < 300
-            else f"the app answered {response.status}: {' '.join(body.split())[:200]}"
-        )
+        if 200 <= response.status < 300:
+            return ""
+        excerpt = " ".join(body.split())[:200]
+        return f"the app answered {response.status}: {excerpt}"
 
     def end(self) -> None:
         self._is_ended = True
@@ -74,7 +74,9 @@ class Process:
     """Runs a Procfile process with the message on standard input. Exit code 0 means success."""
 
     def __init__(self, config: Config, queue: Queue, message: Message) -> None:
-        self._config, self._queue, self._message = config, queue, message
+        self._config = config
+        self._queue = queue
+        self._message = message
         self._running: subprocess.Popen[bytes] | None = None
         self._is_ended = False
 

@@ -59,8 +59,11 @@ class InstanceLifecycle:
     def __init__(
         self, instance: Instance, work: Work, leave_after_s: float, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self._instance, self._work, self._leave_after_s, self._clock = instance, work, leave_after_s, clock
-        self._lock = Lock()  # `begin_work` runs in a job's thread
+        self._instance = instance
+        self._work = work
+        self._leave_after_s = leave_after_s
+        self._clock = clock
+        self._lock = Lock()  # `start_work` runs in a job's thread
         self._protected: bool | None = None
         self._terminating_since: float | None = None
         self._heartbeat_s = self._spare_checked_s = float("-inf")
@@ -81,7 +84,9 @@ class InstanceLifecycle:
         """Observe once, carry out the resulting actions, and return them."""
         done: list[Action] = []
         with self._lock, self._logging_errors():
-            for action in decide(self._observe(), self._leave_after_s) if self._load_group() else ():
+            if not self._load_group():
+                return done
+            for action in decide(self._observe(), self._leave_after_s):
                 self._do(action)
                 done.append(action)
         return done
@@ -104,18 +109,23 @@ class InstanceLifecycle:
         return self._has_group
 
     def _observe(self) -> InstanceState:
-        terminating, now, idle_s = self._instance.is_terminating(), self._clock(), self._work.idle_s()
-        if terminating and self._terminating_since is None:
-            self._terminating_since = now
+        is_terminating = self._instance.is_terminating()
+        now = self._clock()
+        idle_s = self._work.idle_s()
+        terminating_s = 0.0
+        if is_terminating:
+            if self._terminating_since is None:
+                self._terminating_since = now
+            terminating_s = now - self._terminating_since
         return InstanceState(
             idle_s=idle_s,
             is_protected=self._protected,
-            is_terminating=terminating,
-            terminating_s=now - self._terminating_since if terminating and self._terminating_since is not None else 0.0,
-            is_interrupted=terminating and self._instance.is_interrupted(),
+            is_terminating=is_terminating,
+            terminating_s=terminating_s,
+            is_interrupted=is_terminating and self._instance.is_interrupted(),
             is_stopped=self._stopped,
             since_heartbeat_s=now - self._heartbeat_s,
-            is_spare=not terminating and self._is_spare(idle_s, now),
+            is_spare=not is_terminating and self._is_spare(idle_s, now),
         )
 
     def _is_spare(self, idle_s: float, now: float) -> bool:
