@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from primetime.converge.removal.record import Record
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.paths import page
+from primetime.core.paths import page, program_beside
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.errors import InUse
@@ -30,27 +30,31 @@ from primetime.topology import NodeSpec, Topology
 
 RELEASED_S = 600.0  # until a terminated instance has given up its address
 POLL_S = 2.0
+_UNKEPT_DATA = program_beside(__file__, "unkept_data.sh")
 
 
 def unkept_data_command(roles: Record, root: str = "/") -> str:
-    """Prints the data folders of removed roles and of a project's roles that have files on the disk of `root`.
+    """Return a script that prints those data folders of removed and project roles that have files on `root`'s disk.
 
     Files that the record lists do not count, since a converge writes them again.
     """
-    own = [placed for group, placed in roles.roles.items() if not is_built_in(group)]
-    left = [roles.left[group] for group in removed_with_data(roles)]
-    folders = shlex.join(sorted({path for placed in (*own, *left) for path in placed.data}))
-    unlisted = shlex.join(word for placed in own for path in placed.paths for word in ("!", "-path", path))
-    is_on_root = f'[ "$(stat -Lc %d "$path" 2>/dev/null)" = "$(stat -c %d {shlex.quote(root)})" ]'
-    has_files = f'[ "$(find -H "$path" -xdev -type f {unlisted} -print -quit)" ]'
-    return f'for path in {folders}; do if {is_on_root} && {has_files}; then echo "$path"; fi; done'
+    project_roles = [resources for group, resources in roles.roles.items() if not is_built_in(group)]
+    removed_roles = [roles.left[group] for group in removed_with_data(roles)]
+    folders = sorted({path for resources in (*project_roles, *removed_roles) for path in resources.data})
+    arguments = [root, "\n".join(folders)]
+    for resources in project_roles:
+        for path in resources.paths:
+            arguments += ["!", "-path", path]
+    return f"set -- {shlex.join(arguments)}\n{_UNKEPT_DATA}"
 
 
 class Ec2Machines:
     """See `maintenance.replacement.Machines`. A tag of its launch template records whose turn it is."""
 
     def __init__(self, services: Aws, topology: Topology, progress: Progress) -> None:
-        self.topology, self._aws, self._progress = topology, services, progress
+        self.topology = topology
+        self._aws = services
+        self._progress = progress
         self._found = find(services, topology.name)
         self._turn = outdated_nodes.find_turn(topology, self._found)
 
@@ -64,7 +68,8 @@ class Ec2Machines:
         return self._turn.node
 
     def write_turn(self, node: NodeSpec, has_begun: bool) -> None:
-        invoke, template = self._aws.ec2.connection.invoke, self._found["template", node.name.rpartition("-")[0]].id
+        invoke = self._aws.ec2.connection.invoke
+        template = self._found["template", node.name.rpartition("-")[0]].id
         if has_begun:
             values = self._found["node", node.name].values
             self._turn = outdated_nodes.Turn(node.name, values["zone"], values["address"])
@@ -97,12 +102,16 @@ class Ec2Machines:
             Remover(self._aws, self._progress).remove(ExistingResource("disk", f"{node.name}/spool", spool))
 
     def complete(self, node: NodeSpec) -> None:
-        topology, key = self.topology, ("node", node.name)
+        topology = self.topology
+        key = ("node", node.name)
         if key not in self._found:
             self._launch(node)
-        if problem := wait_while(
-            lambda: "" if key in self._look() else f"EC2 does not list the new {node.name}", PROPAGATION_S, POLL_S
-        ):
+
+        def describe_absence() -> str:
+            return "" if key in self._look() else f"EC2 does not list the new {node.name}"
+
+        problem = wait_while(describe_absence, PROPAGATION_S, POLL_S)
+        if problem:
             raise PrimetimeError(problem, hint=f"go on with {topology.command('up', '--yes')}")
         if self._found["node", node.name].values["address"] != self._turn.address:
             self.write_turn(node, has_begun=True)

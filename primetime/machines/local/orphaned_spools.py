@@ -13,6 +13,7 @@ from pathlib import Path
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ID_LENGTH
+from primetime.core.paths import program_beside
 from primetime.core.progress import Progress
 from primetime.drivers.base import KeepsSpools
 from primetime.inventory.model import Inventory
@@ -24,16 +25,7 @@ from primetime.topology import Topology
 AT_ONCE = 4  # foreign segments in a spool: the collector's own events take precedence
 TIMEOUT_S = 600.0  # for a shipper that is busy with a burst
 
-_ADOPT = """
-cd {spool}
-while [ "$(ls | grep -c -E '^({sources})-w.*(open|sealed)$')" -ge {at_once} ]; do sleep 0.2; done
-cat > .taken
-chown collector:primetime-spool .taken
-chmod 640 .taken
-sync .taken
-mv .taken {name}
-sync .
-"""
+_ADOPT = program_beside(__file__, "adopt_segment.sh")
 
 
 def hand_over(inventory: Inventory, progress: Progress) -> int:
@@ -42,18 +34,18 @@ def hand_over(inventory: Inventory, progress: Progress) -> int:
     Can be interrupted at any point: a local segment is deleted only when the other host has it on disk.
     """
     driver = driver_for(inventory.topology)
-    left = driver.ex_left_spools() if isinstance(driver, KeepsSpools) else {}
+    orphans = driver.ex_left_spools() if isinstance(driver, KeepsSpools) else {}
     collectors = inventory.topology.in_group("collector")
     heirs = [
         node
         for node in inventory.topology.in_group("shipper")
         if node in collectors and node.name not in inventory.down
     ]
-    if left and not heirs:
-        progress(f"{', '.join(left)}: deleted without a drain, and no collector is left to take over its spool")
+    if orphans and not heirs:
+        progress(f"{', '.join(orphans)}: deleted without a drain, and no collector is left to take over its spool")
         return 0
     moved = 0
-    for number, (name, folder) in enumerate(left.items()):
+    for number, (name, folder) in enumerate(orphans.items()):
         heir = heirs[number % len(heirs)]
         spool = str(getattr(from_data(settings_classes()["collector"], inventory.settings(heir)), "spool_path"))  # noqa: B009
         segments = sorted(path for path in folder.iterdir() if path.suffix in (".open", ".sealed"))
@@ -63,11 +55,12 @@ def hand_over(inventory: Inventory, progress: Progress) -> int:
             _give(inventory.located[heir.name].ssh_config, heir.name, spool, segment, sources)
             segment.unlink()
             moved += 1
-        if ulid := Spool(folder).ulid():  # the heir's shipper records that this spool has ended
+        ulid = Spool(folder).ulid()
+        if ulid:  # the heir's shipper records that this spool has ended
             (folder / f"{ulid}{HANDED_OVER}").write_text(json.dumps(Spool(folder).last_numbers()))
             (folder / "spool.ulid").unlink()
-        for end in folder.glob(f"*{HANDED_OVER}"):
-            _give(inventory.located[heir.name].ssh_config, heir.name, spool, end, set())
+        for marker in folder.glob(f"*{HANDED_OVER}"):
+            _give(inventory.located[heir.name].ssh_config, heir.name, spool, marker, set())
         shutil.rmtree(folder)
     return moved
 
@@ -80,15 +73,14 @@ def forget(topology: Topology) -> None:
 
 
 def _give(config: str, heir: str, spool: str, segment: Path, sources: set[str]) -> None:
-    script = _ADOPT.format(
-        spool=shlex.quote(spool), sources="|".join(sorted(sources)), at_once=AT_ONCE, name=segment.name
-    )
+    arguments = shlex.join([spool, segment.name, "|".join(sorted(sources)), str(AT_ONCE)])
+    script = f"set -- {arguments}\n{_ADOPT}"
     content = segment.read_bytes().rstrip(b"\0")  # preallocated space that was never written
     try:
-        done = ssh.Host(config, heir).attempt(script, TIMEOUT_S, content)
+        result = ssh.Host(config, heir).attempt(script, TIMEOUT_S, content)
     except ssh.TimedOut:
         raise PrimetimeError(
             f"{heir} has not shipped a foreign segment for {TIMEOUT_S:.0f} s", hint="see its shipper's log"
         ) from None
-    if done.returncode:
-        raise PrimetimeError(f"{heir} cannot take over {segment.name}: {ssh.failure(done)}")
+    if result.returncode:
+        raise PrimetimeError(f"{heir} cannot take over {segment.name}: {ssh.failure(result)}")
