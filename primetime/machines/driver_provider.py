@@ -27,18 +27,20 @@ if TYPE_CHECKING:
 class DriverProvider(Provider):
     def status(self, on_located: Callable[[Inventory], None]) -> Status:
         topology = self.topology
-        states, at_work = hosts.existing_states(topology), driver_for(topology).ex_at_work()
-        lines = [f"{at_work} is running on {topology.name}, so this may change"] if at_work else []
-        if stopped := [node.name for node in topology.nodes if states.get(node.name) != "running"]:
-            rest = live(topology) if len(stopped) < len(topology.nodes) else None
-            if rest:
-                on_located(rest)
-                rest = mark_silent_hosts(rest, topology.nodes)
+        states = hosts.existing_states(topology)
+        running_command = driver_for(topology).ex_at_work()
+        lines = [f"{running_command} is running on {topology.name}, so this may change"] if running_command else []
+        stopped = [node.name for node in topology.nodes if states.get(node.name) != "running"]
+        if stopped:
+            others = live(topology) if len(stopped) < len(topology.nodes) else None
+            if others:
+                on_located(others)
+                others = mark_silent_hosts(others, topology.nodes)
             lines += [f"{node.name}: {self._describe_state(states.get(node.name))}" for node in topology.nodes]
             lines.append(f"not running: {', '.join(stopped)}: {locator_of(topology).advice_for_stopped(stopped)}")
-            left_out = tuple(rest.down if rest else ())
+            left_out = tuple(others.down if others else ())
             return Status(
-                inventory=rest,
+                inventory=others,
                 is_complete=False,
                 left_out=left_out,
                 lines=lines,
@@ -102,7 +104,8 @@ class ThisMachineProvider(DriverProvider):
         return driver_for(self.topology)
 
     def obstacles(self) -> Obstacles:
-        name, breaks = provider_of(self.topology), self.fault_driver().ex_breaks
+        name = provider_of(self.topology)
+        breaks = self.fault_driver().ex_breaks
         return Obstacles(
             faults="" if breaks else f"only with the providers nspawn and vagrant:lxc, not {name}",
             full_disk="" if name == "nspawn" else f"only with the provider nspawn, not {name}",

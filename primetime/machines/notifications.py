@@ -89,20 +89,22 @@ class Alertmanager:
         routes = self.routes
         kinds = {"page": routes.page, "ticket": routes.ticket, CHANGE: routes.changes}
         severities = {severity for severity, channels in kinds.items() if channels}
-        severities |= {"ticket"} if routes.has_webhook and severities <= {CHANGE} else set()
-        says = f"This is a trial by {sender}. Nothing is wrong."
-        alerts = {severity: self.alert(f"Trial{severity.title()}", severity, says) for severity in sorted(severities)}
-        receivers = {
-            channel: {
-                kind: f"{channel}-changes" if kind == CHANGE else channel for kind in kinds if channel in kinds[kind]
-            }
-            for channel in routes.channels
+        if routes.has_webhook and severities <= {CHANGE}:
+            severities.add("ticket")
+        message = f"This is a trial by {sender}. Nothing is wrong."
+        alerts = {
+            severity: self.alert(f"Trial{severity.title()}", severity, message) for severity in sorted(severities)
         }
+        receivers: dict[str, dict[str, str]] = {channel: {} for channel in routes.channels}  # by channel and kind
+        for channel, by_kind in receivers.items():
+            for kind, channels in kinds.items():
+                if channel in channels:
+                    by_kind[kind] = f"{channel}-changes" if kind == CHANGE else channel
         if routes.has_webhook:
             receivers["webhook"] = dict.fromkeys(sorted(severities - {CHANGE}), "people")
         trials = self._try(receivers, alerts) if receivers else []
         if routes.has_heartbeat:  # afterwards, because Alertmanager counts it together with the webhook
-            trials += self._try({"heartbeat": {"none": "heartbeat"}}, {"none": self.alert("Watchdog", "none", says)})
+            trials += self._try({"heartbeat": {"none": "heartbeat"}}, {"none": self.alert("Watchdog", "none", message)})
         return trials
 
     def alert(self, name: str, severity: str, says: str) -> dict[str, Any]:
@@ -113,14 +115,16 @@ class Alertmanager:
     def post(self, alerts: list[dict[str, Any]]) -> None:
         """Hand alerts over. PrimetimeError if Alertmanager does not answer."""
         with self._answering() as (address, port):
-            url, headers = f"http://{address}:{port}/api/v2/alerts", {"Content-Type": "application/json"}
+            url = f"http://{address}:{port}/api/v2/alerts"
+            headers = {"Content-Type": "application/json"}
             http_client.urlopen(
                 urllib.request.Request(url, json.dumps(alerts).encode(), headers), timeout=stretch(10)
             ).close()
 
     def _try(self, receivers: Mapping[str, Mapping[str, str]], alerts: Mapping[str, dict[str, Any]]) -> list[Trial]:
         """`receivers`: channel → severity → the receiver in roles/monitoring/routing.py. `alerts` are by severity."""
-        before, states = self._counters(), dict[str, str]()
+        before = self._counters()
+        states = dict[str, str]()
         self.post(list(alerts.values()))
         obstacles = self._obstacles(receivers, alerts)
         channels = [channel for channel in receivers if channel not in obstacles]
@@ -129,7 +133,8 @@ class Alertmanager:
 
         def all_have_answered() -> bool:
             """Two readings must agree, since Alertmanager counts a request before it counts its failure."""
-            now, earlier = self._counters() - before, dict(states)
+            now = self._counters() - before
+            earlier = dict(states)
             for channel in channels:
                 started, requests, failed = (now[INTEGRATIONS[channel], key] for key in _COUNTERS)
                 is_sent = time.monotonic() > due and requests >= max(len(receivers[channel]) + failed, started)
@@ -154,7 +159,8 @@ class Alertmanager:
         for channel, by_severity in receivers.items():
             for severity, receiver in by_severity.items():
                 labels = alerts[severity]["labels"]
-                alert, name = known.get(labels["id"], {}), labels["alertname"]
+                alert = known.get(labels["id"], {})
+                name = labels["alertname"]
                 is_routed = any(route["name"] == receiver for route in alert.get("receivers", ()))
                 if not is_routed or (receiver, f"{INTEGRATIONS[channel]}_configs") not in integrations:
                     obstacles[channel] = f"Alertmanager does not send {name} there; run {self.command('converge')}"
@@ -215,13 +221,15 @@ def routes_of(topology: Topology) -> Routes:
 
 def alertmanager_of(inventory: Inventory) -> Alertmanager:
     """Raises HostsDown if the monitoring host is down."""
-    topology, address = inventory.topology, inventory.endpoint("monitoring", "alertmanager")
+    topology = inventory.topology
+    address = inventory.endpoint("monitoring", "alertmanager")
     return Alertmanager(topology.name, address, routes_of(topology), topology.command, partial(_last_error, inventory))
 
 
 def send_trial(inventory: Inventory) -> list[Trial]:
     """Send a trial to each channel, in the operator's name. UsageError if there is none."""
-    topology, routes = inventory.topology, routes_of(inventory.topology)
+    topology = inventory.topology
+    routes = routes_of(inventory.topology)
     if not routes.channels and not routes.has_heartbeat:
         raise UsageError(
             f"{topology.name} has no channel for alerts", hint=f"add the key notify ({page('run/monitoring.md')})"
@@ -249,5 +257,9 @@ def _last_error(inventory: Inventory, channel: str) -> str:
     script = "journalctl --no-pager -o cat -n 200 -u primetime-alertmanager"
     lines = inventory.host(node).run(script).splitlines()
     lines = [line for line in lines if bool(_OF_HEARTBEAT.search(line)) == (channel == "heartbeat")]
-    errors = [found[1] for line in lines if f"{INTEGRATIONS[channel]}[0]" in line and (found := _ERROR.search(line))]
-    return visible(masked(errors[-1].replace('\\"', '"')[1:-1])) if errors else ""
+    matches = [_ERROR.search(line) for line in lines if f"{INTEGRATIONS[channel]}[0]" in line]
+    errors = [match[1] for match in matches if match]
+    if not errors:
+        return ""
+    unquoted = errors[-1].replace('\\"', '"')[1:-1]
+    return visible(masked(unquoted))

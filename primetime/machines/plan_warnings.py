@@ -40,7 +40,8 @@ def show_gaps(topology: Topology) -> list[str]:
     """Lines that name the keys which a topology with a timed show still lacks."""
     if not topology.timed:
         return []
-    collector, routes = phones.settings(topology), notifications.routes_of(topology)
+    collector = phones.settings(topology)
+    routes = notifications.routes_of(topology)
     purposes: dict[str, dict[str, object]] = {
         "to page someone": {"notify": routes.page or routes.has_webhook},
         "for phones and web pages": {
@@ -55,6 +56,11 @@ def show_gaps(topology: Topology) -> list[str]:
         },
         "to limit access": {"operators": topology.operators, "hardened": topology.hardened},
     }
-    lacking = {purpose: [key for key, value in keys.items() if not value] for purpose, keys in purposes.items()}
-    lines = [f"  {purpose}: {', '.join(keys)}" for purpose, keys in lacking.items() if keys]
-    return lines and [f"for a real show, {topology.name} still lacks ({page('run/first-show.md')}):", *lines]
+    lines = []
+    for purpose, keys in purposes.items():
+        lacking = [key for key, value in keys.items() if not value]
+        if lacking:
+            lines.append(f"  {purpose}: {', '.join(lacking)}")
+    if not lines:
+        return []
+    return [f"for a real show, {topology.name} still lacks ({page('run/first-show.md')}):", *lines]

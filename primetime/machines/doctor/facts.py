@@ -161,22 +161,23 @@ def cache_need_mb(topology: Topology) -> int:
     ):
         needed += COMPILER_MB
     python = distributions.python(topology.image)
-    for each in (bundle.SHIPPER, bundle.GUARD, bundle.WORKER, bundle.MOTO):
-        if each.name in wanted and not each.path(python, architectures.local()).is_file():
+    for candidate in (bundle.SHIPPER, bundle.GUARD, bundle.WORKER, bundle.MOTO):
+        if candidate.name in wanted and not candidate.path(python, architectures.local()).is_file():
             needed += BUNDLE_MB
     return needed
 
 
 def disk_needs(topology: Topology, to_start: list[NodeSpec]) -> list[DiskNeed]:
     """Folders that primetime writes to, with the space still needed there."""
-    in_cache = cache_need_mb(topology)
+    cache_mb = cache_need_mb(topology)
     if to_start and not images.built(topology.image):
-        in_cache += IMAGE_MB + DEBS_MB
-    made = {record.name for record in Network(topology.name).records()}
-    hosts = sum(JVM_HOST_MB if heap_mb(node) else HOST_MB for node in to_start if node.name not in made)
+        cache_mb += IMAGE_MB + DEBS_MB
+    existing = {record.name for record in Network(topology.name).records()}
+    new_nodes = [node for node in to_start if node.name not in existing]
+    hosts_mb = sum(JVM_HOST_MB if heap_mb(node) else HOST_MB for node in new_nodes)
     return [
-        disk_need(cache(), in_cache, "PRIMETIME_CACHE"),
-        disk_need(STATE, hosts + NEW_FILES_MB, ""),
+        disk_need(cache(), cache_mb, "PRIMETIME_CACHE"),
+        disk_need(STATE, hosts_mb + NEW_FILES_MB, ""),
         disk_need(home(), RUN_MB, "PRIMETIME_HOME"),
     ]
 
@@ -189,7 +190,8 @@ def disk_need(path: Path, needed_mb: int, variable: str) -> DiskNeed:
 def _find_subnet(topology: Topology) -> tuple[str, str]:
     """(the network that the topology has or would get, a problem with it)."""
     wanted = IPv4Network(topology.network) if topology.network else None
-    ours, by_hypervisor = Network(topology.name), provider_of(topology) not in ("nspawn", "vagrant:lxc")
+    ours = Network(topology.name)
+    by_hypervisor = provider_of(topology) not in ("nspawn", "vagrant:lxc")
     if by_hypervisor:
         wanted = wanted or ours.cidr() or vagrant.NETWORK
     try:

@@ -43,7 +43,8 @@ def _leftovers(name: str, topology: str, named: str) -> Iterator[tuple[str, str]
     down = program.command("down", topology=named if name == topology else name)
     records = network.records()
     if not records:
-        if remains := leftovers.find(name):
+        remains = leftovers.find(name)
+        if remains:
             yield f"{name} has no hosts, but {plural(len(remains), 'leftover')}: {', '.join(remains[:1])}", down
         return
     for path in (network.going, *network.nodes.glob(".new-*"), *network.nodes.glob(".gone-*")):
@@ -59,10 +60,14 @@ def _leftovers(name: str, topology: str, named: str) -> Iterator[tuple[str, str]
 
 def _half_built() -> list[Path]:
     """Incomplete folders of interrupted builds in the cache; not those of a build that is still running."""
-    half = [
+    incomplete = [
         *cache().glob("images/.*-*"),
         *cache().glob("jars/.new-*"),
         *cache().glob("bundles/.new-*"),
         *cache().glob("programs/.new-*"),
     ]
-    return [path for path in half if not any(file_lock.is_locked(held) for held in path.parent.glob("*lock"))]
+    return [path for path in incomplete if not _has_running_build(path.parent)]
+
+
+def _has_running_build(folder: Path) -> bool:
+    return any(file_lock.is_locked(lock) for lock in folder.glob("*lock"))

@@ -59,7 +59,8 @@ def with_root_of_image(services: Aws, topology: Topology, template: Mapping[str,
     """
     if topology.image in RELEASES or not (image := describe(services, template["ImageId"])):
         return dict(template)
-    (root, *others), device = template["BlockDeviceMapping"], image["rootDeviceName"]
+    root, *others = template["BlockDeviceMapping"]
+    device = image["rootDeviceName"]
     sizes = [
         disk["ebs"]["volumeSize"] for disk in image.get("blockDeviceMapping") or [] if disk["deviceName"] == device
     ]
@@ -82,23 +83,21 @@ def _recorded(found: Mapping[Key, ExistingResource], topology: Topology, group: 
 
 def newest(services: Aws, release: str, kind: str) -> str:
     """The id of Debian's newest image of a release and an architecture."""
-    named = f"debian-{RELEASES[release]}-{kind}-*"
-    filters = ec2_filters({"name": named, "state": "available"})
+    name_pattern = f"debian-{RELEASES[release]}-{kind}-*"
+    filters = ec2_filters({"name": name_pattern, "state": "available"})
     answer = services.ec2.connection.invoke("DescribeImages", Owner=[DEBIAN], Filter=filters)
-    every = sorted(answer.get("imagesSet") or [], key=lambda each: str(each.get("creationDate")))
-    if not every:
+    images = sorted(answer.get("imagesSet") or [], key=lambda image: str(image.get("creationDate")))
+    if not images:
         raise PrimetimeError(
-            f"Debian's account ({DEBIAN}) has no image {named} in {services.ec2.region_name}",
+            f"Debian's account ({DEBIAN}) has no image {name_pattern} in {services.ec2.region_name}",
             hint="set an image id in the topology, image: ami-...",
         )
-    return str(every[-1]["imageId"])
+    return str(images[-1]["imageId"])
 
 
 def baked(found: Mapping[Key, ExistingResource], bases: Mapping[str, str]) -> dict[str, str]:
     """Group → its latest baked image that is based on its current base image."""
-    every = [each for each in found.values() if each.kind == "image" and each.values["state"] == "available"]
-    mine = sorted(
-        (each for each in every if each.values["base"] == bases.get(each.values["group"])),
-        key=lambda each: str(each.values["made"]),
-    )
-    return {each.values["group"]: each.id for each in mine}
+    images = [image for image in found.values() if image.kind == "image" and image.values["state"] == "available"]
+    current = [image for image in images if image.values["base"] == bases.get(image.values["group"])]
+    current.sort(key=lambda image: str(image.values["made"]))
+    return {image.values["group"]: image.id for image in current}

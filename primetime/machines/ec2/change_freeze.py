@@ -60,14 +60,17 @@ def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
             _begin(services.scaling, group, _calendar_size(cloud, group))
         else:
             _end(services.scaling, group, _calendar_size(cloud, group), group.tags.get(NAME) in guarded)
-    return [group.name for group in groups if (not is_held(group.tags) if frozen else is_frozen(group))]
+    if frozen:
+        return [group.name for group in groups if not is_held(group.tags)]
+    return [group.name for group in groups if is_frozen(group)]
 
 
 def _applied_calendar(services: Aws, topology: Topology) -> Cloud:
     """The recorded shows, or else the file's. The file's `min` does not count."""
     cloud = cloud_of(topology)
     with suppress(PrimetimeError):
-        if record := guard_record.read(topology, BucketState(topology, services)):
+        record = guard_record.read(topology, BucketState(topology, services))
+        if record:
             shows = {show.name: show for show in record.timed}  # a failed `up` adds a show's new times after its old
             arrivals = {name: cloud.arrivals.by_show.get(name, 0) for name in shows}
             cloud = replace(cloud, shows=tuple(shows.values()), arrivals=replace(cloud.arrivals, by_show=arrivals))
@@ -83,7 +86,8 @@ def _calendar_size(cloud: Cloud, group: AutoScaleGroup) -> int | None:
 
 
 def _begin(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int | None) -> None:
-    now, actions = datetime.now(UTC), _list_actions(scaling, group)
+    now = datetime.now(UTC)
+    actions = _list_actions(scaling, group)
     if not is_held(group.tags):
         if calendar_size is not None:
             record_scaled(scaling, group, scaled_tag(size_by_hand(group, calendar_size, now), actions, now))

@@ -101,7 +101,8 @@ class Costs:
 
 def estimate(topology: Topology, found: Mapping[Key, ExistingResource], now: datetime) -> Costs:
     """Price the existing resources as they are, and all later times by the declaration."""
-    cloud, groups = replace(cloud_of(topology), is_parked=False), topology.scaling_groups
+    cloud = replace(cloud_of(topology), is_parked=False)
+    groups = topology.scaling_groups
     balancers = sum(bool(balanced_endpoints(group, exposed_endpoints(topology, group))) for group in groups)
     least = {group.name: group.least or 0 for group in groups}
 
@@ -165,17 +166,20 @@ def _declared_bill(cloud: Cloud, members: Mapping[str, int], balancers: int) -> 
     return _with_addresses(cloud, Bill(tuple(group.sizes[0] for group in machines), disks_gb, balancers))
 
 
-def _existing_bill(cloud: Cloud, found: Mapping[Key, ExistingResource]) -> Bill:
+def _existing_bill(cloud: Cloud, existing: Mapping[Key, ExistingResource]) -> Bill:
     """A stopped host costs only its disks."""
     spools = {group.name: group.spool_gb or 0 for group in cloud.groups}
-    disks_gb = sum(thing.values["gb"] for thing in found.values() if thing.kind == "disk")
-    disks_gb += sum(thing.extra.gb for thing in found.values() if thing.kind == "spool")
-    for thing in found.values():
-        group = thing.name.rpartition("-")[0] if thing.kind == "node" else thing.name
-        disks_gb += len(thing.sizes) * (ROOT_GB + spools.get(group, 0))
-    sizes = tuple(size for thing in found.values() if not thing.is_stopped_node for size in thing.sizes)
-    return _with_addresses(cloud, Bill(sizes, disks_gb, sum(kind == "balancer" for kind, _ in found)))
+    disks_gb = sum(resource.values["gb"] for resource in existing.values() if resource.kind == "disk")
+    disks_gb += sum(resource.extra.gb for resource in existing.values() if resource.kind == "spool")
+    for resource in existing.values():
+        group = resource.name.rpartition("-")[0] if resource.kind == "node" else resource.name
+        disks_gb += len(resource.sizes) * (ROOT_GB + spools.get(group, 0))
+    billed = [resource for resource in existing.values() if not resource.is_stopped_node]
+    sizes = tuple(size for resource in billed for size in resource.sizes)
+    balancers = sum(kind == "balancer" for kind, _ in existing)
+    return _with_addresses(cloud, Bill(sizes, disks_gb, balancers))
 
 
 def _with_addresses(cloud: Cloud, bill: Bill) -> Bill:
-    return replace(bill, addresses=(0 if cloud.vpc else len(bill.sizes)) + bill.balancers * len(cloud.zones))
+    host_addresses = 0 if cloud.vpc else len(bill.sizes)
+    return replace(bill, addresses=host_addresses + bill.balancers * len(cloud.zones))

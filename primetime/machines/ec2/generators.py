@@ -71,7 +71,8 @@ class Generators:
 @contextmanager
 def running(services: Aws, inventory: Inventory, count: int, progress: Progress) -> Iterator[Generators]:
     """Launch generators and wait until they accept logins. They are terminated after the block, also after an error."""
-    topology, launched = inventory.topology, list[str]()
+    topology = inventory.topology
+    launched = list[str]()
     group = next(each for each in cloud_of(topology).groups if "collector" in each.roles)
     context = StepContext(services, topology, find(services, topology.name), progress)
     if ("template", group.name) not in context.found:
@@ -79,9 +80,12 @@ def running(services: Aws, inventory: Inventory, count: int, progress: Progress)
         raise PrimetimeError(f"group {group.name} has no launch template for generators", hint=hint)
     try:
         progress(f"launching {plural(count, 'generator')} ({group.sizes[0]})")
-        request, subnets, run = _build_request(context, group), context.subnets(), secrets.token_hex(8)
+        request = _build_request(context, group)
+        subnets = context.subnets()
+        run = secrets.token_hex(8)
         for number in range(count):
-            words, subnet = ("generator", run, f"number {number}"), subnets[number % len(subnets)]
+            words = ("generator", run, f"number {number}")
+            subnet = subnets[number % len(subnets)]
             launched.append(context.run_instance(GENERATOR, run, words, SubnetId=subnet, **request))
         machines = _wait_until_ready(services, topology, group, launched, progress)
         with tempfile.TemporaryDirectory(prefix="primetime-generators-") as folder:
@@ -117,25 +121,29 @@ def _wait_until_ready(
     waiting = list(launched)
     for _ in attempts(READY_S, _POLL_S):
         waiting = [name for name in waiting if not services.read(topology.name, ec2_names.host_key(group.name, name))]
-        listed = _describe_instances(services, topology.name)
-        if ended := [
-            name for name in launched if name in listed and listed[name]["instanceState"]["name"] not in ALIVE
-        ]:
-            reason = (listed[ended[0]].get("stateReason") or {}).get("message") or "EC2 gives no reason"
+        instances = _describe_instances(services, topology.name)
+        listed = [name for name in launched if name in instances]
+        ended = [name for name in listed if instances[name]["instanceState"]["name"] not in ALIVE]
+        if ended:
+            reason = (instances[ended[0]].get("stateReason") or {}).get("message") or "EC2 gives no reason"
             raise PrimetimeError(f"generator {ended[0]} was terminated: {reason}", hint="run the command again")
-        late = waiting or [name for name in launched if name not in listed]
+        late = waiting or [name for name in launched if name not in instances]
         if not late:
-            return [_parse_machine(listed[name], group) for name in launched]
+            return [_parse_machine(instances[name], group) for name in launched]
         progress(f"waiting: {len(launched) - len(late)} of {plural(len(launched), 'generator')} started")
     console_log = f"aws ec2 get-console-output --region {topology.region} --instance-id {late[0]}"
     hint = f"see `{console_log}`, or leave out --generators"
     raise PrimetimeError(f"generator {late[0]} has not started within {READY_S:.0f} s", hint=hint)
 
 
-def _parse_machine(plain: Mapping[str, Any], group: CloudGroup) -> Machine:
-    instance = plain["instanceId"]
+def _parse_machine(description: Mapping[str, Any], group: CloudGroup) -> Machine:
+    instance = description["instanceId"]
     return Machine(
-        instance, f"generator-{instance}", group.name, plain["privateIpAddress"], plain.get("ipAddress") or ""
+        instance,
+        f"generator-{instance}",
+        group.name,
+        description["privateIpAddress"],
+        description.get("ipAddress") or "",
     )
 
 
@@ -145,7 +153,8 @@ def _write_ssh_config(services: Aws, inventory: Inventory, generators: Sequence[
     is_inside = all(where.reached_at == where.address for where in inventory.located.values())
     reached = {each.name: each.address if is_inside else each.public or each.address for each in every}
     shared = write_ssh_files(services, inventory.topology, every, reached)
-    config, known_hosts = folder / "ssh_config", folder / "known_hosts"
+    config = folder / "ssh_config"
+    known_hosts = folder / "known_hosts"
     known_hosts.write_text(Path(shared.known_hosts).read_text())
     config.write_text(Path(shared.config).read_text().replace(shared.known_hosts, str(known_hosts)))
     return str(config)

@@ -78,7 +78,10 @@ class _Baker:
         progress: Progress,
         renew: Callable[[], None],
     ) -> None:
-        self._aws, self._topology, self._group, self._renew = services, topology, group, renew
+        self._aws = services
+        self._topology = topology
+        self._group = group
+        self._renew = renew
         self._progress = progress
         self._base = base
         text = f"{config_bundle.version(topology)} {self._base} {' '.join(group.roles)}"
@@ -86,20 +89,21 @@ class _Baker:
 
     def bake(self) -> str:
         """Look at the current state, do the next step, and repeat until the image is available."""
-        until, reported = deadline(BAKED_S), ""
+        until = deadline(BAKED_S)
+        reported = ""
         while True:
-            found = find(self._aws, self._topology.name)
-            image = found.get(("image", f"{self._group.name}/{self._version}"))
+            existing = find(self._aws, self._topology.name)
+            image = existing.get(("image", f"{self._group.name}/{self._version}"))
             if image and image.values["state"] == "available":
-                self._terminate_builder_and_prune_images(found)
+                self._terminate_builder_and_prune_images(existing)
                 return image.id
-            following = self._next(found, image)
-            if following != reported:
-                self._progress(f"image of {self._group.name}: {following}")
-                reported = following
+            step = self._next(existing, image)
+            if step != reported:
+                self._progress(f"image of {self._group.name}: {step}")
+                reported = step
             if time.monotonic() > until:
                 raise PrimetimeError(
-                    f"group {self._group.name} has no image after {BAKED_S:.0f} s ({following})",
+                    f"group {self._group.name} has no image after {BAKED_S:.0f} s ({step})",
                     hint="see the machine's console log, then run the command again, or remove everything with down",
                 )
             pause(POLL_S)

@@ -53,19 +53,22 @@ def wait_until_healthy(
     The target groups with the ARNs `new_targets` are ignored too: running members serve them only after a converge.
     """
     within_s = healthy_s(topology) if within_s is None else within_s
-    until, before = deadline(within_s), None
+    until = deadline(within_s)
+    failed_before = None  # the members that had failed before this wait
     nodes = None if groups_only else NodeChecks(services, topology, healthy_s(topology))
     while problems := list(_find_problems(services, topology, nodes, new_targets)):
-        failed = {each for one in problems for each in one.given_up}
-        before = failed if before is None else before
-        _require_progress(services, topology, [each for one in problems for each in one.given_up if each not in before])
-        sentences = [each.sentence for each in problems]
+        failed = [member for problem in problems for member in problem.given_up]
+        if failed_before is None:
+            failed_before = set(failed)
+        _require_progress(services, topology, [member for member in failed if member not in failed_before])
+        sentences = [problem.sentence for problem in problems]
         if time.monotonic() > until:
             raise PrimetimeError(f"{topology.name} is not healthy after {within_s:.0f} s: {'; '.join(sentences)}")
         progress(f"waiting: {sentences[0]}")
         pause(_POLL_S)
-    for warning in nodes.warnings.values() if nodes else ():
-        progress(f"warning: {warning}")
+    if nodes:
+        for warning in nodes.warnings.values():
+            progress(f"warning: {warning}")
 
 
 def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress) -> None:
@@ -73,9 +76,13 @@ def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress)
 
     PrimetimeError if a node stays silent for longer than a launch takes: no command can log in to it.
     """
-    until, was_late = deadline(BEFORE_S), False
-    nodes = [thing for thing in find(services, topology.name).values() if thing.kind == "node"]
-    while nodes := [node for node in nodes if not has_host_key(services, topology, node)]:
+    until = deadline(BEFORE_S)
+    was_late = False
+    nodes = [resource for resource in find(services, topology.name).values() if resource.kind == "node"]
+    while True:
+        nodes = [node for node in nodes if not has_host_key(services, topology, node)]
+        if not nodes:
+            break
         sentence = f"node {nodes[0].name} ({nodes[0].id}) has not uploaded its host key"
         if time.monotonic() > until:
             console_log = f"aws ec2 get-console-output --region {topology.region} --instance-id {nodes[0].id}"
@@ -93,12 +100,12 @@ def wait_for_silent_nodes(services: Aws, topology: Topology, progress: Progress)
 
 def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch_failures.Newcomer]) -> None:
     """PrimetimeError if several new members of a group have failed."""
-    for group in {each.group: None for each in failed}:
-        mine = [each for each in failed if each.group == group]
-        if len(mine) >= MAX_FAILED_LAUNCHES:
-            latest = launch_failures.explained(services, topology.name, mine[0])
+    for group in {member.group: None for member in failed}:
+        group_members = [member for member in failed if member.group == group]
+        if len(group_members) >= MAX_FAILED_LAUNCHES:
+            latest = launch_failures.explained(services, topology.name, group_members[0])
             raise PrimetimeError(
-                f"{plural(len(mine), 'new member')} of group {group} failed, one after the other: {latest}: "
+                f"{plural(len(group_members), 'new member')} of group {group} failed, one after the other: {latest}: "
                 f"{launch_failures.next_step(topology, latest)}. Fix the cause; the group keeps trying, and its "
                 "other members still serve"
             )
@@ -107,55 +114,64 @@ def _require_progress(services: Aws, topology: Topology, failed: Sequence[launch
 def _find_problems(
     services: Aws, topology: Topology, nodes: NodeChecks | None, new_targets: Collection[str]
 ) -> Iterator[Symptom]:
-    found = find(services, topology.name)
-    for thing in found.values():
-        if thing.kind == "group":
-            healthy = healthy_targets(services, thing, new_targets)
-            good = [
-                each
-                for each in thing.extra.members
-                if each.state == "InService" and each.health == "Healthy" and (healthy is None or each.id in healthy)
+    existing = find(services, topology.name)
+    for resource in existing.values():
+        if resource.kind == "group":
+            healthy = healthy_targets(services, resource, new_targets)
+            serving = [
+                member
+                for member in resource.extra.members
+                if member.state == "InService"
+                and member.health == "Healthy"
+                and (healthy is None or member.id in healthy)
             ]
-            if len(good) < thing.extra.desired:
-                yield _too_few(services, topology, thing, len(good))
+            if len(serving) < resource.extra.desired:
+                yield _too_few(services, topology, resource, len(serving))
     if nodes:
-        yield from _node_problems(services, topology, found, nodes)
+        yield from _node_problems(services, topology, existing, nodes)
 
 
 def _node_problems(
-    services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], nodes: NodeChecks
+    services: Aws, topology: Topology, existing: Mapping[Key, ExistingResource], nodes: NodeChecks
 ) -> Iterator[Symptom]:
-    for thing in found.values():
-        if thing.kind == "node" and thing.extra != "running":
-            yield Symptom(f"node {thing.name} ({thing.id}) is {thing.extra}: see its console log")
-        elif thing.kind == "node" and (sentence := nodes.problem(thing)):
-            yield Symptom(sentence)
-    if missing := [each.name for each in topology.nodes if ("node", each.name) not in found]:
+    for node in existing.values():
+        if node.kind != "node":
+            continue
+        if node.extra != "running":
+            yield Symptom(f"node {node.name} ({node.id}) is {node.extra}: see its console log")
+            continue
+        problem = nodes.problem(node)
+        if problem:
+            yield Symptom(problem)
+    missing = [spec.name for spec in topology.nodes if ("node", spec.name) not in existing]
+    if missing:
         yield from _missing_nodes(services, topology, missing)
 
 
 def healthy_targets(services: Aws, group: ExistingResource, ignored: Collection[str] = ()) -> set[str] | None:
     """Members that the load balancer finds healthy on all their ports; None for a group without a balancer."""
     targets = group.extra.extra.get("TargetGroupARNs") or ()
-    every = [services.balancing.ex_target_health(each) for each in targets if each not in ignored]
-    healthy = [{member for member, state in each.items() if state == "healthy"} for each in every]
-    return set.intersection(*healthy) if healthy else None
+    healthy_sets = []
+    for arn in targets:
+        if arn not in ignored:
+            states = services.balancing.ex_target_health(arn)
+            healthy_sets.append({member for member, state in states.items() if state == "healthy"})
+    return set.intersection(*healthy_sets) if healthy_sets else None
 
 
 def _missing_nodes(services: Aws, topology: Topology, names: Sequence[str]) -> Iterator[Symptom]:
     """Yield the declared nodes that do not exist. PrimetimeError with EC2's reason if one was terminated."""
     answer = services.ec2.connection.invoke("DescribeInstances", Filter=ec2_filters({f"tag:{OWNER}": topology.name}))
-    every = [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
-    latest = {
-        untagged(each["tagSet"], "key", "value").get(NODE, ""): each
-        for each in sorted(every, key=lambda each: each.get("launchTime") or "")
-    }
+    reservations = answer.get("reservationSet") or []
+    instances = [instance for reservation in reservations for instance in reservation["instancesSet"]]
+    instances.sort(key=lambda instance: instance.get("launchTime") or "")
+    latest = {untagged(instance["tagSet"], "key", "value").get(NODE, ""): instance for instance in instances}
     for name in names:
         if name in latest and latest[name]["instanceState"]["name"] in ENDED:
             reason = latest[name].get("stateReason") or {}
-            why = reason.get("message") or reason.get("code") or "EC2 gives no reason"
+            explanation = reason.get("message") or reason.get("code") or "EC2 gives no reason"
             raise PrimetimeError(
-                f"node {name} ({latest[name]['instanceId']}) was terminated: {why}",
+                f"node {name} ({latest[name]['instanceId']}) was terminated: {explanation}",
                 hint=f"fix this, then launch a new one with {topology.command('up', '--yes')}",
             )
         yield Symptom(f"node {name} does not exist yet")

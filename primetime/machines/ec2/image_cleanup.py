@@ -56,10 +56,10 @@ def clean(root: Path, values: Sequence[bytes]) -> list[Path]:
     contents = [path.read_bytes().strip() for path in written]
     forms = {form for content in contents for form in _PRIVATE_KEY.findall(content) or [content]}
     searched = [*values, *(form for form in forms.difference(values) if len(form) >= MIN_SEARCHED_BYTES)]
-    found = sorted({*written, *holding(root, searched)})
-    for path in found:
+    secret_files = sorted({*written, *holding(root, searched)})
+    for path in secret_files:
         _wipe(path)
-    return found
+    return secret_files
 
 
 def list_secret_files(root: Path) -> list[Path]:
@@ -71,15 +71,16 @@ def list_secret_files(root: Path) -> list[Path]:
         path for path in (root / "etc/primetime").rglob("*") if stat.S_IMODE(path.lstat().st_mode) in SECRET_MODES
     ]
     # A link in a mounted image may lead to this machine's own files.
-    real, top = {path.resolve() for path in paths if path.is_file()}, root.resolve()
-    return sorted(root / path.relative_to(top) for path in real if path.is_relative_to(top))
+    real_paths = {path.resolve() for path in paths if path.is_file()}
+    real_root = root.resolve()
+    return sorted(root / path.relative_to(real_root) for path in real_paths if path.is_relative_to(real_root))
 
 
 def holding(root: Path, values: Sequence[bytes]) -> Iterator[Path]:
     """Files that contain any of `values`. Other mounted file systems are not searched."""
     device = root.stat().st_dev
     for folder, folders, names in os.walk(root):
-        folders[:] = [each for each in folders if _is_on(Path(folder, each), device)]
+        folders[:] = [subfolder for subfolder in folders if _is_on(Path(folder, subfolder), device)]
         for name in names:
             path = Path(folder, name)
             if not path.is_symlink() and path.is_file() and _holds(path, values):
@@ -133,7 +134,8 @@ def fill(root: Path) -> None:
 
 
 def main() -> int:
-    topology, groups = load(sys.argv[1]), sys.argv[2].split(",")
+    topology = load(sys.argv[1])
+    groups = sys.argv[2].split(",")
     values = [secrets.value(topology, name).text.encode() for name in secrets.readable(topology, groups)]
     if "shipper" in groups:  # a check may have sent events, and then the ledger knows this spool
         spool = str(value("collector", "spool_path", topology.settings_of(groups)))

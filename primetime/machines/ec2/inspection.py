@@ -39,24 +39,28 @@ class Inspection(NamedTuple):
 
 
 def inspect(
-    services: Aws, topology: Topology, declared: Sequence[Resource], found: Mapping[Key, ExistingResource]
+    services: Aws, topology: Topology, declared: Sequence[Resource], existing: Mapping[Key, ExistingResource]
 ) -> Inspection:
-    reader = _Reader(services, topology, found)
+    reader = _Reader(services, topology, existing)
     # Templates stay in this thread: Python 3.11's `ast`, which reads their user-data, is not thread-safe.
     others = iter(in_parallel(reader.read, [resource for resource in declared if resource.kind != "template"]))
     pairs = [reader.read(resource) if resource.kind == "template" else next(others) for resource in declared]
-    every = {**found, **{resource.key: thing for resource, thing in pairs}}
+    resources = [resource for resource, _ in pairs]
+    inspected = {**existing, **{resource.key: actual for resource, actual in pairs}}
+    still_existing = {key: actual for key, actual in inspected.items() if actual}
     update = f"grant the policy of {topology.command('export', 'iam-policy')}"
     warnings = tuple(
         f"{result}, because these credentials lack {permission}: {update}"
         for result, permission in sorted(reader.refused)
     )
-    return Inspection([pair[0] for pair in pairs], {key: thing for key, thing in every.items() if thing}, warnings)
+    return Inspection(resources, still_existing, warnings)
 
 
 class _Reader:
     def __init__(self, services: Aws, topology: Topology, found: Mapping[Key, ExistingResource]) -> None:
-        self._aws, self._topology, self._found = services, topology, found
+        self._aws = services
+        self._topology = topology
+        self._found = found
         self._is_stack = stacks.is_stack(found)
         self.refused: set[tuple[str, str]] = set()  # (consequence, permission)
         self._profiles: dict[str, str] | None = None
@@ -103,12 +107,14 @@ class _Reader:
 
     def _possible_trust(self, role: ExistingResource) -> dict[str, Any]:
         """The role's trust policy. An operator whose policy is too old to extend it gets a warning, and no step."""
-        aws, topology = self._aws, self._topology
+        aws = self._aws
+        topology = self._topology
         wanted = iam_policy.trust_policy(topology, role.name, aws.account)
         arn = app_role.role_arn(topology, role.name, aws.account)
         if topology.is_strict or self._is_stack or set(iam.principals(wanted)) - set(role.extra.trusted) != {arn}:
             return wanted
-        boundary, caller = cloud_of(topology).permissions_boundary, aws.sts.caller()
+        boundary = cloud_of(topology).permissions_boundary
+        caller = aws.sts.caller()
         context = operator_policy.context({"Condition": {"StringEquals": {"iam:PermissionsBoundary": boundary}}})
         with suppress(PermissionMissing):
             if caller.endswith(":root") or not aws.iam.simulate(caller, [_EXTEND], [arn], context if boundary else ()):
@@ -118,7 +124,8 @@ class _Reader:
 
     def _read_template(self, resource: Resource, template: ExistingResource) -> Pair:
         data = self._aws.ec2.ex_get_launch_template_data(template.extra)
-        profile, encoded = data.get("iamInstanceProfile") or {}, data.get("userData") or ""
+        profile = data.get("iamInstanceProfile") or {}
+        encoded = data.get("userData") or ""
         settings = parse_settings(encoded)
         tags = data.get("tagSpecificationSet") or []
         actual = {

@@ -58,12 +58,21 @@ def list_newcomers(services: Aws, topology: str, name: str, group: AutoScaleGrou
 def failed_launches(name: str, activities: Sequence[Mapping[str, Any]]) -> list[Newcomer]:
     """Members of the group `name` that failed to launch, the latest first."""
     launches = by_instance(activities).items()
-    return [Newcomer(name, instance, "", True) for instance, each in launches if each.get("StatusCode") in _ENDED_BADLY]
+    return [
+        Newcomer(name, instance, "", True)
+        for instance, activity in launches
+        if activity.get("StatusCode") in _ENDED_BADLY
+    ]
 
 
 def by_instance(activities: Sequence[Mapping[str, Any]]) -> dict[str, Mapping[str, Any]]:
     """Instance → the activity of its launch, in the same order."""
-    return {match[1]: each for each in activities if (match := _LAUNCH.search(each.get("Description") or ""))}
+    launches = {}
+    for activity in activities:
+        match = _LAUNCH.search(activity.get("Description") or "")
+        if match:
+            launches[match[1]] = activity
+    return launches
 
 
 def list_activities(services: Aws, group: str) -> list[dict[str, Any]]:
@@ -82,12 +91,14 @@ def next_step(topology: Topology, newcomer: Newcomer) -> str:
 
 
 def _read_reason(services: Aws, topology: str, group: str, instance: str) -> str:
-    return find_reason((services.read(topology, ec2_names.log(group, instance)) or b"").decode(errors="replace"))
+    content = services.read(topology, ec2_names.log(group, instance)) or b""
+    return find_reason(content.decode(errors="replace"))
 
 
 def find_reason(log: str) -> str:
     """The last problem in a machine's log: of its last attempt, or what prevented any attempt."""
-    tries, lines = _TRY.findall(log), [each for each in _LINE.findall(log) if not each.startswith("launch: ")]
+    tries = _TRY.findall(log)
+    lines = [line for line in _LINE.findall(log) if not line.startswith("launch: ")]
     if tries and (not lines or lines[-1].endswith(_GENERAL) or NOT_YET in log.rsplit(lines[-1], 1)[1]):
         return str(tries[-1])
     return str(lines[-1]) if "launch: ABANDON" in log and lines else ""
@@ -96,7 +107,8 @@ def find_reason(log: str) -> str:
 def log(services: Aws, topology: Topology, instance: str) -> str:
     """The configuration log of a machine of any group. UsageError if it has uploaded none."""
     for group in cloud_of(topology).groups:
-        if text := services.read(topology.name, ec2_names.log(group.name, instance)):
+        text = services.read(topology.name, ec2_names.log(group.name, instance))
+        if text:
             return text.decode(errors="replace")
     raise UsageError(
         f"no log of {instance} in the bucket of {topology.name}: a machine uploads it after its first attempt"

@@ -12,6 +12,12 @@ from primetime.inventory.ec2.resources import ExistingResource, Key
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import Topology, cloud_of, inventory_groups
 
+# Disks and spools are named one by one. The other kinds are parts of another resource.
+_UNCOUNTED_KINDS = (
+    *("disk", "spool", "rules", "addresses", "attachment", "protection", "spread", "client-ip", "drain-delay"),
+    *("hook", "action", "policy", "metrics", "alarm"),
+)
+
 
 @dataclass(frozen=True)
 class Losses:
@@ -21,43 +27,40 @@ class Losses:
     others: tuple[str, ...]
 
     def text_lines(self) -> list[str]:
-        found = [f"destroys {each}" for each in self.stored]
-        return [*found, f"removes {', '.join(self.others)}"] if self.others else found
+        lines = [f"destroys {data}" for data in self.stored]
+        if self.others:
+            lines.append(f"removes {', '.join(self.others)}")
+        return lines
 
 
-def find_losses(topology: Topology, found: Mapping[Key, ExistingResource]) -> Losses:
-    """What removing the existing resources would delete."""
-    things = [each for each in found.values() if each.kind not in ("rules", "addresses", "attachment", "protection")]
-    kinds = Counter(
-        each.kind
-        for each in things
-        if each.kind
-        not in ("disk", "spool", "spread", "client-ip", "drain-delay", "hook", "action", "policy", "metrics", "alarm")
-    )
-    members = sum(len(each.sizes) for each in things if each.kind == "group")
+def find_losses(topology: Topology, existing: Mapping[Key, ExistingResource]) -> Losses:
+    """Describe what removing the existing resources would delete."""
+    kinds = Counter(resource.kind for resource in existing.values() if resource.kind not in _UNCOUNTED_KINDS)
     others = [plural(number, kind.replace("routes", "route-table")) for kind, number in kinds.items()]
-    others += [plural(members, "member")] if members else []
-    others += [
-        f"dns {name}" for each in things if each.kind == "balancer" for name in each.values.get("dns", "").split()
-    ]
-    return Losses(tuple(_stored(topology, found)), tuple(others))
+    members = sum(len(resource.sizes) for resource in existing.values() if resource.kind == "group")
+    if members:
+        others.append(plural(members, "member"))
+    for resource in existing.values():
+        if resource.kind == "balancer":
+            others += [f"dns {name}" for name in resource.values.get("dns", "").split()]
+    return Losses(tuple(_stored(topology, existing)), tuple(others))
 
 
-def _stored(topology: Topology, found: Mapping[Key, ExistingResource]) -> Iterator[str]:
+def _stored(topology: Topology, existing: Mapping[Key, ExistingResource]) -> Iterator[str]:
     stores = {
         group.name: ", ".join(group.roles)
         for group in cloud_of(topology).groups
         if not group.scales and data_dirs(inventory_groups(list(group.roles)))
     }
-    for thing in found.values():
-        if thing.kind == "app-bucket":
-            yield f"bucket {thing.id}: everything that the app stored in {thing.name}"
-        roles = stores.get(thing.name.rpartition("-")[0], "")
-        if thing.kind == "disk":
-            yield f"disk {thing.id} of {thing.name} ({thing.values['gb']} GB): everything that {roles or 'it'} stored"
-        elif thing.kind == "node" and roles and ("disk", thing.name) not in found:
-            yield f"node {thing.name} ({thing.id}): everything that {roles} stored on its root disk"
-        elif thing.kind == "spool" and SHIPPED not in thing.extra.tags:
-            yield (
-                f"spool {thing.id} ({thing.extra.gb} GB): events that are not stored yet (keep it with --leave-spools)"
-            )
+    for resource in existing.values():
+        if resource.kind == "app-bucket":
+            yield f"bucket {resource.id}: everything that the app stored in {resource.name}"
+        roles = stores.get(resource.name.rpartition("-")[0], "")
+        if resource.kind == "disk":
+            contents = f"everything that {roles or 'it'} stored"
+            yield f"disk {resource.id} of {resource.name} ({resource.values['gb']} GB): {contents}"
+        elif resource.kind == "node" and roles and ("disk", resource.name) not in existing:
+            yield f"node {resource.name} ({resource.id}): everything that {roles} stored on its root disk"
+        elif resource.kind == "spool" and SHIPPED not in resource.extra.tags:
+            contents = "events that are not stored yet (keep it with --leave-spools)"
+            yield f"spool {resource.id} ({resource.extra.gb} GB): {contents}"

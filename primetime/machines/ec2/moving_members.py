@@ -31,23 +31,34 @@ def record_first(services: Aws, topology: Topology, found: Mapping[Key, Existing
 
 def with_open_ports(declared: Sequence[Resource], topology: Topology, members: Membership) -> list[Resource]:
     """The resources with the rules that members need until they have left."""
-    if not membership.is_staged(steps := membership.route(members, topology.nodes)):
+    steps = membership.route(members, topology.nodes)
+    if not membership.is_staged(steps):
         return list(declared)
     cloud = cloud_of(topology)
     nodes = [node for step in (members, *steps) for node in membership.arranged(topology, step).nodes]
 
     def roles(group: str) -> list[str]:
-        return [label(name) for node in nodes if node.name.rpartition("-")[0] == group for name in node.groups]
+        group_nodes = [node for node in nodes if node.name.rpartition("-")[0] == group]
+        return [label(name) for node in group_nodes for name in node.groups]
 
     groups = tuple(replace(group, roles=(*group.roles, *roles(group.name))) for group in cloud.groups)
     rules = ingress(topology, replace(cloud, groups=groups))
-    return [replace(each, values={"rules": rules[each.name]}) if each.kind == "rules" else each for each in declared]
+    return [
+        replace(resource, values={"rules": rules[resource.name]}) if resource.kind == "rules" else resource
+        for resource in declared
+    ]
 
 
 def list_waiting(topology: Topology, members: Membership) -> list[str]:
     """The nodes that pass their checks only after the steps of a converge."""
-    if not membership.is_staged(steps := membership.route(members, topology.nodes)):
+    steps = membership.route(members, topology.nodes)
+    if not membership.is_staged(steps):
         return []
-    if waiting := sorted({name for step in steps for group in GROUPS for name in step.joining(group)}):
+    joining: set[str] = set()
+    for step in steps:
+        for group in GROUPS:
+            joining.update(step.joining(group))
+    waiting = sorted(joining)
+    if waiting:
         notices.send(f"the store moves to {', '.join(waiting)} in steps: run {topology.command('converge')} next")
     return waiting

@@ -48,26 +48,29 @@ def _actions(found: Resources) -> list[ExistingResource]:
 
 
 def of_kind(found: Resources, kind: Kind) -> list[ExistingResource]:
-    return sorted((thing for thing in found.values() if thing.kind == kind), key=lambda thing: thing.name)
+    resources = [resource for resource in found.values() if resource.kind == kind]
+    return sorted(resources, key=lambda resource: resource.name)
 
 
 def refusals(topology: Topology, found: Resources) -> Iterator[PrimetimeError]:
     """The reasons why these resources cannot be parked. The events of an undeclared host would not be checked."""
-    first = f"run {topology.command('up', '--yes')} without the key parked first"
+    hint = f"run {topology.command('up', '--yes')} without the key parked first"
     existing = {name for kind, name in found if kind in ("node", "group")}
     declared = {node.name for node in topology.nodes} | {group.name for group in topology.scaling_groups}
     if not existing:
-        yield UsageError(f"{topology.name} does not exist, so it cannot be parked", hint=first)
+        yield UsageError(f"{topology.name} does not exist, so it cannot be parked", hint=hint)
     elif stacks.is_stack(found):
         yield UsageError(
             "up cannot wake a stack of CloudFormation", hint=f"remove the key parked from {topology.given}"
         )
-    elif steps(found) and (others := ", ".join(sorted(existing ^ declared))):
-        yield PrimetimeError(f"{topology.name} cannot be parked, because it differs from its file in {others}", first)
+    elif steps(found) and existing != declared:
+        others = ", ".join(sorted(existing ^ declared))
+        yield PrimetimeError(f"{topology.name} cannot be parked, because it differs from its file in {others}", hint)
     for group in topology.scaling_groups:
-        if thing := found.get(("group", group.name)):
+        existing_group = found.get(("group", group.name))
+        if existing_group:
             has_agent = any(role.partition("/")[0] in ("guard", "app") for role in group.roles)
-            yield from emptying.obstacles(thing.extra, topology.region, lifts_protection=has_agent)
+            yield from emptying.obstacles(existing_group.extra, topology.region, lifts_protection=has_agent)
 
 
 def missed_shows(topology: Topology) -> list[str]:
@@ -147,7 +150,9 @@ def empty_groups(services: Aws, topology: Topology, progress: Progress) -> None:
     found = find(services, topology.name)
     groups = of_kind(found, "group")
     for group in groups:
-        delete_actions(services.scaling, group.id, [each.id for each in _actions(found) if each.extra == group.id])
+        delete_actions(
+            services.scaling, group.id, [action.id for action in _actions(found) if action.extra == group.id]
+        )
         if emptying.may_launch(group.extra):
             progress(f"empty group {group.name}")
         emptying.empty(services.scaling, group.extra)
@@ -159,10 +164,12 @@ def stop_nodes(services: Aws, topology: Topology, progress: Progress) -> None:
 
     def stop_running() -> str:
         nodes = of_kind(find(services, topology.name), "node")
-        if running := [node.id for node in nodes if node.extra == "running"]:
+        running = [node.id for node in nodes if node.extra == "running"]
+        if running:
             services.ec2.connection.invoke("StopInstances", InstanceId=running)
         names = ", ".join(node.name for node in nodes if node.extra != "stopped")
         return names and f"EC2 has not stopped {names} yet"
 
-    if problem := wait_while(stop_running, STOPPED_S, POLL_S, progress):
+    problem = wait_while(stop_running, STOPPED_S, POLL_S, progress)
+    if problem:
         raise PrimetimeError(problem, hint="see the AWS console, then run the command again")

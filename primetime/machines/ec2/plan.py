@@ -121,7 +121,8 @@ def plan(
     """
     wanted = list(wanted)
     moved = _moved_targets(wanted, found)
-    clearing, found = _target_removals(moved, found, "its port changes"), _without_targets(moved, found)
+    clearing = _target_removals(moved, found, "its port changes")
+    found = _without_targets(moved, found)
     steps: list[Step] = []
     restarts: list[Step] = []  # last, because they wait until all other nodes serve
     conflicts = []
@@ -168,12 +169,15 @@ def _insert_before(kind: Kind, steps: list[Step], more: list[Step]) -> None:
 
 def _moved_targets(wanted: list[Resource], found: Mapping[Key, ExistingResource]) -> list[str]:
     """The target groups whose members get another port. AWS cannot change that, so they are created again."""
-    return [
-        resource.name
-        for resource in wanted
-        if resource.kind == "target-group" and (thing := found.get(resource.key))
-        if any(resource.values[key] != thing.values.get(key) for key in resource.values.keys() - {"health"})
-    ]
+    moved = []
+    for resource in wanted:
+        existing = found.get(resource.key)
+        if resource.kind != "target-group" or not existing:
+            continue
+        fixed_keys = resource.values.keys() - {"health"}
+        if any(resource.values[key] != existing.values.get(key) for key in fixed_keys):
+            moved.append(resource.name)
+    return moved
 
 
 def _dropped_targets(wanted: list[Resource], found: Mapping[Key, ExistingResource]) -> list[str]:
@@ -194,14 +198,17 @@ def _target_removals(names: Collection[str], found: Mapping[Key, ExistingResourc
 
 def _without_targets(names: Collection[str], found: Mapping[Key, ExistingResource]) -> dict[Key, ExistingResource]:
     """The resources after the removal of these target groups."""
-    left = {}
-    for key, thing in found.items():
-        if thing.kind == "group" and names:
-            targets = tuple(name for name in thing.values["targets"] if name not in names)
-            left[key] = replace(thing, values={**thing.values, "targets": targets})
-        elif thing.kind not in _OF_TARGETS or (thing.extra if thing.kind == "listener" else thing.name) not in names:
-            left[key] = thing
-    return left
+    remaining = {}
+    for key, resource in found.items():
+        if resource.kind == "group" and names:
+            targets = tuple(name for name in resource.values["targets"] if name not in names)
+            remaining[key] = replace(resource, values={**resource.values, "targets": targets})
+        elif (
+            resource.kind not in _OF_TARGETS
+            or (resource.extra if resource.kind == "listener" else resource.name) not in names
+        ):
+            remaining[key] = resource
+    return remaining
 
 
 def _closed_listeners(
@@ -209,33 +216,32 @@ def _closed_listeners(
 ) -> list[Key]:
     """The undeclared listeners that must go before another takes the port: all of a balancer that has or gets TLS."""
     groups = {resource.details["target"] for resource in wanted if "certificate" in resource.values}
-    groups |= {thing.extra for thing in existing.values() if "certificate" in thing.values}
+    groups |= {actual.extra for actual in existing.values() if "certificate" in actual.values}
     declared = {resource.key for resource in wanted}
-    targets = {
-        f"{group}{endpoint}" for group in groups if ("balancer", group) in declared for endpoint in ("", "/https")
-    }
+    balanced_groups = [group for group in groups if ("balancer", group) in declared]
+    targets = {f"{group}{endpoint}" for group in balanced_groups for endpoint in ("", "/https")}
     targets |= {name.removesuffix("/https") for name in dropped if name.endswith("/https")}  # its redirect goes too
-    surplus = [thing for key, thing in existing.items() if thing.kind == "listener" and key not in declared]
+    surplus = [actual for key, actual in existing.items() if actual.kind == "listener" and key not in declared]
     ports = {resource.values["port"] for resource in wanted if resource.kind == "listener"}
     return [
-        thing.key
-        for thing in surplus
-        if thing.extra in targets or (thing.extra in dropped and thing.values["port"] in ports)
+        actual.key
+        for actual in surplus
+        if actual.extra in targets or (actual.extra in dropped and actual.values["port"] in ports)
     ]
 
 
-def _can_change(resource: Resource, thing: ExistingResource) -> bool:
-    if resource.kind == "role" and thing.values.get("boundary") and not resource.values["boundary"]:
+def _can_change(resource: Resource, existing: ExistingResource) -> bool:
+    if resource.kind == "role" and existing.values.get("boundary") and not resource.values["boundary"]:
         return False  # only the account's administrators may remove a permissions boundary
     if resource.kind == "node":  # only its size, and its disk has programs for one architecture
-        before, after = (architectures.of_size(each.values["size"]) for each in (thing, resource))
-        return before == after and all(
-            thing.values.get(key) == resource.values[key] for key in resource.values.keys() - {"size"}
-        )
+        before = architectures.of_size(existing.values["size"])
+        after = architectures.of_size(resource.values["size"])
+        fixed_keys = resource.values.keys() - {"size"}
+        return before == after and all(existing.values.get(key) == resource.values[key] for key in fixed_keys)
     if resource.kind == "disk":
-        return bool(resource.values["gb"] >= thing.values["gb"])
+        return bool(resource.values["gb"] >= existing.values["gb"])
     if resource.kind == "balancer":  # it can gain subnets; to lose one would cut its connections
-        return "public" not in resource.values or set(thing.values["public"]) <= set(resource.values["public"])
+        return "public" not in resource.values or set(existing.values["public"]) <= set(resource.values["public"])
     return resource.kind in _CHANGES
 
 
@@ -263,38 +269,41 @@ def _due(steps: Iterable[Step], found: Mapping[Key, ExistingResource]) -> bool:
     def is_gap(action: Resource) -> bool:
         group = f"{action.name.partition('/')[0]}/"
         return any(
-            start >= action.values["start"] and thing.name.startswith(group) and thing.id != EXPIRY_ACTION
-            for start, thing in timed_actions(found)
+            start >= action.values["start"] and existing.name.startswith(group) and existing.id != EXPIRY_ACTION
+            for start, existing in timed_actions(found)
         )
 
     return any(step.resource.details.get("due", True) or is_gap(step.resource) for step in steps)
 
 
 def timed_actions(found: Mapping[Key, ExistingResource]) -> list[tuple[datetime, ExistingResource]]:
-    return [(start, thing) for thing in found.values() if thing.kind == "action" and (start := thing.values["start"])]
+    actions = [resource for resource in found.values() if resource.kind == "action"]
+    return [(action.values["start"], action) for action in actions if action.values["start"]]
 
 
 def _surplus(
     wanted: Iterable[Resource], found: Mapping[Key, ExistingResource], now: datetime
 ) -> tuple[list[Step], list[str]]:
     """(steps that remove outdated actions, rules and policies; everything else that is not declared, by name)."""
-    names = {resource.key for resource in wanted}
-    gone, rest = [], []
-    for key, thing in sorted(found.items(), key=lambda pair: KINDS.index(original(pair[0][0]))):
-        if key in names or thing.kind in _KEPT:
+    declared = {resource.key for resource in wanted}
+    removals = []
+    undeclared = []
+    for key, existing in sorted(found.items(), key=lambda pair: KINDS.index(original(pair[0][0]))):
+        if key in declared or existing.kind in _KEPT:
             continue
-        if thing.kind in _EMPTY and not thing.values["holds"]:
-            why = "an empty duplicate"
-            gone.append(Step("remove", Resource(*key), why, thing))
+        if existing.kind in _EMPTY and not existing.values["holds"]:
+            reason = "an empty duplicate"
+            removals.append(Step("remove", Resource(*key), reason, existing))
             continue
-        if thing.kind == "action":
-            if (start := thing.values["start"]) and start > now and thing.id != EXPIRY_ACTION:
-                gone.append(Step("remove", Resource(*key, thing.values)))
-        elif thing.kind in ("rules", "policy", "alarm", "certificate"):
-            gone.append(Step("remove", Resource(*key, thing.values)))
+        if existing.kind == "action":
+            start = existing.values["start"]
+            if start and start > now and existing.id != EXPIRY_ACTION:
+                removals.append(Step("remove", Resource(*key, existing.values)))
+        elif existing.kind in ("rules", "policy", "alarm", "certificate"):
+            removals.append(Step("remove", Resource(*key, existing.values)))
         else:
-            rest.append(f"{thing.kind} {thing.name} ({thing.id})")
-    return gone, rest
+            undeclared.append(f"{existing.kind} {existing.name} ({existing.id})")
+    return removals, undeclared
 
 
 def fingerprint_row(thing: ExistingResource) -> list[str]:

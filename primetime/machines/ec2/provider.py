@@ -87,25 +87,28 @@ class Ec2Provider(Provider):
         return up_down.services(self.topology)
 
     def plan(self, options: PlanOptions) -> Plan:
-        services, topology = self.services, self.topology
+        services = self.services
+        topology = self.topology
         planned, explained, preflight = self._preview(options)
         if options.refresh_prices:
             preview.refresh_prices(planned)
         is_parked = cloud_of(topology).is_parked
         obstacles = [str(error) for error in parking.refusals(topology, planned.found)] if is_parked else []
-        now, groups = datetime.now(UTC), {each.name: each.extra for each in parking.of_kind(planned.found, "group")}
+        now = datetime.now(UTC)
+        groups = {group.name: group.extra for group in parking.of_kind(planned.found, "group")}
         risks = size_status.find_risks(services, topology, groups)
         warnings = [*planned.plan.warnings, *shared_calendar.warnings(topology, now), *risks]
         warnings += reservations.warnings(services, topology, planned.found.values())
         zones = place_nodes(topology, preview.existing_zones(planned.found), stacks.is_stack(planned.found))
-        viewers, shared = real_viewers.of_shows(topology), shared_calendar.shared_collectors(topology, now)
+        viewers = real_viewers.of_shows(topology)
+        shared = shared_calendar.shared_collectors(topology, now)
         key, slow_key = check_stored_key(topology)
         needs = crowds.of_shows(topology, key)
         unreservable = list(refusals.reservation_warnings(services, topology))
-        lacking, packed = config_bundle.warnings(topology), config_bundle.unusual_files(topology)
-        moves = leaving_members.plan_lines(
-            topology, planned.members, [name for kind, name in planned.found if kind == "node"]
-        )
+        bundle_warnings = config_bundle.warnings(topology)
+        bundle_files = config_bundle.unusual_files(topology)
+        node_names = [name for kind, name in planned.found if kind == "node"]
+        moves = leaving_members.plan_lines(topology, planned.members, node_names)
         lines = [
             *entrances.text_lines(entrances.entrances(topology, planned.found.values())),
             *plan_warnings(topology),
@@ -113,8 +116,12 @@ class Ec2Provider(Provider):
             *slow_key,
             *(real_viewers.sentence(show, estimate, shared.get(show, 0)) for show, estimate in viewers.items()),
             *(f"show {show}: {line}" for show, need in needs.items() for line in need.text_lines()),
-            *([f"every instance can also read these files of the bundle: {', '.join(packed)}"] if packed else []),
-            *(f"warning: {text}" for text in (*unreservable, *lacking, *aws_endpoints.warnings(topology))),
+            *(
+                [f"every instance can also read these files of the bundle: {', '.join(bundle_files)}"]
+                if bundle_files
+                else []
+            ),
+            *(f"warning: {text}" for text in (*unreservable, *bundle_warnings, *aws_endpoints.warnings(topology))),
             *(() if is_parked else size_status.surplus_lines(topology, planned)),
             *parking.plan_lines(services, topology, planned.found),
             *(f"warning: {text}" for text in warnings),
@@ -127,31 +134,34 @@ class Ec2Provider(Provider):
         if options.save:
             preview.save(planned, topology, Path(options.save))
             lines.append(f"plan saved; apply it with {topology.command('up', '--plan', options.save, '--yes')}")
+        preflight_warnings = preflight.warned if preflight else ()
+        details = {
+            "conflicts": list(planned.plan.conflicts),
+            "missing": list(planned.plan.missing),
+            "warnings": [*preflight_warnings, *warnings],
+            "shows_at_risk": risks,
+            "parked": is_parked,
+            "cost": planned.costs.to_json(),
+            "balancers": planned.addresses,
+            "reservation_warnings": unreservable,
+            "bundle_warnings": bundle_warnings,
+            "bundle_files": bundle_files,
+            "crowds": {show: asdict(need) for show, need in needs.items()},
+            "real_viewers": {show: vars(estimate) for show, estimate in viewers.items()},
+            "calls": len(services.calls),
+        }
         return Plan(
             steps=[str(step) for step in planned.plan.steps],
             refused=list(preflight.refused) if preflight else obstacles,
             undeclared=list(planned.plan.undeclared),
             lines=lines,
-            details={
-                "conflicts": list(planned.plan.conflicts),
-                "missing": list(planned.plan.missing),
-                "warnings": [*(preflight.warned if preflight else ()), *warnings],
-                "shows_at_risk": risks,
-                "parked": is_parked,
-                "cost": planned.costs.to_json(),
-                "balancers": planned.addresses,
-                "reservation_warnings": unreservable,
-                "bundle_warnings": lacking,
-                "bundle_files": packed,
-                "crowds": {show: asdict(need) for show, need in needs.items()},
-                "real_viewers": {show: vars(estimate) for show, estimate in viewers.items()},
-                "calls": len(services.calls),
-            },
+            details=details,
         )
 
     def _preview(self, options: PlanOptions) -> tuple[preview.PlanWithCost, list[str], refusals.Preflight | None]:
         """The plan, its steps in detail, and the verdict on them."""
-        services, topology = self.services, self.topology
+        services = self.services
+        topology = self.topology
         if cloud_of(topology).is_parked:
             planned = preview.plan_parking(services, topology)
             return planned, preview.explain_steps(services, topology, planned), None
@@ -196,7 +206,9 @@ class Ec2Provider(Provider):
         reporter: Reporter,
         after_steps: Callable[[], None] = lambda: None,
     ) -> Created:
-        services, topology, progress = self.services, self.topology, reporter.progress
+        services = self.services
+        topology = self.topology
+        progress = reporter.progress
         for text in (*config_bundle.warnings(topology), *aws_endpoints.warnings(topology)):
             reporter.print(f"warning: {text}")
         if options.prepare:
@@ -207,7 +219,8 @@ class Ec2Provider(Provider):
             change.recheck()
             change.record_commit()
 
-        is_behind, unconverged = bool(change.lacks_commit), list[str]()
+        is_behind = bool(change.lacks_commit)
+        unconverged = list[str]()
         with reporter.stage("machines"), _recording_partial(topology, change):
             saved = Path(options.plan) if options.plan else None
             changed = up_down.up(
@@ -265,7 +278,8 @@ class Ec2Provider(Provider):
     def plan_down(self, nodes: Sequence[str] | None, options: DownOptions) -> DeletionPlan:
         from primetime.machines.ec2 import undeclared  # imported late: it loads HBase's clients
 
-        services, topology = self.services, self.topology
+        services = self.services
+        topology = self.topology
         if nodes is None:
             doomed, _ = up_down.remaining(services, topology.name, _dns_names(topology), with_spools=False)
         else:
@@ -304,26 +318,30 @@ class Ec2Provider(Provider):
 
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         name = self.topology.name
-        left, cost = up_down.remaining(self.services, name, _dns_names(self.topology))
-        lines = [f"left behind: {thing}" for thing in left]
+        remaining, cost = up_down.remaining(self.services, name, _dns_names(self.topology))
+        lines = [f"left behind: {resource}" for resource in remaining]
         where = f"{_SEARCHED} of account {self.services.account.number} in {self.topology.region}"
-        lines.append(f"{name}: {plural(len(left), 'resource')} left, {cost} (looked up in {where})")
-        return Deleted(left=left, lines=lines, details={"calls": len(self.services.calls)})
+        lines.append(f"{name}: {plural(len(remaining), 'resource')} left, {cost} (looked up in {where})")
+        return Deleted(left=remaining, lines=lines, details={"calls": len(self.services.calls)})
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         from primetime.machines.ec2 import undeclared
 
         undeclared.remove(self.services, self.topology, nodes, reporter.progress, options.purge)
         existing = find(self.services, self.topology.name)
-        if left := [f"{kind} {name}" for kind, name in existing if kind in ("node", "group") and name in nodes]:
-            return Deleted(left=left, lines=[f"left behind: {thing}" for thing in left])
-        following = f"{self.topology.command('up', '--yes')} and {self.topology.command('converge')}"
-        return Deleted(lines=[f"deleted {', '.join(nodes)}; now run {following}"])
+        remaining = [f"{kind} {name}" for kind, name in existing if kind in ("node", "group") and name in nodes]
+        if remaining:
+            return Deleted(left=remaining, lines=[f"left behind: {resource}" for resource in remaining])
+        next_commands = f"{self.topology.command('up', '--yes')} and {self.topology.command('converge')}"
+        return Deleted(lines=[f"deleted {', '.join(nodes)}; now run {next_commands}"])
 
     def status(self, on_located: Callable[[Inventory], None]) -> Status:
         """Also has spools of terminated instances, and hosts that are starting or failed to start."""
-        services, topology, lines = self.services, self.topology, []
-        if parked := parking.status(services, topology):
+        services = self.services
+        topology = self.topology
+        lines = []
+        parked = parking.status(services, topology)
+        if parked:
             return parked
         inventory = live.survivors(topology, services, needs_disks=False)
         on_located(inventory)
@@ -334,7 +352,8 @@ class Ec2Provider(Provider):
             lines.append(
                 f"these addresses are private: {topology.command('open', 'SERVICE')} forwards one to this machine"
             )
-        balancers = entrances.entrances(topology, found := find_balancers(services, topology.name))
+        balancer_resources = find_balancers(services, topology.name)
+        balancers = entrances.entrances(topology, balancer_resources)
         queues = ec2_queues.status(services, topology)
         for name, numbers in queues.items():
             counts = ", ".join(f"{number} {state.replace('_', ' ')}" for state, number in numbers.items())
@@ -342,9 +361,14 @@ class Ec2Provider(Provider):
         sizes = size_status.read(services, topology)
         lacking += parking.describe_unfinished(services, topology)
         lines += [*sizes.lines, *waiting, *lacking, *entrances.text_lines(balancers)]
-        lines += [f"warning: {text}" for text in (*sizes.risks, *reservations.warnings(services, topology, found))]
+        lines += [
+            f"warning: {text}"
+            for text in (*sizes.risks, *reservations.warnings(services, topology, balancer_resources))
+        ]
         details = {"spools": waiting, "lacking": lacking, "group_sizes": sizes.groups, **entrances.to_json(balancers)}
-        details |= {"shows_at_risk": sizes.risks} | ({"queues": queues} if topology.app else {})
+        details["shows_at_risk"] = sizes.risks
+        if topology.app:
+            details["queues"] = queues
         missing = tuple(name for name in inventory.down if name not in inventory.located)
         return Status(inventory=inventory, is_complete=not lacking, left_out=missing, lines=lines, details=details)
 

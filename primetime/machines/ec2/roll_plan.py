@@ -43,11 +43,14 @@ def decide(parts: Sequence[Part], size: int, desired: int, most: int) -> Next:
 
     `size`: number of members when the roll began. No member is terminated while another one is starting or stopping.
     """
-    if going := [each for each in parts if each.going]:
-        return Next(Move.DRAIN, going[0].id)
-    old = sorted((each for each in parts if not each.current), key=lambda each: (each.good, each.id))
-    if coming := [each for each in parts if each.current and not each.good]:
-        return Next(Move.AWAIT, coming[0].id)
+    leaving = [part for part in parts if part.going]
+    if leaving:
+        return Next(Move.DRAIN, leaving[0].id)
+    starting = [part for part in parts if part.current and not part.good]
+    if starting:
+        return Next(Move.AWAIT, starting[0].id)
+    old = [part for part in parts if not part.current]
+    old.sort(key=lambda part: (part.good, part.id))  # unhealthy members go first
     if not old:
         return Next(Move.SHRINK) if desired > size else Next(Move.DONE)
     if len(parts) < desired:

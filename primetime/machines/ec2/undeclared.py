@@ -26,7 +26,8 @@ from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, advice, cloud_of
 from primetime.topology.membership import GROUPS
 
-DRAINED_S, POLL_S = 900.0, 2.0
+DRAINED_S = 900.0
+POLL_S = 2.0
 _OF_NODE: tuple[Kind, ...] = ("node", "disk")
 _OF_GROUP: tuple[Kind, ...] = (
     *("role", "security-group", "rules", "template", "target-group", "balancer", "listener"),
@@ -38,10 +39,9 @@ _RECOMPUTED = ("redis", "logs_store")  # their data is never the only copy
 def removable(topology: Topology, found: Mapping[Key, ExistingResource]) -> list[str]:
     """Names of the undeclared groups, and of the undeclared nodes of the other groups."""
     declared = {group.name for group in cloud_of(topology).groups}
-    groups = {_group_of(thing) for thing in found.values() if thing.kind in (*_OF_NODE, *_OF_GROUP)} - declared
-    nodes = {
-        name for name in _list_nodes(found) - {node.name for node in topology.nodes} if _group_name(name) in declared
-    }
+    groups = {_group_of(resource) for resource in found.values() if resource.kind in (*_OF_NODE, *_OF_GROUP)} - declared
+    undeclared_nodes = _list_nodes(found) - {node.name for node in topology.nodes}
+    nodes = {name for name in undeclared_nodes if _group_name(name) in declared}
     return sorted(groups | nodes)
 
 
@@ -56,10 +56,10 @@ def list_resources(
             hint = f"{others}first lower its group's count, or remove its group, in {topology.given}"
             raise UsageError(f"{name} is not an undeclared node or group of {topology.name}", hint=hint)
     return {
-        key: thing
-        for key, thing in found.items()
-        if (thing.kind in _OF_NODE and thing.name in names)
-        or (thing.kind in (*_OF_NODE, *_OF_GROUP) and _group_of(thing) in names)
+        key: resource
+        for key, resource in found.items()
+        if (resource.kind in _OF_NODE and resource.name in names)
+        or (resource.kind in (*_OF_NODE, *_OF_GROUP) and _group_of(resource) in names)
     }
 
 
@@ -138,26 +138,26 @@ def _runs(found: Mapping[Key, ExistingResource], name: str) -> bool:
 
 def _node_spec(services: Aws, topology: Topology, found: Mapping[Key, ExistingResource], name: str) -> NodeSpec:
     """A node with its roles. Those of an undeclared one are in its group's launch template, as of the last `up`."""
-    if declared := [node for node in topology.nodes if node.name == name]:
-        return declared[0]
+    for node in topology.nodes:
+        if node.name == name:
+            return node
     template = found.get(("template", _group_name(name)))
     data = services.ec2.ex_get_launch_template_data(template.extra) if template else {}
-    groups = [
-        each for each in user_data.parse_settings(data.get("userData") or "").get("groups", ()) if "@" not in each
-    ]
+    selectors = user_data.parse_settings(data.get("userData") or "").get("groups", ())
+    groups = [selector for selector in selectors if "@" not in selector]
     if not groups:
         hint = f"declare it again, run {topology.command('up', '--yes')}, and then remove it"
         raise PrimetimeError(f"the roles of {name} are unknown, so nothing was removed", hint=hint)
-    siblings = [
-        group for node in topology.nodes if _group_name(node.name) == _group_name(name) for group in node.groups
-    ]
-    return NodeSpec(name, tuple(dict.fromkeys((*groups, *siblings))), 0)
+    siblings = [node for node in topology.nodes if _group_name(node.name) == _group_name(name)]
+    groups += [group for sibling in siblings for group in sibling.groups]
+    return NodeSpec(name, tuple(dict.fromkeys(groups)), 0)
 
 
 def _require_spare(topology: Topology, node: NodeSpec, purge: bool, is_recorded: bool = False) -> None:
     """If the store's membership `is_recorded`, `leaving_members` decides about its members."""
     for group in node.groups:
-        cls, staying = settings_classes().get(group), len(topology.in_group(group))
+        cls = settings_classes().get(group)
+        staying = len(topology.in_group(group))
         if (cls and not cls.data_dirs) or (group in GROUPS and staying and is_recorded):
             continue
         has_copy = staying > 0
@@ -183,7 +183,8 @@ def _remove_node(
 ) -> None:
     """`running`: the undeclared nodes that still serve."""
     store = [each for each in running if _is_of_store(each)]
-    serving, state = replace(topology, nodes=(*topology.nodes, *store)), f"{node.name} was not removed"
+    serving = replace(topology, nodes=(*topology.nodes, *store))
+    state = f"{node.name} was not removed"
     if peers_of(topology, node, ()).nodes:  # others must take over
         if node in store:
             retirement.resume(live.inventory(serving, services), node)
@@ -212,24 +213,29 @@ def _remove_groups(
     leaving: Mapping[Key, ExistingResource],
     progress: Progress,
 ) -> None:
-    rest = {key: thing for key, thing in leaving.items() if thing.kind not in _OF_NODE}
-    for thing in rest.values():
-        for name in thing.values["dns"].split() if thing.kind == "balancer" else ():
-            dns_record.remove(services, topology, name, found)
-        if thing.kind == "group":
-            _drain_group(services, thing, progress)
-    names = {name for kind, name in rest if kind == "security-group"}
-    Remover(services, progress).all({**{each.key: each for each in _rules_from(found, names)}, **rest})
-    staying = [thing for key, thing in found.items() if thing.kind == "image" and key not in rest]
+    group_resources = {key: resource for key, resource in leaving.items() if resource.kind not in _OF_NODE}
+    for resource in group_resources.values():
+        if resource.kind == "balancer":
+            for name in resource.values["dns"].split():
+                dns_record.remove(services, topology, name, found)
+        if resource.kind == "group":
+            _drain_group(services, resource, progress)
+    names = {name for kind, name in group_resources if kind == "security-group"}
+    rules = {rule_set.key: rule_set for rule_set in _rules_from(found, names)}
+    Remover(services, progress).all({**rules, **group_resources})
+    staying = [resource for key, resource in found.items() if resource.kind == "image" and key not in group_resources]
     golden_images.remove_snapshots(services, topology, staying, progress)
     orphaned_spools.delete_shipped(services, topology, progress)
 
 
 def _rules_from(found: Mapping[Key, ExistingResource], groups: Collection[str]) -> Iterator[ExistingResource]:
     """The rules that allow these groups: EC2 deletes no security group that a rule names."""
-    for thing in (each for each in found.values() if each.kind == "rules"):
-        if rules := {rule: wire for rule, wire in thing.extra.items() if rule[2] in groups}:
-            yield replace(thing, extra=rules)
+    for resource in found.values():
+        if resource.kind != "rules":
+            continue
+        rules = {rule: wire for rule, wire in resource.extra.items() if rule[2] in groups}
+        if rules:
+            yield replace(resource, extra=rules)
 
 
 def _drain_group(services: Aws, group: ExistingResource, progress: Progress) -> None:

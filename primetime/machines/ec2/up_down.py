@@ -84,12 +84,13 @@ def up(
     `after_steps` runs before the wait for hosts.
     `on_unconverged` gets the new nodes that become healthy only by a converge. With any, no host is awaited.
     """
-    taken, kept = 0, read_saved(topology, saved) if saved else {}
-    pinned = {} if newest_image else kept.get("images")
+    taken = 0
+    saved_plan = read_saved(topology, saved) if saved else {}
+    pinned = {} if newest_image else saved_plan.get("images")
     for attempt in range(_MAX_PASSES):
         planned = make_plan(services, topology, pinned)
         if saved and not attempt:
-            require_as_saved(planned, topology, kept, saved)
+            require_as_saved(planned, topology, saved_plan, saved)
         if planned.dns_conflict:
             raise planned.dns_conflict
         stacks.refuse_change(topology, planned.found)
@@ -98,9 +99,10 @@ def up(
             _require_possible(services, topology, planned, progress)
         first_change.announce(topology.name)
         if saved:
-            note_unfinished(topology, kept)
-        empty = new_zookeepers.keep_from_voting(services, topology, planned.found)
-        if unconverged := moving_members.list_waiting(topology, planned.members) or empty:
+            note_unfinished(topology, saved_plan)
+        empty_zookeepers = new_zookeepers.keep_from_voting(services, topology, planned.found)
+        unconverged = moving_members.list_waiting(topology, planned.members) or empty_zookeepers
+        if unconverged:
             on_unconverged(unconverged)
             wait = False
         builder = Builder(services, topology, planned.found, progress)
@@ -133,12 +135,14 @@ def up(
 
 def _new_targets(builder: Builder) -> set[str]:
     """ARNs of the target groups that were added to existing groups."""
-    return {
-        arn
-        for (kind, name), arn in builder.ids.items()
-        if kind == "target-group" and (group := builder.found.get(("group", name.partition("/")[0])))
-        if arn not in (group.extra.extra.get("TargetGroupARNs") or ())
-    }
+    arns = set()
+    for (kind, name), arn in builder.ids.items():
+        if kind != "target-group":
+            continue
+        group = builder.found.get(("group", name.partition("/")[0]))
+        if group and arn not in (group.extra.extra.get("TargetGroupARNs") or ()):
+            arns.add(arn)
+    return arns
 
 
 def prepare(services: Aws, topology: Topology, progress: Progress) -> dict[str, str]:
@@ -189,7 +193,8 @@ def down(
             emptying.require_possible(each, services.ec2.region_name)
     generators.remove(services, topology, progress)
     existing = find(services, topology)
-    waiting, names = _protected_members(existing), dns_record.names(services, topology, existing, dns)
+    waiting = _protected_members(existing)
+    names = dns_record.names(services, topology, existing, dns)
     if not leave_spools:
         _require_shipped(services, topology, existing, _with_spools(waiting, existing))
     with emptying.stating_on_failure(lambda: f"the removal of {topology} has begun, so expect votes to be refused"):
@@ -234,36 +239,43 @@ def _drain(groups: Sequence[ExistingResource], services: Aws, progress: Progress
 
 def _protected_members(found: Mapping[Key, ExistingResource]) -> dict[str, list[str]]:
     """Group → its members with scale-in protection. Groups without such members are left out."""
-    groups = [thing for thing in found.values() if thing.kind == "group"]
-    every = {thing.id: [each.id for each in thing.extra.members if each.protected] for thing in groups}
-    return {group: members for group, members in every.items() if members}
+    protected = {}
+    for group in found.values():
+        if group.kind == "group":
+            protected[group.id] = [member.id for member in group.extra.members if member.protected]
+    return {group: members for group, members in protected.items() if members}
 
 
 def _with_spools(waiting: Mapping[str, list[str]], found: Mapping[Key, ExistingResource]) -> dict[str, list[str]]:
     """Without the app's workers: their protection is for a message, which is delivered again."""
-    workers = {thing.id for thing in found.values() if thing.kind == "group" and QUEUE in thing.extra.tags}
+    workers = {resource.id for resource in found.values() if resource.kind == "group" and QUEUE in resource.extra.tags}
     return {group: members for group, members in waiting.items() if group not in workers}
 
 
 def addresses(services: Aws, topology: str) -> dict[str, str]:
     """Group → the public host name of its load balancer."""
-    things = find_balancers(services, topology)
-    return {each.name: each.extra.address for each in things if each.kind == "balancer"}
+    resources = find_balancers(services, topology)
+    return {resource.name: resource.extra.address for resource in resources if resource.kind == "balancer"}
 
 
 def remaining(services: Aws, topology: str, dns: str = "", *, with_spools: bool = True) -> tuple[list[str], Cost]:
     """What still exists, found by its tags, and its hourly cost."""
-    found = find(services, topology)
-    remaining = [f"{thing.kind} {thing.name} ({thing.id})" for thing in found.values() if thing.kind != "spool"]
-    remaining += [f"dns {name}" for name in dns_record.names(services, topology, found, dns)]
-    remaining += [f"snapshot {each}" for each in golden_images.list_snapshots(services, topology)]
-    temporary = generators.existing(services, topology)
-    remaining += [f"generator {each}" for each in temporary]
-    spools = [thing.extra for thing in found.values() if thing.kind == "spool" and with_spools]
-    remaining += [f"spool {each.id} ({each.gb} GB): not deleted, because it may hold events" for each in spools]
-    disks = sum(each.gb for each in spools) + sum(each.values["gb"] for each in found.values() if each.kind == "disk")
-    balancers = sum(each.kind == "balancer" for each in found.values())
-    bill = Bill((*(size for thing in found.values() for size in thing.sizes), *temporary.values()), disks, balancers)
+    existing = find(services, topology)
+    resources = existing.values()
+    remaining = [
+        f"{resource.kind} {resource.name} ({resource.id})" for resource in resources if resource.kind != "spool"
+    ]
+    remaining += [f"dns {name}" for name in dns_record.names(services, topology, existing, dns)]
+    remaining += [f"snapshot {snapshot}" for snapshot in golden_images.list_snapshots(services, topology)]
+    generator_sizes = generators.existing(services, topology)
+    remaining += [f"generator {instance}" for instance in generator_sizes]
+    spools = [resource.extra for resource in resources if resource.kind == "spool" and with_spools]
+    remaining += [f"spool {spool.id} ({spool.gb} GB): not deleted, because it may hold events" for spool in spools]
+    disks_gb = sum(spool.gb for spool in spools)
+    disks_gb += sum(resource.values["gb"] for resource in resources if resource.kind == "disk")
+    balancers = sum(resource.kind == "balancer" for resource in resources)
+    sizes = [size for resource in resources for size in resource.sizes]
+    bill = Bill((*sizes, *generator_sizes.values()), disks_gb, balancers)
     return remaining, bill.cost(services.ec2.region_name)
 
 
@@ -281,13 +293,13 @@ def scale(
     `before_shrinking` may raise to keep the members.
     """
     require_scalable(topology, group, members)
-    thing = find(services, topology.name).get(("group", group))
-    if thing is None:
+    existing = find(services, topology.name).get(("group", group))
+    if existing is None:
         raise PrimetimeError(f"{topology.name} is not up", hint=f"start it with {topology.command('up', '--yes')}")
-    if members < thing.extra.desired:
+    if members < existing.extra.desired:
         before_shrinking()
-    make_sizes.set_by_hand(services.scaling, thing.extra, members)
-    progress(f"group {group}: {thing.extra.desired} → {members}")
+    make_sizes.set_by_hand(services.scaling, existing.extra, members)
+    progress(f"group {group}: {existing.extra.desired} → {members}")
     if wait:
         wait_until_healthy(services, topology, progress, groups_only=True)
 

@@ -36,22 +36,22 @@ class RoleChanges:
 
 
 def role_changes(topology: Topology, states: Mapping[str, str]) -> RoleChanges:
-    """Compare the running, declared hosts. `states` is from `hosts.found`."""
+    """Compare the running, declared hosts. `states` is from `hosts.existing_states`."""
     nodes = [node for node in topology.nodes if states.get(node.name) == "running"]
     if not nodes:
         return RoleChanges()
-    inventory, records = live(topology), read_records(topology, [node.name for node in nodes])
+    inventory = live(topology)
+    records = read_records(topology, [node.name for node in nodes])
     steps = []
     for node in nodes:
-        if (found := records.get(node.name)) and found.roles:
-            added = [group for group in node.groups if group not in found.roles and group in settings_classes()]
-            for verb, groups in (("add", added), ("remove", refusals.removed_roles(node, found))):
-                if labels := [
-                    label(group)
-                    for group in groups
-                    if group not in settings_classes() or settings_classes()[group].services or has_no_service(group)
-                ]:
-                    steps.append(f"{node.name}: converge will {verb} {', '.join(labels)}")
+        record = records.get(node.name)
+        if not record or not record.roles:
+            continue
+        added = [group for group in node.groups if group not in record.roles and group in settings_classes()]
+        for verb, groups in (("add", added), ("remove", refusals.removed_roles(node, record))):
+            labels = [label(group) for group in groups if _is_worth_naming(group)]
+            if labels:
+                steps.append(f"{node.name}: converge will {verb} {', '.join(labels)}")
 
     def ask(name: str, command: str) -> str:
         return inventory.host(name).run(command)
@@ -62,6 +62,10 @@ def role_changes(topology: Topology, states: Mapping[str, str]) -> RoleChanges:
     steps += _list_edits(topology, present, states) or membership.describe(route)
     refused = refusals.refusals(member_record.at_step(inventory, route[0]), records, ask)
     return RoleChanges(steps, list(map(str, refused)), not_read)
+
+
+def _is_worth_naming(group: str) -> bool:
+    return group not in settings_classes() or bool(settings_classes()[group].services) or has_no_service(group)
 
 
 def _list_edits(topology: Topology, present: Membership, existing: Collection[str]) -> list[str]:

@@ -32,29 +32,31 @@ def main(name: str) -> None:
     if hosts.existing_states(topology):
         sys.exit(f"{name} has hosts: remove them first, with {topology.command('down')}")
 
-    def primetime(*words: str) -> None:
-        subprocess.run([sys.executable, "-m", "primetime", *words, "-t", name], check=True)
+    def primetime(*arguments: str) -> None:
+        subprocess.run([sys.executable, "-m", "primetime", *arguments, "-t", name], check=True)
 
     try:
         primetime("up", "--yes")
         for script in (_RECORD, _RESTART):
             _on_hosts(topology, script)
             primetime("demo", "--no-stage")
-        found = {line for line in _on_hosts(topology, _READ).splitlines() if line and not line.startswith("#")}
+        classes = {line for line in _on_hosts(topology, _READ).splitlines() if line and not line.startswith("#")}
     finally:
         primetime("down", "--yes")
-    kept = sorted(line for line in found if not line.startswith(LEFT_OUT))
+    kept = sorted(line for line in classes if not line.startswith(LEFT_OUT))
     LIST.write_bytes(lzma.compress("".join(f"{line}\n" for line in kept).encode(), preset=9))
 
 
 def _on_hosts(topology: Topology, script: str) -> str:
     """Run a script on each host with JVM daemons, and return the output of all."""
     located = live(topology).located
-    return "\n".join(
-        ssh.Host(located[node.name].ssh_config, node.name).run(script.format(folder=FOLDER, units=" ".join(units)), 600)
-        for node in topology.nodes
-        if (units := jvm_class_archive.units(node.groups))
-    )
+    outputs = []
+    for node in topology.nodes:
+        units = jvm_class_archive.units(node.groups)
+        if units:
+            host = ssh.Host(located[node.name].ssh_config, node.name)
+            outputs.append(host.run(script.format(folder=FOLDER, units=" ".join(units)), 600))
+    return "\n".join(outputs)
 
 
 if __name__ == "__main__":

@@ -45,25 +45,30 @@ def bake(topology: Topology, progress: Progress) -> list[str]:
 
     PrimetimeError if a machine cannot be created or fails its checks. Then there is no box and nothing is left behind.
     """
-    plain = boxes.ensure(topology.image, progress)
+    base_box = boxes.ensure(topology.image, progress)
     with tempfile.TemporaryDirectory(prefix="primetime-bake-") as folder:
-        text = _scratch_topology(yaml_text.load(topology.text), _choose_network(topology))
+        data = _scratch_topology(yaml_text.load(topology.text), _choose_network(topology))
         for node in topology.nodes:
-            text["groups"][node.name.rpartition("-")[0]].pop("optional", None)
-        path = Path(folder) / f"{text['name']}.yml"
-        path.write_text(yaml.safe_dump(text, sort_keys=False))
-        other = load(str(path))
-        with driver_for(other).ex_lock("up --bake"), _plain_machines(other, progress):
-            return [box.name for box in _build_boxes(other, plain, progress)]
+            data["groups"][node.name.rpartition("-")[0]].pop("optional", None)
+        path = Path(folder) / f"{data['name']}.yml"
+        path.write_text(yaml.safe_dump(data, sort_keys=False))
+        scratch = load(str(path))
+        with driver_for(scratch).ex_lock("up --bake"), _plain_machines(scratch, progress):
+            return [box.name for box in _build_boxes(scratch, base_box, progress)]
 
 
 def _scratch_topology(text: dict[str, Any], network: str) -> dict[str, Any]:
     """The topology file's data with another name and network. Without a network, a free one is chosen later."""
-    groups, rest = text["groups"], {**text, "network": network}
+    name = text["name"][: 31 - len(SUFFIX)] + SUFFIX
+    scratch = {**text, "network": network, "name": name, "provider": PROVIDER}
     if not network:
-        groups = {group: {k: v for k, v in spec.items() if k != "addresses"} for group, spec in groups.items()}
-        del rest["network"]
-    return {**rest, "name": text["name"][: 31 - len(SUFFIX)] + SUFFIX, "provider": PROVIDER, "groups": groups}
+        del scratch["network"]
+        scratch["groups"] = {group: _without_addresses(spec) for group, spec in text["groups"].items()}
+    return scratch
+
+
+def _without_addresses(spec: dict[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in spec.items() if key != "addresses"}
 
 
 def _choose_network(topology: Topology) -> str:
@@ -74,9 +79,8 @@ def _choose_network(topology: Topology) -> str:
     if driver_for(topology).ex_network():
         return ""
     try:
-        return str(
-            network.choose_subnet(Network(topology.name), IPv4Network(topology.network) if topology.network else None)
-        )
+        declared = IPv4Network(topology.network) if topology.network else None
+        return str(network.choose_subnet(Network(topology.name), declared))
     except PrimetimeError:
         return ""
 

@@ -93,6 +93,7 @@ def is_generated(topology: Topology) -> bool:
 def require_no_mounts(folder: Path) -> None:
     """PrimetimeError if deleting a cluster's folder would enter a mount. Those of its hosts are not visible here."""
     points = mount_points() if os.path.lexists(folder) else ()
-    if mounts := [str(path) for path in points if path.is_relative_to(folder.resolve())]:
+    mounts = [str(path) for path in points if path.is_relative_to(folder.resolve())]
+    if mounts:
         hint = f"run {shlex.join(['umount', *sorted(mounts, reverse=True)])} first"
         raise PrimetimeError(f"down would delete the files of the mount {mounts[0]}", hint)

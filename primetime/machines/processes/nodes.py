@@ -48,7 +48,9 @@ def plan(topology: Topology) -> list[str]:
     if not driver.nodes():
         return [f"create {node.name}" for node in topology.nodes]
     lowered_limits.confirm(as_processes(topology), dry=True)
-    return [step for setup in _setups(topology, driver, allocate(topology, driver).addresses) if (step := _step(setup))]
+    addresses = allocate(topology, driver).addresses
+    steps = [_step(setup) for setup in _setups(topology, driver, addresses)]
+    return [step for step in steps if step]
 
 
 def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes: bool = False) -> int:
@@ -65,8 +67,10 @@ def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes
     for node in driver.nodes():
         if not node.is_running:
             node.kill()  # services that have outlived their supervisor would hold the ports
-    driver.save(record := allocate(topology, driver))
-    setups, started = _setups(as_processes(topology), driver, record.addresses), []
+    record = allocate(topology, driver)
+    driver.save(record)
+    setups = _setups(as_processes(topology), driver, record.addresses)
+    started = []
     try:
         # The stores come first, because a shipper pauses after each failure to reach them.
         for is_store in (True,) if only_stores else (True, False):

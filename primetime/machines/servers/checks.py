@@ -74,46 +74,49 @@ def _check_server(
 def judge(subject: Subject, is_doctor: bool = False) -> Iterator[Finding]:
     """The findings of a server that answers."""
     verdict = BROKEN if is_doctor else WARNING  # for needs without which a claim works
-    yield from (each(subject) for each in (_check_release, _check_login, _check_address, _check_memory))
+    yield from (check(subject) for check in (_check_release, _check_login, _check_address, _check_memory))
     yield from disks.check(subject, verdict)
-    yield from (each(subject) for each in (_check_clock, _check_ports, _check_peers))
+    yield from (check(subject) for check in (_check_clock, _check_ports, _check_peers))
     yield from _later_needs(subject, verdict)
     yield from effects.warnings(subject)
     yield from effects.changes(subject)
 
 
 def _check_release(subject: Subject) -> Finding:
-    release, architecture = subject.facts["release"], subject.found.architecture
+    release = subject.facts["release"]
+    architecture = subject.found.architecture
     if release not in DISTRIBUTIONS or architecture not in (AMD64, ARM64):
         return Finding("release", f"{release} on {architecture} is not supported", BROKEN, "use Debian 12 or 13")
     title = DISTRIBUTIONS[release].title
-    if reasons := sorted({why for group, why in TOO_OLD.get(release, {}).items() if group in subject.node.groups}):
+    reasons = sorted({reason for group, reason in TOO_OLD.get(release, {}).items() if group in subject.node.groups})
+    if reasons:
         return Finding("release", f"{title} is too old: {', and '.join(reasons)}", BROKEN, "use Debian 12 or 13")
     if not subject.facts["services"]:
         return Finding("release", f"{title} without systemd", BROKEN, "use a server that boots with systemd")
-    return (
-        Finding("release", title)
-        if DISTRIBUTIONS[release].proved
-        else Finding("release", f"{title} is untested", WARNING)
-    )
+    if not DISTRIBUTIONS[release].proved:
+        return Finding("release", f"{title} is untested", WARNING)
+    return Finding("release", title)
 
 
 def _check_login(subject: Subject) -> Finding:
     """The firewall must admit the next login."""
     assert subject.topology.servers
     client, _, _, port = subject.found.connection.split()
-    found, address = f"from {client} to port {port}", ip_address(client)
+    route = f"from {client} to port {port}"
+    address = ip_address(client)
     if address.version != 4:
-        return Finding("login", f"{found}, but the firewall drops IPv6", BROKEN, "give reached_at an IPv4 address")
+        return Finding("login", f"{route}, but the firewall drops IPv6", BROKEN, "give reached_at an IPv4 address")
     if not any(address in IPv4Network(cidr) for cidr in subject.topology.servers.controllers):
-        return Finding("login", f"{found}, which is not in controllers", BROKEN, f"add {client}/32 to controllers")
-    if int(port) != (opened := subject.setting("ssh_port")):
-        return Finding("login", f"{found}, but the firewall opens {opened}", BROKEN, f"set base_ssh_port: {port}")
-    return Finding("login", found)
+        return Finding("login", f"{route}, which is not in controllers", BROKEN, f"add {client}/32 to controllers")
+    open_port = subject.setting("ssh_port")
+    if int(port) != open_port:
+        return Finding("login", f"{route}, but the firewall opens {open_port}", BROKEN, f"set base_ssh_port: {port}")
+    return Finding("login", route)
 
 
 def _check_address(subject: Subject) -> Finding:
-    address, own = str(subject.node.address), [each for each in subject.facts["addresses"] if each != "127.0.0.1"]
+    address = str(subject.node.address)
+    own = [candidate for candidate in subject.facts["addresses"] if candidate != "127.0.0.1"]
     if address in own:
         return Finding("address", address)
     fix = "write one of these as address, and the other as reached_at" if own else "apt-get install iproute2"
@@ -121,7 +124,8 @@ def _check_address(subject: Subject) -> Finding:
 
 
 def _check_memory(subject: Subject) -> Finding:
-    has_mb, declared_mb = subject.facts["memory_mb"], subject.node.memory_mb
+    has_mb = subject.facts["memory_mb"]
+    declared_mb = subject.node.memory_mb
     if has_mb < declared_mb * MEMORY_SHARE:
         return Finding("memory", f"{has_mb} MiB, not {declared_mb}", BROKEN, "lower memory_mb of its group")
     return Finding("memory", f"{has_mb} MiB")

@@ -50,7 +50,8 @@ def site_of(topology: Topology) -> Site:
 
 def plan(topology: Topology) -> Plan:
     """Check every server. Changes nothing."""
-    found, names = site_of(topology).survey_all(), {node.name for node in topology.nodes}
+    found = site_of(topology).survey_all()
+    names = {node.name for node in topology.nodes}
     findings = checks.check(topology, found)
     refused = [
         Problem(f"{finding.check}: {finding.found}", finding.mend) for finding in findings if finding.verdict == BROKEN
@@ -86,7 +87,8 @@ def release(
     topology: Topology, found: Sequence[ReachedServer], purge: bool, progress: Progress
 ) -> tuple[dict[str, on_server.Release], list[str]]:
     """Restore these servers. Returns what stays on each, and a sentence for each that was not restored."""
-    releases, failed = dict[str, on_server.Release](), unreleasable(found)
+    releases = dict[str, on_server.Release]()
+    failed = unreleasable(found)
 
     def stop_clients(each: ReachedServer) -> bool:
         try:
@@ -127,29 +129,34 @@ def unreleasable(servers: Sequence[ReachedServer]) -> list[str]:
     ]
 
 
-def to_release(found: Sequence[ReachedServer], purge: bool) -> list[ReachedServer]:
+def to_release(surveys: Sequence[ReachedServer], purge: bool) -> list[ReachedServer]:
     """The servers on which `down` has work."""
-    return [each for each in found if each.state == OURS or (purge and each.state == RELEASED)]
+    return [survey for survey in surveys if survey.state == OURS or (purge and survey.state == RELEASED)]
 
 
 def _check_replacements(topology: Topology, surveys: Sequence[ReachedServer]) -> list[Problem]:
     """A server whose name goes to another one would keep running its roles, and be forgotten."""
     declared = {server.name: server.address for server in site_of(topology).servers}
-    earlier = [each for each in recorded_servers(surveys) if declared.get(each.name, each.address) != each.address]
+    recorded = recorded_servers(surveys)
+    replaced = [server for server in recorded if declared.get(server.name, server.address) != server.address]
+    if not replaced:
+        return []
+    still_claimed = [survey.server for survey in site_of(topology).survey(replaced) if survey.state == OURS]
     return [
         Problem(
-            f"{each.server.name} is still the server {each.server.address}, not {declared[each.server.name]}",
+            f"{server.name} is still the server {server.address}, not {declared[server.name]}",
             "give the new server another number",
         )
-        for each in (site_of(topology).survey(earlier) if earlier else ())
-        if each.state == OURS
+        for server in still_claimed
     ]
 
 
 def _lost_secrets(topology: Topology, surveys: Sequence[ReachedServer]) -> list[Problem]:
     """New secrets would replace those of a running cluster, which an earlier version kept on one machine only."""
-    used = json.loads(newest(each for each in surveys if each.state == OURS).get(SECRETS, (0, "[]"))[1])
-    if lost := sorted(set(used).intersection(secrets.missing(topology))):
+    state = newest(survey for survey in surveys if survey.state == OURS)
+    _, used_json = state.get(SECRETS, (0, "[]"))
+    lost = sorted(set(json.loads(used_json)).intersection(secrets.missing(topology)))
+    if lost:
         hint = f"let the operator who has them run {topology.command('up')}, or set new ones with secret set"
         return [Problem(f"{topology.name} has secrets that this machine lacks ({', '.join(lost)})", hint)]
     return []

@@ -48,11 +48,13 @@ def _first_changes(subject: Subject) -> Iterator[str]:
     for name in ("base_journal_max_mb", "base_journal_burst"):
         if name in subject.overrides:
             yield f"{name} applies to the whole journal"
-    if days := subject.overrides.get("base_journal_max_days"):
+    days = subject.overrides.get("base_journal_max_days")
+    if days:
         yield f"base_journal_max_days deletes all lines of the journal after {plural(days, 'day')}"
     if subject.overrides.get("base_unattended_upgrades") is False:
         yield "turns automatic upgrades off"
-    if operators := subject.topology.operators:
+    operators = subject.topology.operators
+    if operators:
         yield f"authorizes the keys of {plural(len(operators), 'operator')} for the login"
     if "logs_sender" in node.groups:
         yield "sends the whole journal to the log store"
@@ -61,12 +63,15 @@ def _first_changes(subject: Subject) -> Iterator[str]:
 
 
 def _effects_on_services(subject: Subject) -> Iterator[tuple[str, str, str]]:
-    if stopped := subject.stopped_services:
+    stopped = subject.stopped_services
+    if stopped:
         fix = "a service stays if no role has its port" if subject.blocking else ""
         yield "services", f"converge stops {', '.join(stopped)} until down", fix
-    if removed := [name for name in subject.facts.get("removed", ()) if name not in subject.before["clocks"]]:
+    removed = [name for name in subject.facts.get("removed", ()) if name not in subject.before["clocks"]]
+    if removed:
         yield "packages", f"converge removes {', '.join(removed)}", "down does not install them again"
-    if (java := subject.facts["java"]) and any("-jre" in name for name in subject.missing_packages):
+    java = subject.facts["java"]
+    if java and any("-jre" in name for name in subject.missing_packages):
         yield "java", f"/usr/bin/java is {java}", "the roles run that link, and their Java may replace it"
 
 
@@ -90,7 +95,8 @@ def _effects_on_firewall(subject: Subject) -> Iterator[tuple[str, str, str]]:
     ]
     if dropped:
         yield "outgoing", f"the firewall drops {', '.join(dropped)}", "use base_allow"
-    if tables := subject.facts["other_firewalls"]:
+    tables = subject.facts["other_firewalls"]
+    if tables:
         fix = "open the ports of the roles there too, public ones without ct state"
         yield "firewall", f"table {', '.join(tables)} also drops packets", fix
 
@@ -109,7 +115,8 @@ def _effects_on_system(subject: Subject) -> Iterator[tuple[str, str, str]]:
     for setting in subject.kernel_settings:
         if setting.conflict:
             yield "kernel", setting.conflict, "that value stays until you change it"
-    if (limit_mb := subject.overrides.get("base_journal_max_mb")) and facts["journal_mb"] > limit_mb:
+    limit_mb = subject.overrides.get("base_journal_max_mb")
+    if limit_mb and facts["journal_mb"] > limit_mb:
         text = f"converge deletes its oldest entries, from {facts['journal_mb']} MiB down to {limit_mb}"
         yield "journal", text, "raise or remove base_journal_max_mb"
     is_automatic = "unattended-upgrades" in facts["packages"] and facts["upgrades"] not in ("", "0")
@@ -117,16 +124,17 @@ def _effects_on_system(subject: Subject) -> Iterator[tuple[str, str, str]]:
         fix = "set base_unattended_upgrades: false and use patch, or true to accept that"
         yield "upgrades", "automatic ones may replace the roles' programs during a show", fix
     addresses = {node.name: node.address for node in subject.topology.nodes}
-    for address, *names in (
-        line.partition("#")[0].split() or [""] for line in with_block(facts["hosts"], ()).split("\n")
-    ):
+    for line in with_block(facts["hosts"], ()).split("\n"):
+        entry, _, _ = line.partition("#")
+        address, *names = entry.split() or [""]
         for name in names:
             if addresses.get(name, address) != address and not address.startswith(_LOOPBACK):
                 yield "names", f"{name} becomes {addresses[name]}, instead of {address}", "rename its group"
 
 
 def _remains(subject: Subject) -> Iterator[tuple[str, str, str]]:
-    if filled := [folder for folder in subject.facts["filled"] if folder not in subject.before["data"]]:
+    filled = [folder for folder in subject.facts["filled"] if folder not in subject.before["data"]]
+    if filled:
         yield "data", f"the roles take over the files in {', '.join(filled)}", "move them away first"
     names = {name for group in subject.node.groups for name in (group.partition("_")[0], group.replace("_", "-"))}
     users = sorted(names.intersection(subject.facts["users"]).difference(subject.before["users"]))

@@ -49,7 +49,8 @@ class ServersProvider(DriverProvider):
         planned = claims.plan(topology)
         running = {host.server.name: "running" for host in planned.found if host.state == OURS}
         roles = changes.RoleChanges() if planned.refused else changes.role_changes(topology, running)
-        steps, refused = [f"claim {host.server}" for host in planned.new], [*map(str, planned.refused), *roles.refused]
+        steps = [f"claim {host.server}" for host in planned.new]
+        refused = [*map(str, planned.refused), *roles.refused]
         not_read = [host.server.name for host in planned.found if host.state == UNREACHABLE] + roles.not_read
         lines = [*steps, *roles.steps, *(f"refused: {reason}" for reason in refused)]
         lines += [changes.undeclared_sentence(topology, [name]) for name in planned.undeclared]
@@ -93,13 +94,14 @@ class ServersProvider(DriverProvider):
     def plan_down(self, nodes: Sequence[str] | None, options: DownOptions) -> DeletionPlan:
         servers = self._survey(nodes)
         parts = {RELEASED: "the data", OURS: "the roles and their data" if options.purge else "the roles"}
-        doomed = [f"{parts[host.state]} of {host.server}" for host in claims.to_release(servers, options.purge)]
+        removals = [f"{parts[host.state]} of {host.server}" for host in claims.to_release(servers, options.purge)]
         lost = self._lost_servers(servers) if nodes and options.purge else []
         unreachable = claims.unreleasable([host for host in servers if host.server not in lost])
-        lines = (
-            [f"would remove {part}" for part in doomed] + [f"would abandon {server}" for server in lost] + unreachable
-        )
-        if nodes and (claimed := [host.server.name for host in servers if host.state == OURS]):
+        lines = [f"would remove {part}" for part in removals]
+        lines += [f"would abandon {server}" for server in lost]
+        lines += unreachable
+        claimed = [host.server.name for host in servers if host.state == OURS]
+        if nodes and claimed:
             from primetime.machines.maintenance.decommission import warn_of_refusal  # it loads HBase's clients
 
             warn_of_refusal(self.topology, claimed, options.purge)
@@ -107,7 +109,7 @@ class ServersProvider(DriverProvider):
         staying, details = _staying(releases, options.purge)
         lines += [f"{name}: would delete {path}" for name, paths in details["deleted"].items() for path in paths]
         lines = [*lines, *staying] or ["nothing to remove"]
-        return DeletionPlan(would_remove=doomed, unreachable=unreachable, lines=lines, details=details)
+        return DeletionPlan(would_remove=removals, unreachable=unreachable, lines=lines, details=details)
 
     def check_down(self, nodes: Sequence[str] | None, options: DownOptions, reporter: Reporter) -> None:
         if not options.yes:
@@ -125,18 +127,22 @@ class ServersProvider(DriverProvider):
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         from primetime.machines.maintenance.decommission import leave  # imported late: it loads HBase's clients
 
-        topology, servers = self.topology, self._survey(nodes)
-        if options.purge and (lost := self._lost_servers(servers)):
+        topology = self.topology
+        servers = self._survey(nodes)
+        lost = self._lost_servers(servers) if options.purge else []
+        if lost:
             reporter.print(self._abandon(lost))
             servers = [host for host in servers if host.server not in lost]
-        if claimed := [host.server.name for host in servers if host.state == OURS]:
+        claimed = [host.server.name for host in servers if host.state == OURS]
+        if claimed:
             leave(topology, claimed, reporter.progress, options.purge)
         deleted = self._release(servers, nodes, options.purge, reporter)
         next_step = f"{self._undeclare(nodes)}run {topology.command('converge')}"
         return deleted if deleted.left else replace(deleted, lines=[*deleted.lines, next_step])
 
     def abandon_lost(self, nodes: Sequence[str]) -> Deleted | None:
-        if not (lost := self._all_lost(nodes)):
+        lost = self._all_lost(nodes)
+        if not lost:
             return None
         command = self.topology.command
         next_step = f"{command('ledger')} names events that were lost; between shows, run {command('converge')}"
@@ -174,24 +180,26 @@ class ServersProvider(DriverProvider):
     def _release(
         self, servers: list[ReachedServer], nodes: Sequence[str] | None, purge: bool, reporter: Reporter
     ) -> Deleted:
-        releases, left = claims.release(self.topology, servers, purge, reporter.progress)
+        releases, problems = claims.release(self.topology, servers, purge, reporter.progress)
         lines, details = _staying(releases, purge)
-        lines += [f"not released: {problem}" for problem in left]
-        if left:
+        lines += [f"not released: {problem}" for problem in problems]
+        if problems:
             lines.append("run the same command again when that is fixed")
-            if nodes and (silent := [host.server.name for host in servers if host.state == UNREACHABLE]):
+            silent = [host.server.name for host in servers if host.state == UNREACHABLE]
+            if nodes and silent:
                 abandon = advice.abandon_servers(self.topology, silent)
                 lines.append(f"for a server that is lost for good, {self._undeclare(silent)}run {abandon}")
         else:
             lines.append(f"released {self._describe(nodes)}; no server was stopped")
         if details["data"] and not purge and nodes is None:
             lines.append(f"delete the data with {self.topology.command('down', '--purge')}")
-        return Deleted(left=left, lines=lines, details=details)
+        return Deleted(left=problems, lines=lines, details=details)
 
     def _save_backup_key(self, reporter: Reporter) -> None:
         try:
-            if saved := backup_keys.keep_copy(self.topology):
-                reporter.print(saved)
+            message = backup_keys.keep_copy(self.topology)
+            if message:
+                reporter.print(message)
         except PrimetimeError as error:  # without the key of the secrets, the servers' copy is of no use
             reporter.print(f"warning: the key of the backups was not saved: {error}")
 

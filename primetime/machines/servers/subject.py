@@ -69,12 +69,12 @@ class Subject:
     def stopped_services(self) -> list[str]:
         """Running services of the roles' packages that a converge stops."""
         wanted = packages([group for group in self.node.groups if group != "base"], self.facts["release"])
-        return [
-            service
-            for service in self.facts["services"]
-            if packaged_services.comes_with(service, wanted)
-            if service in map(service_of, self.blocking) or not packaged_services.is_of_owner(service, self.before)
-        ]
+        packaged = [service for service in self.facts["services"] if packaged_services.comes_with(service, wanted)]
+        return [service for service in packaged if self._must_stop(service)]
+
+    def _must_stop(self, service: str) -> bool:
+        """A service of the server's owner stays, unless it holds a role's port."""
+        return service in map(service_of, self.blocking) or not packaged_services.is_of_owner(service, self.before)
 
     @cached_property
     def other_listeners(self) -> list[Listener]:
@@ -85,7 +85,8 @@ class Subject:
 
 def read(topology: Topology, node: NodeSpec, server: ReachedServer, peers: list[str], is_doctor: bool) -> Subject:
     """Ask the server. Only `doctor` tries the mirror if no package is missing. Raises PrimetimeError."""
-    data, asked_s = topology.settings_on(node), time.time()
+    data = topology.settings_on(node)
+    asked_s = time.time()
     spools = [value("collector", "spool_path", data)] if "collector" in node.groups else []
     gathered = server.call(
         facts,

@@ -8,7 +8,8 @@ from typing import Any
 
 from primetime.drivers.aws.iam import as_list
 
-MANAGED_CHARACTERS, INLINE_CHARACTERS = 6144, 10240
+MANAGED_CHARACTERS = 6144
+INLINE_CHARACTERS = 10240
 # A wildcard → all actions of AWS that it matches.
 WILDCARDS = {
     "autoscaling:Batch*": {"autoscaling:BatchDeleteScheduledAction", "autoscaling:BatchPutScheduledUpdateGroupAction"},
@@ -32,11 +33,17 @@ def characters(document: Mapping[str, Any]) -> int:
 
 def shorten_to_fit(document: dict[str, Any]) -> dict[str, Any]:
     """The document, or a shorter form with the same meaning if only that fits into one managed policy."""
-    unnamed = [{key: value for key, value in each.items() if key != "Sid"} for each in document["Statement"]]
+    unnamed = [_without_name(statement) for statement in document["Statement"]]
     merged = _merge_statements(unnamed)
     abbreviated = [_with_wildcards(statement) for statement in merged]
-    forms = (document | {"Statement": each} for each in (document["Statement"], unnamed, merged, abbreviated))
+    forms = (
+        document | {"Statement": statements} for statements in (document["Statement"], unnamed, merged, abbreviated)
+    )
     return next((form for form in forms if characters(form) <= MANAGED_CHARACTERS), document)
+
+
+def _without_name(statement: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in statement.items() if key != "Sid"}
 
 
 def _with_wildcards(statement: dict[str, Any]) -> dict[str, Any]:
@@ -51,8 +58,10 @@ def _with_wildcards(statement: dict[str, Any]) -> dict[str, Any]:
 def _merge_statements(statements: list[dict[str, Any]]) -> list[dict[str, Any]]:
     merged: list[dict[str, Any]] = []
     for statement in statements:
-        if other := next((each for each in merged if _can_merge(each, statement)), None):
-            other |= {key: list(dict.fromkeys([*other[key], *statement[key]])) for key in ("Action", "Resource")}
+        other = next((earlier for earlier in merged if _can_merge(earlier, statement)), None)
+        if other:
+            for key in ("Action", "Resource"):
+                other[key] = list(dict.fromkeys([*other[key], *statement[key]]))
         else:
             merged.append(dict(statement))
     return merged
@@ -62,11 +71,16 @@ def _can_merge(first: Mapping[str, Any], second: Mapping[str, Any]) -> bool:
     """Whether both have the same resources, or only resources of a service for which the other has no action."""
     if any(first.get(key) != second.get(key) for key in ("Effect", "Condition")):
         return False
-    ours, theirs = (
-        {name.split(":")[2 if name.startswith("arn:") else 0] for name in (*each["Action"], *each["Resource"])}
-        for each in (first, second)
-    )
-    return first["Resource"] == second["Resource"] or ("*" not in ours | theirs and ours.isdisjoint(theirs))
+    first_services = _services(first)
+    second_services = _services(second)
+    are_unrelated = "*" not in first_services | second_services and first_services.isdisjoint(second_services)
+    return first["Resource"] == second["Resource"] or are_unrelated
+
+
+def _services(statement: Mapping[str, Any]) -> set[str]:
+    """Return the services in a statement's actions (`SERVICE:Action`) and resources (`arn:PARTITION:SERVICE:...`)."""
+    names = (*statement["Action"], *statement["Resource"])
+    return {name.split(":")[2 if name.startswith("arn:") else 0] for name in names}
 
 
 def split_to_fit(document: Mapping[str, Any]) -> list[dict[str, Any]]:

@@ -47,11 +47,12 @@ _USE_QUEUES = (
 
 def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str, Any]:
     """Allows: read the bundle and the roles' secrets, find peers, write its own objects, complete its own hooks."""
-    begin, region = f"arn:{account.partition}", topology.region
-    bucket = f"{begin}:s3:::{ec2_names.bucket(topology.name, region, account)}"
-    parameters = f"{begin}:ssm:{region}:{account.number}:parameter{ec2_names.parameters(topology.name)}"
-    scaling = f"{begin}:autoscaling:{region}:{account.number}:autoScalingGroup:*:autoScalingGroupName"
-    targets = f"{begin}:elasticloadbalancing:{region}:{account.number}:targetgroup"
+    arn = f"arn:{account.partition}"
+    region = topology.region
+    bucket = f"{arn}:s3:::{ec2_names.bucket(topology.name, region, account)}"
+    parameters = f"{arn}:ssm:{region}:{account.number}:parameter{ec2_names.parameters(topology.name)}"
+    scaling = f"{arn}:autoscaling:{region}:{account.number}:autoScalingGroup:*:autoScalingGroupName"
+    targets = f"{arn}:elasticloadbalancing:{region}:{account.number}:targetgroup"
     statements = [
         _allow(["s3:GetObject"], [f"{bucket}/{ec2_names.BUNDLES}/*", f"{bucket}/{ec2_names.FILES}/*"]),
         _allow(["s3:PutObject"], [f"{bucket}/{ec2_names.HOSTS}/{group.name}/*"]),
@@ -83,38 +84,40 @@ def policy(topology: Topology, group: CloudGroup, account: Account) -> dict[str,
     if "logs/archive" in group.roles:
         statements += _log_archive_statements(topology, account)
     if group.scale_by:  # a member without work terminates itself
-        mine = [f"{scaling}/{topology.name}-{group.name}"]
-        statements.append(_allow(["autoscaling:TerminateInstanceInAutoScalingGroup"], mine))
+        own_group = [f"{scaling}/{topology.name}-{group.name}"]
+        statements.append(_allow(["autoscaling:TerminateInstanceInAutoScalingGroup"], own_group))
     if group.scales:
         statements.append(_allow_in_region(_DESCRIBE_GROUPS, region))
         statements.append(_allow(_COME_AND_GO, [f"{scaling}/{topology.name}-{group.name}"]))
         statements.append(
             _allow(["elasticloadbalancing:DeregisterTargets"], [f"{targets}/*"], _behind(topology, group))
         )
-    itself = f"{begin}:ec2:{region}:{account.number}:instance"
+    instances = f"{arn}:ec2:{region}:{account.number}:instance"
     if group.spool_gb:
-        statements.append(_allow(["ec2:ModifyInstanceAttribute"], [f"{itself}/*"], _only_itself(itself)))
-        statements.append(_keeping_spool(topology, group, f"{begin}:ec2:{region}:{account.number}"))
+        statements.append(_allow(["ec2:ModifyInstanceAttribute"], [f"{instances}/*"], _only_itself(instances)))
+        statements.append(_keeping_spool(topology, group, f"{arn}:ec2:{region}:{account.number}"))
     if "guard" in group.roles and group.scales:
-        mine = [f"{scaling}/{topology.name}-{group.name}"]
-        statements.append(_allow(["autoscaling:SuspendProcesses", "autoscaling:ResumeProcesses"], mine))
+        own_group = [f"{scaling}/{topology.name}-{group.name}"]
+        statements.append(_allow(["autoscaling:SuspendProcesses", "autoscaling:ResumeProcesses"], own_group))
         marks = {"ForAllValues:StringEquals": {"aws:TagKeys": [FROZEN]}}
-        statements.append(_allow(["autoscaling:CreateOrUpdateTags"], mine, marks))
+        statements.append(_allow(["autoscaling:CreateOrUpdateTags"], own_group, marks))
     if group.spool_gb or group.disk_gb:
-        statements += _formatting(topology, group, f"{begin}:ec2:{region}:{account.number}")
+        statements += _formatting(topology, group, f"{arn}:ec2:{region}:{account.number}")
     if "guard" in group.roles and group.spool_gb:
-        statements += _adopting(topology, group, f"{begin}:ec2:{region}:{account.number}")
+        statements += _adopting(topology, group, f"{arn}:ec2:{region}:{account.number}")
         statements += key_policy.statements(cloud_of(topology))
     statements += renewal_policy.statements(topology, group, account.partition, parameters)
     if "shipper/kinesis" in group.roles:
-        written = [flow for flow in topology.flows if stream_of(flow.sink)]
-        statements.append(_allow(["kinesis:PutRecords"], _streams(written, account)))
-        statements.append(key_policy.stream_statement("kms:GenerateDataKey", _streams(written, account)))
-    if "stream" in group.roles and (read := [flow for flow in topology.flows if stream_of(flow.source)]):
+        sink_flows = [flow for flow in topology.flows if stream_of(flow.sink)]
+        statements.append(_allow(["kinesis:PutRecords"], _streams(sink_flows, account)))
+        statements.append(key_policy.stream_statement("kms:GenerateDataKey", _streams(sink_flows, account)))
+    source_flows = [flow for flow in topology.flows if stream_of(flow.source)]
+    if "stream" in group.roles and source_flows:
         reading = ["kinesis:ListShards", "kinesis:GetShardIterator", "kinesis:GetRecords"]
-        statements.append(_allow(reading, _streams(read, account)))
-        statements.append(key_policy.stream_statement("kms:Decrypt", _streams(read, account)))
-    if readable := secrets.readable(topology, inventory_groups(list(group.roles))):
+        statements.append(_allow(reading, _streams(source_flows, account)))
+        statements.append(key_policy.stream_statement("kms:Decrypt", _streams(source_flows, account)))
+    readable = secrets.readable(topology, inventory_groups(list(group.roles)))
+    if readable:
         readable += [name + earlier.SUFFIX for name in earlier.OF_BACKUPS if name in readable]
         statements.append(_allow(["ssm:GetParameter"], [f"{parameters}{name}" for name in readable]))
     return {"Version": "2012-10-17", "Statement": statements}
@@ -150,8 +153,11 @@ def backup_statements(topology: Topology, account: Account) -> list[dict[str, An
     """Access to the places of the scheduled backups. Other topologies may share them, so their files are only read."""
     settings = topology.settings
     present = {"to": settings.get("backup_to", ""), "kms_key": settings.get("backup_kms_key", "")}
-    declared = [present, *(each for each in settings.get("backup_earlier", ()) if not each["has_keys"])]
-    if not (places := [place for each in declared if (place := bucket_of(each["to"]))]):
+    earlier_places = [place for place in settings.get("backup_earlier", ()) if not place["has_keys"]]
+    declared = [present, *earlier_places]
+    addresses = [bucket_of(place["to"]) for place in declared]
+    places = [address for address in addresses if address]  # those in S3, as (bucket, folder)
+    if not places:
         return []
     buckets = dict.fromkeys(f"arn:{account.partition}:s3:::{bucket}" for bucket, _ in places)
     folders = [f"arn:{account.partition}:s3:::{'/'.join(filter(None, place))}" for place in places]
@@ -161,14 +167,15 @@ def backup_statements(topology: Topology, account: Account) -> list[dict[str, An
     return [
         _allow(["s3:ListBucket", "s3:GetObject"], [*buckets, *(f"{folder}/*" for folder in folders)]),
         _allow(["s3:PutObject", "s3:DeleteObject"], [f"{folder}/{pattern}" for folder in folders for pattern in own]),
-        *key_policy.backup_statements([each["kms_key"] for each in declared if each["kms_key"]]),
+        *key_policy.backup_statements([place["kms_key"] for place in declared if place["kms_key"]]),
     ]
 
 
 def _log_archive_statements(topology: Topology, account: Account) -> list[dict[str, Any]]:
     """Access to the logs in an archive, but not to the shows beside them."""
-    to, keys, kms_key = (topology.settings.get(f"logs_archive_{name}", "") for name in ("to", "keys", "kms_key"))
-    if not (place := bucket_of(to)) or keys == "given":
+    place = bucket_of(topology.settings.get("logs_archive_to", ""))
+    kms_key = topology.settings.get("logs_archive_kms_key", "")
+    if not place or topology.settings.get("logs_archive_keys", "") == "given":
         return []
     s3 = f"arn:{account.partition}:s3:::"
     return [
@@ -185,7 +192,8 @@ def _streams(flows: list[Flow], account: Account) -> list[str]:
 def _app_statements(topology: Topology, account: Account) -> Iterator[dict[str, Any]]:
     """Access to the app's queues (including dead letters) and buckets."""
     assert topology.app
-    begin, region = f"arn:{account.partition}", topology.region
+    begin = f"arn:{account.partition}"
+    region = topology.region
     if topology.app.queues:
         names = [ec2_names.group(topology.name, queue.name) for queue in topology.app.queues]
         queues = [f"{begin}:sqs:{region}:{account.number}:{name}" for name in names]  # tv-* would match tv-live's too
@@ -209,7 +217,8 @@ def _formatting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[st
 
 def _adopting(topology: Topology, group: CloudGroup, ec2: str) -> list[dict[str, Any]]:
     """Take over spool volumes of dead members of the group: attach them to itself only, delete them once shipped."""
-    volumes, marks = [f"{ec2}:volume/*"], {"aws:TagKeys": [SHIPPED, KEPT]}
+    volumes = [f"{ec2}:volume/*"]
+    marks = {"aws:TagKeys": [SHIPPED, KEPT]}
     own = {f"aws:ResourceTag/{OWNER}": topology.name, f"aws:ResourceTag/{NAME}": group.name}
     hold = ["ec2:AttachVolume", "ec2:DetachVolume"]
     mark = ["ec2:CreateTags", "ec2:DeleteTags"]

@@ -26,12 +26,16 @@ class BorrowedNetwork:
     """A declared network as EC2 describes it. `new` are the resources that a plan creates."""
 
     def __init__(self, services: Aws, cloud: Cloud, vpc: Vpc, declared: Sequence[Resource], new: Sequence[Resource]):
-        self._invoke, self._cloud, self._vpc, self._new = services.ec2.connection.invoke, cloud, vpc, new
+        self._invoke = services.ec2.connection.invoke
+        self._cloud = cloud
+        self._vpc = vpc
+        self._new = new
         self._ports = sorted({resource.values["port"] for resource in declared if resource.kind == "listener"})
 
     def missing(self) -> Iterator[str]:
         """A sentence with a next step for each problem."""
-        cloud, vpc = self._cloud, self._vpc
+        cloud = self._cloud
+        vpc = self._vpc
         if not self._list("DescribeVpcs", "vpcSet"):
             yield f"{vpc.id} does not exist in {cloud.region} of this account: check vpc, region and your credentials"
             return
@@ -73,21 +77,20 @@ class BorrowedNetwork:
         answer = self._invoke("DescribeVpcAttribute", VpcId=self._vpc.id, Attribute="enableDnsSupport")
         if answer["enableDnsSupport"]["value"].lower() == "true":
             return
-        options = self._list("DescribeVpcs", "vpcSet")[0].get("dhcpOptionsId") or "default"
-        sets = (
-            []
-            if options == "default"
-            else self._invoke("DescribeDhcpOptions", DhcpOptionsId=[options])["dhcpOptionsSet"]
-        )
-        servers = {
-            server["value"]
-            for options in sets
-            for option in options.get("dhcpConfigurationSet") or []
-            if option["key"] == "domain-name-servers"
-            for server in option["valueSet"]
-        }
-        if not servers - {"AmazonProvidedDNS"}:
+        if not self._dns_servers() - {"AmazonProvidedDNS"}:
             yield f"{self._vpc.id} resolves no names: turn on enableDnsSupport, or name DNS servers in its DHCP options"
+
+    def _dns_servers(self) -> set[str]:
+        """Return the DNS servers in the VPC's DHCP options."""
+        options_id = self._list("DescribeVpcs", "vpcSet")[0].get("dhcpOptionsId") or "default"
+        if options_id == "default":
+            return set()
+        servers: set[str] = set()
+        for options in self._invoke("DescribeDhcpOptions", DhcpOptionsId=[options_id])["dhcpOptionsSet"]:
+            for option in options.get("dhcpConfigurationSet") or []:
+                if option["key"] == "domain-name-servers":
+                    servers.update(server["value"] for server in option["valueSet"])
+        return servers
 
     def _subnet(self, kind: str, zone: str, name: str) -> Iterator[str]:
         subnet = self._subnets.get(name)
@@ -106,7 +109,10 @@ class BorrowedNetwork:
                 "packets: write a network that contains all subnets"
             )
         free = int(subnet["availableIpAddressCount"])
-        yield from self._private(subnet, zone, free) if kind == "private" else self._public(subnet, cidr, free)
+        if kind == "private":
+            yield from self._private(subnet, zone, free)
+        else:
+            yield from self._public(subnet, cidr, free)
         for acl in self._acls:
             if name in [association.get("subnetId") for association in acl.get("associationSet") or []]:
                 for traffic in blocked(acl["entrySet"] or [], self._ports if kind == "public" else None):

@@ -23,7 +23,8 @@ def missing(
     services: Aws, topology: Topology, declared: Sequence[Resource], existing: Mapping[Key, ExistingResource]
 ) -> Iterator[str]:
     """A sentence with a next step for each problem. Without the keys for such an account, AWS gets no call."""
-    cloud, new = cloud_of(topology), [resource for resource in declared if resource.key not in existing]
+    cloud = cloud_of(topology)
+    new = [resource for resource in declared if resource.key not in existing]
     if cloud.vpc:
         network = BorrowedNetwork(services, cloud, cloud.vpc, declared, new)
         yield from network.missing()
@@ -39,8 +40,10 @@ def missing(
 def _fixed_addresses(services: Aws, new: Sequence[Resource], vpc: str, cidrs: Mapping[str, str]) -> Iterator[str]:
     """Addresses that new nodes cannot get. `cidrs` are the subnets by zone; `vpc` is empty if it does not exist yet."""
     for node in (resource for resource in new if resource.kind == "node" and "address" in resource.values):
-        address, zone = node.values["address"], node.values["zone"]
-        if zone in cidrs and (problem := address_problem(address, cidrs[zone])):
+        address = node.values["address"]
+        zone = node.values["zone"]
+        problem = address_problem(address, cidrs[zone]) if zone in cidrs else ""
+        if problem:
             yield f"address {address} of {node.name} in {zone} {problem}"
         elif vpc:
             filters = ec2_filters({"vpc-id": vpc, "addresses.private-ip-address": address})  # also secondary ones
@@ -61,7 +64,8 @@ def _check_access(topology: Topology) -> Iterator[str]:
 
 def changed_controllers(topology: Topology, existing: Mapping[Key, ExistingResource]) -> Iterator[str]:
     """A warning if no former controller stays. AWS does not know which version has converged a host."""
-    before, after = _ssh_sources(topology, existing), cloud_of(topology).controllers
+    before = _ssh_sources(topology, existing)
+    after = cloud_of(topology).controllers
     if before and after and not any(IPv4Network(old).overlaps(IPv4Network(new)) for old in before for new in after):
         yield (
             f"hosts that were last converged by primetime 0.3.0 or earlier accept ssh only from {', '.join(before)}: "
@@ -85,7 +89,8 @@ def no_way_in(topology: Topology) -> str:
 
 def _ssh_sources(topology: Topology, existing: Mapping[Key, ExistingResource]) -> list[str]:
     """The networks from which the existing security groups allow ssh."""
-    rules = [rule for thing in existing.values() if thing.kind == "rules" for rule in thing.values["rules"]]
+    rule_sets = [resource.values["rules"] for resource in existing.values() if resource.kind == "rules"]
+    rules = [rule for rule_set in rule_sets for rule in rule_set]
     sources = {source for transport, port, source in rules if (transport, port) == ("tcp", ssh_port(topology))}
     return sorted(source for source in sources if "/" in source and source.replace("/", "").replace(".", "").isdigit())
 

@@ -12,7 +12,8 @@ from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.topology.ec2_cluster import CloudGroup
 
-ON_DEMAND, SPOT = "on-demand", "spot"
+ON_DEMAND = "on-demand"
+SPOT = "spot"
 CODES = {ON_DEMAND: "L-1216C47A", SPOT: "L-34B43A08"}
 _STANDARD = re.compile(r"(?!dl|hpc|inf|mac|trn)[acdhimrtz]")  # other families have quotas of their own
 _FILTER_VALUES = 200  # EC2's limit for one call
@@ -43,23 +44,24 @@ def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
     answer = ec2.connection.invoke(
         "DescribeInstances", Filter=ec2_filters({"instance-state-name": ["pending", "running"]})
     )
-    running = [
-        (instance["instanceType"], untagged(instance.get("tagSet"), "key", "value").get(OWNER) == topology)
-        for reservation in answer.get("reservationSet") or []
-        for instance in reservation["instancesSet"]
-        if _STANDARD.match(instance["instanceType"]) and (instance.get("instanceLifecycle") == SPOT) == (market == SPOT)
-    ]
+    running = []  # (size, whether it belongs to the topology)
+    for reservation in answer.get("reservationSet") or []:
+        for instance in reservation["instancesSet"]:
+            is_in_market = (instance.get("instanceLifecycle") == SPOT) == (market == SPOT)
+            if _STANDARD.match(instance["instanceType"]) and is_in_market:
+                owner = untagged(instance.get("tagSet"), "key", "value").get(OWNER)
+                running.append((instance["instanceType"], owner == topology))
     cores = _cores(ec2, sorted({size for size, _ in running}))
     own = sum(cores.get(size, 0) for size, is_own in running if is_own)
-    return Used(own, sum(cores.get(size, 0) for size, is_own in running if not is_own))
+    others = sum(cores.get(size, 0) for size, is_own in running if not is_own)
+    return Used(own, others)
 
 
 def _cores(ec2: Ec2Driver, sizes: list[str]) -> dict[str, int]:
     cores_by_size = {}
     for first in range(0, len(sizes), _FILTER_VALUES):
         filters = ec2_filters({"instance-type": sizes[first : first + _FILTER_VALUES]})
-        for instance_type in (
-            ec2.connection.invoke("DescribeInstanceTypes", Filter=filters).get("instanceTypeSet") or []
-        ):
+        answer = ec2.connection.invoke("DescribeInstanceTypes", Filter=filters)
+        for instance_type in answer.get("instanceTypeSet") or []:
             cores_by_size[instance_type["instanceType"]] = int(instance_type["vCpuInfo"]["defaultVCpus"])
     return cores_by_size

@@ -51,7 +51,8 @@ class Preflight:
         ]
 
 
-REFUSED, WARNED = True, False
+REFUSED = True
+WARNED = False
 Findings = Iterator[tuple[bool, str | Problem]]  # (whether AWS is certain to refuse it, the finding)
 
 
@@ -69,26 +70,33 @@ def check_plan(services: Aws, topology: Topology, made: Sequence[Resource], imag
     elif "schedule" in kinds:
         checks += [partial(check_cores, services, topology, market) for market in core_quotas.CODES]
     checks.append(partial(_check_limits, services, topology, made))
-    of_app = app_entrance.names(topology) if app_entrance.acm_group(topology) else ()
-    if ("listener" in kinds or of_app) and (arn := cloud_of(topology).acm_certificate).startswith("arn:"):
-        checks.append(partial(_check_certificate, services, arn, of_app))
+    app_names = app_entrance.names(topology) if app_entrance.acm_group(topology) else ()
+    arn = cloud_of(topology).acm_certificate
+    if ("listener" in kinds or app_names) and arn.startswith("arn:"):
+        checks.append(partial(_check_certificate, services, arn, app_names))
     if "network" in kinds:
         checks.append(partial(_check_networks, services))
-    findings = [finding for every in in_parallel(partial(_run, services), checks, len(checks)) for finding in every]
-    every = [*dict.fromkeys(findings), *((WARNED, warning) for warning in _warnings(topology))]
-    return Preflight(tuple(text for sure, text in every if sure), tuple(text for sure, text in every if not sure))
+    results = in_parallel(partial(_run, services), checks, len(checks))
+    findings = list(dict.fromkeys(finding for result in results for finding in result))
+    findings += [(WARNED, warning) for warning in _warnings(topology)]
+    refused = tuple(text for is_certain, text in findings if is_certain)
+    warned = tuple(text for is_certain, text in findings if not is_certain)
+    return Preflight(refused, warned)
 
 
 def reservation_warnings(services: Aws, topology: Topology) -> Iterator[str]:
     """Why AWS would refuse to reserve the balancer's capacity for the largest show."""
-    cloud, needs = cloud_of(topology), crowds.of_shows(topology).values()
+    cloud = cloud_of(topology)
+    needs = crowds.of_shows(topology).values()
     if not needs or cloud.acm_certificate:
         return
-    if not (units := max(need.cold.reserved_units or 0 for need in needs)):
+    units = max(need.cold.reserved_units or 0 for need in needs)
+    if not units:
         yield f"AWS takes no reservation for a balancer in {cloud.region}: keep the crowd warm, and rehearse its peak"
         return
     try:
-        if (allowed := _read_quota(services, *RESERVED_UNITS)) < units:
+        allowed = _read_quota(services, *RESERVED_UNITS)
+        if allowed < units:
             yield (
                 f"the account may reserve {allowed:,.0f} of {units:,} units at the balancer: request an increase in "
                 f"Service Quotas ({RESERVED_UNITS[1]}) days before the show"
@@ -162,7 +170,8 @@ def _fits(group: CloudGroup, size: str, known: Mapping[str, Any], architecture: 
     supported = known["processorInfo"]["supportedArchitectures"]
     if architecture and architecture not in supported:
         yield REFUSED, f"size {size} of group {group.name} is {' or '.join(supported)}, but its image is {architecture}"
-    cores, memory = int(known["vCpuInfo"]["defaultVCpus"]), int(known["memoryInfo"]["sizeInMiB"])
+    cores = int(known["vCpuInfo"]["defaultVCpus"])
+    memory = int(known["memoryInfo"]["sizeInMiB"])
     if cores < group.cores or memory < group.memory_mb:
         declared = f"group {group.name} declares {group.cores} and {group.memory_mb}"
         yield WARNED, f"size {size} has {plural(cores, 'core')} and {memory} MB, but {declared}"
@@ -196,7 +205,8 @@ def check_cores(services: Aws, topology: Topology, market: str) -> Iterator[tupl
     if not most:
         return
     code = core_quotas.CODES[market]
-    allowed, used = _read_quota(services, "ec2", code), core_quotas.used(services.ec2, topology.name, market)
+    allowed = _read_quota(services, "ec2", code)
+    used = core_quotas.used(services.ec2, topology.name, market)
     free = allowed - used.others
     if most > free:
         others = f" and other instances use {used.others}" if used.others else ""

@@ -151,7 +151,8 @@ def _announce(errors: Sequence[tuple[Step, PrimetimeError]], undone: Sequence[St
     for step, error in errors:
         notices.send(f"failed: {step.resource.kind} {step.resource.name}: {error.message}")
     failed = [step for step, _ in errors]
-    if skipped := [f"{step.resource.kind} {step.resource.name}" for step in undone if step not in failed]:
+    skipped = [f"{step.resource.kind} {step.resource.name}" for step in undone if step not in failed]
+    if skipped:
         notices.send(f"skipped, because they depend on a failed step: {', '.join(skipped)}")
     notices.send("all other steps were applied")
     if any(step.resource.kind == "node" and isinstance(error, NoCapacity | Faulty) for step, error in errors):

@@ -47,7 +47,8 @@ def steps(services: Aws, topology: Topology, found: Mapping[Key, ExistingResourc
 def _step(
     services: Aws, topology: Topology, name: str, group: str, found: Mapping[Key, ExistingResource]
 ) -> Step | None:
-    resource, balancer = Resource(KIND, name, {"balancer": group}), found.get(("balancer", group))
+    resource = Resource(KIND, name, {"balancer": group})
+    balancer = found.get(("balancer", group))
     existing = _claimable(services, topology, name, balancer.extra.address if balancer else "")
     if not existing.ours:
         return Step("make", resource)
@@ -64,7 +65,9 @@ def _step(
 
 def apply_step(context: StepContext, step: Step) -> None:
     """Carry out a step. The tag is set before the record is written, and cleared after it is deleted."""
-    services, topology, name = context.aws, context.topology, step.resource.name
+    services = context.aws
+    topology = context.topology
+    name = step.resource.name
     if step.verb == "remove":
         remove(services, topology.name, name, context.found)
         arn = _balancers_by_name(context.found)[name].id
@@ -100,31 +103,30 @@ def remove(services: Aws, topology: str, name: str, found: Mapping[Key, Existing
 
 def _removable(services: Aws, topology: str, name: str, existing: Mapping[Key, ExistingResource]) -> list[Existing]:
     """Only records with our marker: `up` has not taken the others over, wherever they lead."""
-    address = balancer.extra.address if (balancer := _balancers_by_name(existing).get(name)) else ""
-    every = [_existing(services, topology, zone, name, address) for zone in services.dns.zones_of(name)]
-    return [records for records in every if records.marker]
+    balancer = _balancers_by_name(existing).get(name)
+    address = balancer.extra.address if balancer else ""
+    by_zone = [_existing(services, topology, zone, name, address) for zone in services.dns.zones_of(name)]
+    return [records for records in by_zone if records.marker]
 
 
 def _balancers_by_name(existing: Mapping[Key, ExistingResource]) -> dict[str, ExistingResource]:
     """Name → the load balancer that has it as a tag."""
-    return {
-        name: resource
-        for resource in existing.values()
-        if resource.kind == "balancer"
-        for name in resource.values["dns"].split()
-    }
+    balancers = [resource for resource in existing.values() if resource.kind == "balancer"]
+    return {name: balancer for balancer in balancers for name in balancer.values["dns"].split()}
 
 
 def _claimable(services: Aws, topology: Topology, name: str, address: str) -> Existing:
     """The records of a declared name. NotAsDeclared unless the topology may write them."""
     zones = services.dns.zones_of(name)
-    without = f"or remove dns from {topology.given} and create the record yourself"
+    alternative = f"or remove dns from {topology.given} and create the record yourself"
     if not zones:
-        raise NotAsDeclared(f"dns {name}: this account has no public zone for it in Route 53", f"create one, {without}")
+        raise NotAsDeclared(
+            f"dns {name}: this account has no public zone for it in Route 53", f"create one, {alternative}"
+        )
     if len(zones) > 1:
         ids = ", ".join(zone.id for zone in zones)
         raise NotAsDeclared(
-            f"dns {name}: Route 53 has several public zones {zones[0].name} ({ids})", f"keep only one, {without}"
+            f"dns {name}: Route 53 has several public zones {zones[0].name} ({ids})", f"keep only one, {alternative}"
         )
     existing = _existing(services, topology.name, zones[0], name, address)
     if existing.foreign:

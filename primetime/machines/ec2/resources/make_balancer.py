@@ -19,11 +19,13 @@ from primetime.machines.ec2.resources.destroy import Remover
 from primetime.machines.ec2.resources.step_context import Make, StepContext
 from primetime.topology import ec2_names
 
-DETACHED_S, POLL_S = 900.0, 2.0
+DETACHED_S = 900.0
+POLL_S = 2.0
 
 
 def apply_target_group(context: StepContext, step: Step) -> str | None:
-    name, values = step.resource.name, step.resource.values
+    name = step.resource.name
+    values = step.resource.values
     if step.verb == "remove":
         _detach(context, name.partition("/")[0], context.id_of("target-group", name))
         Remover(context.aws, context.progress).remove(context.found[step.resource.key])
@@ -44,7 +46,8 @@ def apply_target_group(context: StepContext, step: Step) -> str | None:
 
 def _detach(context: StepContext, group: str, arn: str) -> None:
     """Take a target group from its group, and wait for that: a group with a deleted one launches no member."""
-    scaling, called = context.aws.scaling, context.resource_name(group)
+    scaling = context.aws.scaling
+    called = context.resource_name(group)
 
     def reason_to_wait() -> str:
         has_it = any(
@@ -60,7 +63,8 @@ def _detach(context: StepContext, group: str, arn: str) -> None:
 
 
 def set_target_attributes(context: StepContext, step: Step) -> None:
-    arn, attributes = context.id_of("target-group", step.resource.name), tags(step.resource.properties)
+    arn = context.id_of("target-group", step.resource.name)
+    attributes = tags(step.resource.properties)
     context.aws.balancing.connection.invoke("ModifyTargetGroupAttributes", TargetGroupArn=arn, Attributes=attributes)
 
 
@@ -80,8 +84,10 @@ def enable_cross_zone(context: StepContext, step: Step) -> None:
 
 
 def apply_listener(context: StepContext, step: Step) -> str:
-    target, values = step.resource.details["target"], step.resource.values
-    certificate, policy = values.get("certificate", ""), values.get("policy", "")
+    target = step.resource.details["target"]
+    values = step.resource.values
+    certificate = values.get("certificate", "")
+    policy = values.get("policy", "")
     if certificate and not certificate.startswith("arn:"):
         certificate = context.id_of("certificate", certificate)
     if step.verb == "change":
@@ -101,11 +107,14 @@ def apply_listener(context: StepContext, step: Step) -> str:
 
 
 def apply_group(context: StepContext, step: Step) -> str:
-    resource, name = step.resource, context.resource_name(step.resource.name)
-    values, share = resource.values, resource.details["spot_share"]
-    marks = {**context.tags(resource.name), DECLARED_MIN: str(values["min"])}
-    marks[LAUNCH_IMAGE] = resource.details["image"]
-    marks |= {QUEUE: resource.details["queue"]} if resource.details["queue"] else {}
+    resource = step.resource
+    name = context.resource_name(step.resource.name)
+    values = resource.values
+    spot_share = resource.details["spot_share"]
+    group_tags = {**context.tags(resource.name), DECLARED_MIN: str(values["min"])}
+    group_tags[LAUNCH_IMAGE] = resource.details["image"]
+    if resource.details["queue"]:
+        group_tags[QUEUE] = resource.details["queue"]
     template = context.id_of("template", resource.name)
     targets = [context.id_of("target-group", target) for target in values["targets"]]
     if step.verb == "make":
@@ -116,15 +125,17 @@ def apply_group(context: StepContext, step: Step) -> str:
             template,
             context.subnets(),
             target_groups=targets,
-            tags=marks,
+            tags=group_tags,
             ex_hooks=_hooks(context, resource.name),
             ex_sizes=values["sizes"],
-            ex_spot_share=share,
+            ex_spot_share=spot_share,
         )
         return name
     existing = context.found[resource.key].extra
     own = {arn for (kind, _), arn in context.ids.items() if kind == "target-group"}  # their removal is another step
-    if others := sorted(set(existing.extra.get("TargetGroupARNs") or ()) - own):
+    attached = existing.extra.get("TargetGroupARNs") or ()
+    others = sorted(set(attached) - own)
+    if others:
         alive = {target.id for target in context.aws.balancing.ex_list_target_groups()}
         for arn in others:
             if arn in alive:  # it may carry another team's traffic
@@ -138,11 +149,12 @@ def apply_group(context: StepContext, step: Step) -> str:
         VPCZoneIdentifier=",".join(context.subnets()),
         **smallest,
         **GROUP_OPTIONS,
-        **launch_definition(template, values["sizes"], share, values["min"]),
+        **launch_definition(template, values["sizes"], spot_share, values["min"]),
     )
-    if missing := [target for target in targets if target not in (existing.extra.get("TargetGroupARNs") or ())]:
+    missing = [target for target in targets if target not in attached]
+    if missing:
         context.aws.scaling.ex_attach_target_groups(name, missing)
-    context.aws.scaling.ex_tag_auto_scale_group(name, marks)
+    context.aws.scaling.ex_tag_auto_scale_group(name, group_tags)
     return name
 
 

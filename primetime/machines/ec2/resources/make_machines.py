@@ -29,36 +29,41 @@ RUNS_S = 300.0  # from the launch until a disk can be attached
 
 
 def apply_template(context: StepContext, step: Step) -> str:
-    name, digest = step.resource.name, step.resource.values["digest"]
+    name = step.resource.name
+    digest = step.resource.values["digest"]
     details = with_root_of_image(context.aws, context.topology, step.resource.details)
     base = tag_value(context.topology.image, details.pop("base"), details["InstanceType"])
-    taken = {IMAGE: base, **of_app(context.topology)}
+    image_tags = {IMAGE: base, **of_app(context.topology)}
     boot = user_data_for(context, details.pop("boot"))
     data = {**details, "SecurityGroupId": [context.id_of("security-group", name)], "UserData": boot}
     if step.verb == "make":
-        marks = {**context.tags(name), **taken, DIGEST: f"{digest}@1"}
+        template_tags = {**context.tags(name), **image_tags, DIGEST: f"{digest}@1"}
         token = uuid4().hex  # only for retries: the name prevents a duplicate, and a token outlives its template
-        return context.aws.ec2.ex_create_launch_template(context.resource_name(name), data, marks, token).id
+        return context.aws.ec2.ex_create_launch_template(context.resource_name(name), data, template_tags, token).id
     existing = context.found[step.resource.key].extra
-    if (release := release_of(existing)) != distributions.release(context.topology.image):
+    release = release_of(existing)
+    if release != distributions.release(context.topology.image):
         _tag_release(context, name, release)
     version = context.aws.ec2.ex_create_launch_template_version(existing, data)
-    if group := context.found.get(("group", name)):  # before the digest, which marks the step as done
+    group = context.found.get(("group", name))
+    if group:  # before the digest, which marks the step as done
         record_image(context.aws.scaling, group.extra, details["ImageId"])
-    context.invoke("CreateTags", ResourceId=[existing.id], Tag=tags({**taken, DIGEST: f"{digest}@{version}"}))
+    context.invoke("CreateTags", ResourceId=[existing.id], Tag=tags({**image_tags, DIGEST: f"{digest}@{version}"}))
     return str(existing.id)
 
 
 def _tag_release(context: StepContext, group: str, release: str) -> None:
     """Record the release of a group's machines, for which the template's tag has spoken so far."""
     machines = live.machines(context.aws, context.topology, with_stopped=True)
-    if untagged := [machine.id for machine in machines if machine.group == group and not machine.release]:
+    untagged = [machine.id for machine in machines if machine.group == group and not machine.release]
+    if untagged:
         context.invoke("CreateTags", ResourceId=untagged, Tag=tags({RELEASE: release}))
 
 
 def apply_node(context: StepContext, step: Step) -> str:
     """Launch the node, resize it, or start it if it is stopped."""
-    name, group = step.resource.name, step.resource.details["group"]
+    name = step.resource.name
+    group = step.resource.details["group"]
     if step.verb == "change":
         existing = context.found[step.resource.key]
         if existing.values["size"] != step.resource.values["size"]:
@@ -79,7 +84,8 @@ def apply_node(context: StepContext, step: Step) -> str:
 
 def apply_disk(context: StepContext, step: Step) -> str:
     """Create the data disk as a separate volume, so that it outlives its machine, or grow it in place."""
-    name, size = step.resource.name, step.resource.values["gb"]
+    name = step.resource.name
+    size = step.resource.values["gb"]
     existing = context.found.get(step.resource.key)
     if existing is None:
         return _create_disk(context, name, step.resource.details["zone"], size)

@@ -25,15 +25,17 @@ BATCH = 50  # actions in one call
 
 def apply_size(context: StepContext, step: Step) -> None:
     """Compare again, because an action may have run since the plan. Members that leave drain in their hook."""
-    name, scaling = step.resource.name.partition("/")[0], context.aws.scaling
+    name = step.resource.name.partition("/")[0]
+    scaling = context.aws.scaling
     [declared] = [group for group in context.cloud.groups if group.name == name]
     group = retry_until_visible(
         lambda: read_group(scaling, context.resource_name(name)), context.progress, f"group {name}"
     )
     target = find_target(context.cloud, declared, group, datetime.now(UTC))
     record_scaled(scaling, group, target.scaled_tag)
-    if early := [process for process in target.resume if process != "Terminate"]:
-        scaling.ex_resume(group.name, early)
+    resumed_first = [process for process in target.resume if process != "Terminate"]
+    if resumed_first:
+        scaling.ex_resume(group.name, resumed_first)
     if target.least < group.min_size and context.keeps_members:
         context.progress(f"warning: group {name} keeps its size, because this checkout lacks an applied change")
     elif target.least != group.min_size or target.desired is not None:
@@ -52,10 +54,12 @@ def apply_size(context: StepContext, step: Step) -> None:
 def set_by_hand(scaling: AutoScalingDriver, group: AutoScaleGroup, members: int) -> None:
     """Set a size and record it. Members for a show that only a freeze still prolongs leave at the freeze's end."""
     now = datetime.now(UTC)
-    by_hand, before = members if members > group.min_size else 0, size_by_hand(group, group.min_size, now)
-    if is_held(group.tags) and group.desired > max(group.min_size, before):
-        by_hand = min(by_hand, before)
-    record_scaled(scaling, group, scaled_tag(by_hand, scaling.ex_list_scheduled_actions(group.name).values(), now))
+    by_hand = members if members > group.min_size else 0
+    previous_by_hand = size_by_hand(group, group.min_size, now)
+    if is_held(group.tags) and group.desired > max(group.min_size, previous_by_hand):
+        by_hand = min(by_hand, previous_by_hand)
+    actions = scaling.ex_list_scheduled_actions(group.name).values()
+    record_scaled(scaling, group, scaled_tag(by_hand, actions, now))
     if members < group.min_size:  # raised for a show
         scaling.update_auto_scale_group(group.name, MinSize=members)
     scaling.ex_set_desired(group.name, members)
@@ -75,7 +79,8 @@ def record_scaled(scaling: AutoScalingDriver, group: AutoScaleGroup, value: str)
 def apply_action(context: StepContext, step: Step) -> None:
     """Schedule or remove an action. An update would keep the values that it omits, so the old action goes first."""
     group, _, name = step.resource.name.partition("/")
-    scaling, values = context.aws.scaling, step.resource.values
+    scaling = context.aws.scaling
+    values = step.resource.values
     if step.verb != "make":
         delete_action(scaling, context.resource_name(group), name)
         old = context.found.get(step.resource.key, step.resource).values.get("start")
@@ -96,7 +101,8 @@ def when_time_is_free(put: Callable[[], T]) -> T:
 
 
 def _action_of(step: Step) -> ScheduledAction:
-    values, name = step.resource.values, step.resource.name.partition("/")[2]
+    values = step.resource.values
+    name = step.resource.name.partition("/")[2]
     return ScheduledAction(name, values["min"], None, values["desired"], values["start"])
 
 
@@ -117,7 +123,8 @@ def batches(steps: Iterable[Step]) -> Iterator[list[Step]]:
 
 
 def apply_batch(context: StepContext, steps: Sequence[Step]) -> None:
-    scaling, group = context.aws.scaling, context.resource_name(steps[0].resource.name.partition("/")[0])
+    scaling = context.aws.scaling
+    group = context.resource_name(steps[0].resource.name.partition("/")[0])
     delete_actions(scaling, group, [_action_of(step).name for step in steps if step.verb != "make"])
     actions = [_action_of(step) for step in steps if step.verb != "remove"]
     when_time_is_free(partial(schedule_all, scaling, group, actions))
