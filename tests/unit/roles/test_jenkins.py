@@ -262,6 +262,24 @@ def test_removed_jobs_are_disabled_but_not_a_user_s_job_of_the_same_name(tmp_pat
     assert {name: found[name].findtext("description") for name in jobs} == jobs
 
 
+def test_the_jobs_of_branches_are_enabled_when_their_job_returns(tmp_path):
+    branch = tmp_path / "jobs/change/branches/main/config.xml"
+    branch.parent.mkdir(parents=True)
+    branch.write_text("<job><disabled>true</disabled></job>")
+    (tmp_path / "jobs/change/config.xml").write_text(f"<job><description>{DESCRIPTIONS['change']}</description></job>")
+    program = rendered("templates/jenkins/jenkins-disable-jobs.py.j2", home=tmp_path, removed={}, declared=DESCRIPTIONS)
+
+    exec(program.text, {"__name__": "__main__"})
+
+    assert ElementTree.parse(branch).findtext("disabled") == "false"
+
+
+def test_the_job_change_can_run_a_pipeline_in_a_subfolder():
+    assert "factory" not in configuration_text(jobs_from="https://a")
+    [change, *_] = configuration(jobs_from="https://a", jobs_script="infra/Jenkinsfile")["jobs"]
+    assert 'scriptPath("infra/Jenkinsfile")' in change["script"]
+
+
 @pytest.mark.parametrize(
     ("check", "message"),
     [
