@@ -14,7 +14,7 @@ from primetime.core.paths import PROJECT_FILE, REPO, project, project_of, using_
 from primetime.drivers.nspawn import leftovers
 from primetime.machines.doctor import prerequisites
 from primetime.project.git_history import Base, merge_base
-from primetime.project.role_matrix import ERROR, FAILED, Step, matrix
+from primetime.project.role_matrix import ERROR, FAILED, Step, matrix, validation
 from primetime.project.upgrade_trial import change
 from primetime.project.upgrade_trial.report import Report
 from primetime.project.upgrade_trial.trial import Findings, Hosts, Limits, Trial
@@ -27,38 +27,55 @@ def run(arguments: argparse.Namespace, console: Console, junit: Path | None, mar
 
 
 def _run(arguments: argparse.Namespace, console: Console, junit: Path | None, markdown: Path | None) -> int:
-    given, hosts = arguments.topology, Hosts(arguments.name)
-    report = Report(given, arguments.upgrade_from, "", Findings())
+    hosts = Hosts(arguments.name)
+    report = Report(arguments.topology, arguments.upgrade_from, "", Findings())
     try:
-        if not path_of(given).is_file():
-            load(given)  # names the topologies that exist
-        tracked = "deploy.py" if project() == REPO else PROJECT_FILE
-        base = merge_base(project(), arguments.upgrade_from, "--upgrade-from", tracked)
+        _require_topology(arguments.topology)
+        base = _find_base(arguments.upgrade_from)
         report = replace(report, commit=base.commit)
-        if base.whole().changed_files():
-            report = _tried(report, base, hosts, arguments, console)
+        report = _try_the_change(report, base, hosts, arguments, console)
     except PrimetimeError as error:  # an earlier run's report must not stay
-        _write(replace(report, found=Findings([Step("create", ERROR, said=(str(error),))])), junit, markdown)
+        findings = Findings([Step("create", ERROR, said=(str(error),))])
+        _write(replace(report, found=findings), junit, markdown)
         raise
     _write(report, junit, markdown)
-    for line in report.text_lines():
-        console.print(line)
-    if report.found.kept:
-        status, down = (program.command(verb, topology=str(hosts.file)) for verb in ("status", "down"))
-        console.print(f"kept the hosts: PRIMETIME_HOME={hosts.home} {status} (delete them with {down})")
-    console.result({"upgrade": report.to_json(), "stages": console.stages})
+    _print(report, hosts, console)
     return {FAILED: 3, ERROR: 1}.get(report.verdict, 0)
 
 
-def _tried(report: Report, base: Base, hosts: Hosts, arguments: argparse.Namespace, console: Console) -> Report:
+def _require_topology(given: str) -> None:
+    if not path_of(given).is_file():
+        load(given)  # names the topologies that exist
+
+
+def _find_base(revision: str) -> Base:
+    tracked = "deploy.py" if project() == REPO else PROJECT_FILE
+    return merge_base(project(), revision, "--upgrade-from", tracked)
+
+
+def _print(report: Report, hosts: Hosts, console: Console) -> None:
+    for line in report.text_lines():
+        console.print(line)
+    if report.found.kept:
+        status = program.command("status", topology=str(hosts.file))
+        down = program.command("down", topology=str(hosts.file))
+        console.print(f"kept the hosts: PRIMETIME_HOME={hosts.home} {status} (delete them with {down})")
+    console.result({"upgrade": report.to_json(), "stages": console.stages})
+
+
+def _try_the_change(
+    report: Report, base: Base, hosts: Hosts, arguments: argparse.Namespace, console: Console
+) -> Report:
+    if not base.whole().changed_files():
+        return report
     prerequisites.require_root("validate")
-    limits = Limits(
-        **{limit.name: getattr(arguments, limit.name) for limit in fields(Limits) if limit.name in arguments}
-    )
+    given_limits = {limit.name: getattr(arguments, limit.name) for limit in fields(Limits) if limit.name in arguments}
+    limits = Limits(**given_limits)
     with matrix.alone(hosts.prefix), change.prepared(base, report.topology, hosts.network, console.progress) as both:
         prerequisites.require(prerequisites.missing(prerequisites.DEMO), "validate")
         for network in leftovers.sweep(hosts.network):
             console.print_error(f"primetime: removed leftover of an earlier run: {network}")
+        validation.remove_leftovers(hosts.prefix)
         with console.stage("upgrade"):
             outcome = Trial(hosts, both, limits, console.progress).run(arguments.keep)
     return replace(report, found=outcome, notes=both.notes)

@@ -52,7 +52,11 @@ def _escaped(text: str) -> str:
 
 
 def steps_of(result: Result) -> list[Step]:
-    return [
-        Step(visible(step.step), step.verdict, step.seconds, (step.message,) * bool(step.message))
-        for step in result.steps
-    ]
+    """A step that has not passed gets its line in the file, or that of the scenario."""
+    places = {str(written): written.where for written in result.scenario.steps}
+    steps = []
+    for step in result.steps:
+        messages = (step.message,) if step.message else ()
+        place = places.get(step.step, result.scenario.where) if step.verdict in (FAILED, ERROR) else ""
+        steps.append(Step(visible(step.step), step.verdict, step.seconds, messages, place=place))
+    return steps

@@ -47,7 +47,7 @@ def changed_since(revision: str) -> list[str]:
     changed = {name for file in base.changed_files() for name in _changed_by(file, base)}
     if base.whole().changed_files():  # also outside of the project
         changed |= {name for name in _folders() if _has_unknown_inputs(name)}
-    return _depending_on(changed)
+    return depending_on(changed)
 
 
 def reached(files: Iterable[str]) -> list[str]:
@@ -55,10 +55,11 @@ def reached(files: Iterable[str]) -> list[str]:
     parts = [Path(file).parts for file in files]
     changed = {part[1] for part in parts if part[0] in ("roles", "templates") and len(part) > 2}
     changed |= {role for part in parts if part[0] in OF_A_KIND for role in KINDS[OF_A_KIND[part[0]]][0]}
-    return _depending_on({EVERY} if any(map(_shared, parts)) else changed)
+    return depending_on({EVERY} if any(map(_shared, parts)) else changed)
 
 
-def _depending_on(changed: set[str]) -> list[str]:
+def depending_on(changed: set[str]) -> list[str]:
+    """The roles that are one of these, or depend on one."""
     named_by = cache(_named_by)
     return [role for role in all_roles() if changed & depends_on(role, named_by)]
 

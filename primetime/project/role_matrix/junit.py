@@ -30,11 +30,19 @@ def of_checks(results: Sequence[Result]) -> str:
     """The XML document of `verify`: a suite for each role on a host. Operations without drift are one test."""
     suites: dict[tuple[str, str], list[Step]] = defaultdict(list)
     for result in dict.fromkeys(results):
-        verdict = OK if result.passed else SKIPPED if result.skipped else ERROR if result.is_error else FAILED
         messages = () if result.passed else tuple(filter(None, (result.why or result.check, result.details)))
-        suites[result.node or "all", result.role].append(Step(result.check, verdict, result.seconds, messages))
+        check = Step(result.check, _verdict_of(result), result.seconds, messages, place=result.place)
+        suites[result.node or "all", result.role].append(check)
     named = [(f"{node}: {role}", f"{node}.{role}", steps) for (node, role), steps in sorted(suites.items())]
     return document(named, "verify")
+
+
+def _verdict_of(result: Result) -> str:
+    if result.passed:
+        return OK
+    if result.skipped:
+        return SKIPPED
+    return ERROR if result.is_error else FAILED
 
 
 def document(suites: Sequence[Suite], title: str = "validate") -> str:
@@ -65,6 +73,10 @@ def _counts(steps: Sequence[Step]) -> dict[str, str]:
 def _test(suite: ElementTree.Element, where: str, step: Step) -> None:
     name = _NOT_XML.sub("?", masked(step.name))
     test = ElementTree.SubElement(suite, "testcase", classname=where, name=name, time=f"{step.seconds:.1f}")
+    if step.place:
+        file, _, line = _NOT_XML.sub("?", step.place).rpartition(":")
+        test.set("file", file)
+        test.set("line", line)
     messages = [_NOT_XML.sub("?", masked(sentence)) for sentence in step.said]
     if step.verdict in JUNIT_TAGS:
         element = ElementTree.SubElement(test, JUNIT_TAGS[step.verdict], message=messages[0] if messages else "not run")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -38,23 +38,34 @@ def sweep(prefix: str, cases: Sequence[Case]) -> list[str]:
     Raises PrimetimeError if a running command uses one of these hosts.
     """
     removed = []
-    there = leftovers.networks()
-    # also of roles that another project or branch has
-    others = [match[1] for name in there if (match := re.fullmatch(rf"{prefix}-([a-z0-9]+)-[a-z]+", name))]
+    existing = leftovers.networks()
     wanted = {case.network for case in cases}
-    for role in dict.fromkeys([*all_roles(), *others]):
-        for release in images.RELEASES:
-            left = Case(role, release, prefix)
-            held = file_lock.is_locked(Network(left.network).command_lock)
-            is_ours = left.network in there and (role in all_roles() or left.file.exists())
-            if (
-                is_ours
-                and left.network not in removed
-                and (left.network in wanted or not (held or left.kept_mark.exists()))
-            ):
-                leftovers.sweep(left.network)
-                removed.append(left.network)
+    for cluster in _possible_clusters(prefix, existing):
+        if cluster.network not in existing or cluster.network in removed:
+            continue
+        is_in_use = file_lock.is_locked(Network(cluster.network).command_lock) or cluster.kept_mark.exists()
+        if cluster.network in wanted or not is_in_use:
+            leftovers.sweep(cluster.network)
+            removed.append(cluster.network)
     return removed
+
+
+def _possible_clusters(prefix: str, networks: Iterable[str]) -> Iterator[Case]:
+    """Those of each role, then those with a topology file: of another project's roles, and of an upgrade's trial."""
+    for role in all_roles():
+        for release in images.RELEASES:
+            yield Case(role, release, prefix)
+    for name in networks:
+        match = re.fullmatch(rf"{prefix}-([a-z0-9]+)-([a-z]+)", name)
+        if match and (match[2] in images.RELEASES or name == trial_network(prefix)):
+            case = Case(match[1], match[2], prefix)
+            if case.file.exists():
+                yield case
+
+
+def trial_network(prefix: str) -> str:
+    """The network of `--upgrade-from`."""
+    return f"{prefix}-upgrade-trial"
 
 
 def prepare(cases: Sequence[Case], progress: Progress) -> None:

@@ -24,10 +24,14 @@ from primetime.drivers.nspawn import leftovers
 from primetime.rolespec import always_runs
 from primetime.rolespec.built_in import BUILT_IN
 
-OK, FAILED, ERROR, SKIPPED = "ok", "failed", "error", "skipped"  # error: a step could not run
+OK = "ok"
+FAILED = "failed"
+ERROR = "error"  # the step could not run
+SKIPPED = "skipped"
 THIS = (sys.executable, "-P", "-m", "primetime")
 JUNIT_TAGS = {FAILED: "failure", ERROR: "error", SKIPPED: "skipped"}
 LAST_LINES = 12
+MAX_DETAILS = 60  # lines of one failed check in the log; JUnit has all
 StepResult = tuple[str, Sequence[str]]
 
 
@@ -40,6 +44,7 @@ class Step:
     seconds: float = 0.0
     said: tuple[str, ...] = ()
     evidence: tuple[str, ...] = ()
+    place: str = ""  # FILE:LINE of a failed check
 
 
 Suite = tuple[str, str, Sequence[Step]]  # in JUnit: its name, the class name of its tests, and these
@@ -137,10 +142,26 @@ def checks_of(cluster: Cluster) -> tuple[Suite, ...]:
     def step(test: ElementTree.Element) -> Step:
         verdict = next((verdict for verdict, tag in JUNIT_TAGS.items() if test.find(tag) is not None), OK)
         messages = tuple(line for part in test for line in (part.text or "").splitlines())
-        return Step(test.attrib["name"], verdict, float(test.attrib["time"]), messages)
+        place = f"{test.get('file')}:{test.get('line')}" if test.get("file") else ""
+        return Step(test.attrib["name"], verdict, float(test.attrib["time"]), messages, place=place)
 
     suites = ElementTree.parse(cluster.checks_file).getroot() if cluster.checks_file.exists() else ()
     return tuple((suite.attrib["name"], suite[0].attrib["classname"], list(map(step, suite))) for suite in suites)
+
+
+def describe_failed_checks(suites: Iterable[Suite]) -> tuple[str, ...]:
+    """For each failed check a line with its file and line number, then its whole message with what differs."""
+    lines = []
+    for suite, _, checks in suites:
+        for check in checks:
+            if check.verdict not in (FAILED, ERROR):
+                continue
+            details = check.said[1:] or check.said  # the first line summarises the others
+            lines.append(f"{check.place}: {suite}: {check.name}".removeprefix(": "))
+            lines += [f"  {line}".rstrip() for line in details[:MAX_DETAILS]]
+            if len(details) > MAX_DETAILS:
+                lines.append(f"  and {len(details) - MAX_DETAILS} more lines")
+    return tuple(lines)
 
 
 def destroy(cluster: Cluster) -> StepResult:

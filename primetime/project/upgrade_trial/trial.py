@@ -20,7 +20,7 @@ from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
-from primetime.project.role_matrix import evidence, steps
+from primetime.project.role_matrix import evidence, matrix, steps
 from primetime.project.role_matrix.hosts import host_of, own_roles
 from primetime.project.role_matrix.steps import (
     ERROR,
@@ -83,7 +83,7 @@ class Hosts(Cluster):
 
     @property
     def network(self) -> str:
-        return f"{self.prefix}-upgrade-trial"
+        return matrix.trial_network(self.prefix)
 
 
 @dataclass
@@ -123,7 +123,8 @@ class Trial:
             verdict, messages = ERROR, [str(error)]
         seconds = round(time.monotonic() - began, 1)
         journals = evidence.read_journals(self.hosts) if verdict in (FAILED, ERROR) and name != "destroy" else ()
-        self.found.steps.append(Step(name, verdict, seconds, tuple(messages), journals))
+        failed_checks = steps.describe_failed_checks(steps.checks_of(self.hosts)) if name == "verify" else ()
+        self.found.steps.append(Step(name, verdict, seconds, tuple(messages), (*failed_checks, *journals)))
         return verdict == OK
 
     def _declare(self, copy: Copy) -> None:
