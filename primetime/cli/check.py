@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import argparse
+import os
+from pathlib import Path
 
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
-from primetime.core.paths import INSTALLED, REPO, project
+from primetime.core.paths import INSTALLED, REPO, project, using_project
 from primetime.core.plurals import plural
 from primetime.core.program import command
+from primetime.project.git_history import projects_below
 from primetime.project.project_checks import copied_templates, declarations, drills, role_checks, templates
 from primetime.project.scaffolds import pipelines
 from primetime.rolespec import role_folders
@@ -26,6 +29,22 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    codes = []
+    for folder in _projects_of_hook():
+        with using_project(folder):
+            console.print(f"{folder}:")
+            codes.append(_check(arguments, console))
+    return max(codes) if codes else _check(arguments, console)
+
+
+def _projects_of_hook() -> list[Path]:
+    """pre-commit starts its hooks at the top of the repository, where no project in a subfolder would be found."""
+    if os.environ.get("PRE_COMMIT") and project() == REPO and Path.cwd() != REPO:
+        return projects_below(Path.cwd())
+    return []
+
+
+def _check(arguments: argparse.Namespace, console: Console) -> int:
     role_folders.require_sizes()
     if INSTALLED and project() == REPO and not arguments.named:  # a pass would say nothing about the user's files
         raise UsageError("this folder is not in a project", hint=f"change to one, or run {command('init', 'my-show')}")

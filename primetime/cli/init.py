@@ -13,6 +13,7 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, page, project
 from primetime.core.text_files import decoded
 from primetime.project.scaffolds import new_project, own_role, pipelines
+from primetime.project.scaffolds.pipeline_location import locate
 from primetime.topology import schema
 
 DEFAULTS = {"image": NEWEST}
@@ -75,13 +76,19 @@ def _add_pipeline(arguments: argparse.Namespace, console: Console) -> int:
     topology = pipelines.topology_to_deploy(arguments.deploys)
     deploys = bool(arguments.deploys) or not pipelines.is_local(topology)
     files = pipelines.files(arguments.ci, topology, deploys) | new_project.drill_topology()
+    pipeline_file = locate(arguments.ci).file
     made = _write_all(project(), files, console)
     if pipelines.SCRIPT in made and not outputs.try_chmod(project() / pipelines.SCRIPT, 0o755):
         console.print(f"warning: this file system has no modes: run git add --chmod=+x {pipelines.SCRIPT}")
-    if pipelines.SYSTEMS[arguments.ci] in made:
+    if pipeline_file in made:
         branch = "GitLab's default branch" if arguments.ci == "gitlab" else " or ".join(pipelines.main_branches())
         does = f"deploys {topology.name}" if deploys else "only validates, because all topologies are local"
         console.print(f"the pipeline {does}; its main branch is {branch}")
+    if pipelines.SCRIPT in made and pipelines.REQUIREMENTS not in made and pipelines.has_another_pin():
+        console.print(
+            f"warning: {pipelines.REQUIREMENTS} names another revision of primetime, which may lack what the new "
+            f"{pipelines.SCRIPT} needs: delete it, and run this again"
+        )
     for warning in pipelines.warnings(arguments.ci, topology, deploys):
         console.print(f"warning: {warning}")
     needs = "approvals and credentials" if deploys else "runners, and a token if primetime's repository is private,"
@@ -91,14 +98,15 @@ def _add_pipeline(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _add_role(name: str, console: Console) -> int:
-    files, deploy = own_role.files(name), project() / "deploy.py"
-    if (folder := project() / "roles" / name).exists():  # the example's files would not fit into it
+    files = own_role.files(name)
+    deploy = project() / "deploy.py"
+    folder = project() / "roles" / name
+    if folder.exists():  # the example's files would not fit into it
         console.print(f"already exists, unchanged: {folder}")
         console.result({"folder": str(project()), "made": []})
         return 0
-    with_role = own_role.deploy_with(
-        name, decoded(inputs.read_bytes(deploy, "a Python file"), str(deploy)) if deploy.exists() else ""
-    )
+    deploy_text = decoded(inputs.read_bytes(deploy, "a Python file"), str(deploy)) if deploy.exists() else ""
+    with_role = own_role.deploy_with(name, deploy_text)
     made = _write_all(project(), files, console)
     console.print(f"{'changed' if deploy.exists() else 'created'}: {deploy}")
     deploy.write_text(with_role)
@@ -124,7 +132,8 @@ def _write_all(folder: Path, files: dict[str, str], console: Console) -> list[st
     """Write the files that do not exist yet, and return their names."""
     made = [file for file, text in files.items() if _write(folder / file, text)]
     for file in files:
-        console.print(f"{'created' if file in made else 'already exists, unchanged'}: {folder / file}")
+        path = (folder / file).resolve() if file.startswith("../") else folder / file
+        console.print(f"{'created' if file in made else 'already exists, unchanged'}: {path}")
     return made
 
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.paths import PROJECT_FILE
 from primetime.core.tool_environment import tool_environment
 
 USUAL_MAIN_BRANCHES = ("main", "master")
@@ -69,6 +70,19 @@ def merge_base(folder: Path, revision: str, option: str, tracked: str) -> Base:
             hint="fetch the whole history with git fetch --unshallow",
         )
     return Base(folder, done.stdout.strip())
+
+
+def folder_in_repository(folder: Path) -> str:
+    """The path from the top of the repository, with a slash. Empty at the top, and where git tracks nothing."""
+    if not shutil.which("git") or _git(folder, "check-ignore", "--quiet", PROJECT_FILE).returncode != 1:
+        return ""
+    return _git(folder, "rev-parse", "--show-prefix").stdout.removesuffix("\n")
+
+
+def projects_below(folder: Path) -> list[Path]:
+    """The folders of the projects that git tracks in this folder of a repository."""
+    listed = _git(folder, "ls-files", "-z", "--", f":(glob)**/{PROJECT_FILE}").stdout
+    return [(folder / name).parent for name in listed.split("\0") if name]
 
 
 def main_branch(folder: Path) -> str:

@@ -22,7 +22,7 @@ class Run extends BasePipelineTest {
         helper.registerAllowedMethod('usernamePassword', [Map]) { it }
         helper.registerAllowedMethod('withCredentials', [List, Closure]) { bindings, body -> body() }
         helper.registerAllowedMethod('timestamps', [Closure]) { body -> body() }
-        helper.registerAllowedMethod('sh', [Map]) { it.script == failing ? 3 : 0 }
+        helper.registerAllowedMethod('sh', [Map]) { it.returnStdout ? "${environment.STDOUT}\n".toString() : it.script == failing ? 3 : 0 }
         def checkouts = 0  // the branch moves between any two
         helper.registerAllowedMethod('checkout', [Map]) { [GIT_COMMIT: "commit${++checkouts}"] }
         helper.registerAllowedMethod('stash', [Map], null)
@@ -30,7 +30,8 @@ class Run extends BasePipelineTest {
         helper.registerAllowedMethod('cron', [String]) { it }
         helper.registerAllowedMethod('pipelineTriggers', [List]) { it }
         helper.registerAllowedMethod('properties', [List], null)
-        binding.setVariable('currentBuild', [getBuildCauses: { environment.TIMER ? ['timer'] : [] }])
+        def previous = environment.PREVIOUS ? [result: environment.PREVIOUS] : null
+        binding.setVariable('currentBuild', [previousBuild: previous, getBuildCauses: { environment.TIMER ? ['timer'] : [] }])
         helper.registerAllowedMethod('archiveArtifacts', [Map], null)
         helper.registerAllowedMethod('withEnv', [List, Closure]) { set, body -> body() }
         helper.registerAllowedMethod('error', [String]) { throw new Exception(it) }

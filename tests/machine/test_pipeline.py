@@ -68,9 +68,10 @@ def test_a_changed_role_is_picked_and_passes_all_steps(project: Project, tmp_pat
     project.edit(f"templates/{ROLE}/primetime-{ROLE}.service.j2", "RestartSec=1", "RestartSec=2")
     project.commit()
     project.shell(project.steps("github", "check"), BASE="main", GITHUB_OUTPUT=str(tmp_path / "output"))
-    matrix = json.loads((tmp_path / "output").read_text().removeprefix("cases="))
+    assert "due=false" in (tmp_path / "output").read_text().split()
+    matrix = json.loads(project.shell("ci/run list", BASE="main").stdout)
     assert matrix == {"include": [{"role": ROLE, "on": "bookworm"}]}
-    project.shell(project.steps("github", "validate"), ROLE=ROLE, RELEASE="bookworm")
+    project.shell(project.steps("github", "validate"), BASE="main")
     assert 'tests="7" failures="0" errors="0" skipped="0"' in (project.folder / "ci/out/validate.xml").read_text()
     assert f"validate-{ROLE}-bookworm" not in leftovers.networks()
 
@@ -81,6 +82,17 @@ def test_a_role_that_is_not_idempotent_fails_with_3(project: Project) -> None:
         project.steps("gitlab", "validate").replace("ci/run container", ""), 3, CI_MERGE_REQUEST_DIFF_BASE_SHA="main"
     )
     assert f"failed: {ROLE} on bookworm: idempotence: {ROLE}-1: changed again: Tally | Stamp" in done.stdout
+
+
+def test_a_failed_check_has_its_line_and_difference_in_the_log_and_on_github(project: Project, tmp_path: Path) -> None:
+    check = f"roles/{ROLE}/tests/test_release.py"
+    project.write(check, 'def test_it(host):\n    assert host.run("seq 3").stdout == "1\\n8\\n3\\n"\n')
+    summary = tmp_path / "summary.md"
+    log = project.shell(project.steps("github", "validate"), 3).stdout
+    annotation = project.shell("ci/run report", GITHUB_STEP_SUMMARY=str(summary)).stdout
+    (project.folder / check).unlink()
+    assert f"{check}:2: " in log and f"file={check},line=2::" in annotation
+    assert all("- 8" in text and "+ 2" in text for text in (log, annotation, summary.read_text()))
 
 
 def test_undeclared_things_that_stay_after_a_removal_are_listed(project: Project) -> None:

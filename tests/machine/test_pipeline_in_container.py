@@ -38,7 +38,8 @@ def test_a_job_creates_hosts(tmp_path, job):
         "-e",
         f"CI_MERGE_REQUEST_DIFF_BASE_SHA={project.git('rev-parse', 'HEAD~')}",
     ]
-    script = "\n".join([*before, project.steps("gitlab", job), "true"])  # the shell stays the first process
+    steps = project.steps("gitlab", "full" if job == "drill" else job).replace("ci/run full", "ci/run drill")
+    script = "\n".join([*before, steps, "true"])  # the shell stays the first process
     with with_base("runner") as podman:
         podman.run("run", *options, "localhost/base", "bash", "-ec", script)
     report = (project.folder / f"ci/out/{job}.xml").read_text()

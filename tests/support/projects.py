@@ -15,6 +15,7 @@ from primetime.project.scaffolds.pipelines import SYSTEMS
 from tests.support.installed import CHECKOUT_S
 
 NOT_INHERITED = (*CHECKOUT_S, "PYTHONDONTWRITEBYTECODE")  # an installation would compile its modules at each start
+SETTING_UP = ("ci/run packages", "ci/run install", "ci/run unpack", "ci/run pack")
 # Like sudo-rs, it ignores -E, and passes on only the variables that are named. Like sudo, it logs their values.
 SUDO_RS = """#!/bin/bash
 while [[ $1 == -* ]]; do
@@ -61,18 +62,18 @@ class Project:
         self.write(name, text.replace(old, new, 1))
 
     def steps(self, system: str, job: str) -> str:
-        """The shell steps of a job, without those that install."""
+        """The shell steps of a job, without those that install, move caches, or follow a failure."""
         text = (self.folder / SYSTEMS[system]).read_text()
         if system == "jenkins":
             [stage] = [part for part in re.split(r"\bon\('[\w-]+', ", text) if part.startswith(f"'{job}'")]
-            return "\n".join(re.findall(r"\bsh '(ci/run .*)'", stage))
+            return "\n".join(re.findall(r"\bsh '(ci/run (?!full).*)'", stage))
         pipeline = yaml.safe_load(text)
         if system == "github":
-            steps = [step["run"] for step in pipeline["jobs"][job]["steps"] if "run" in step]
-            return "\n".join(step for step in steps if step not in ("ci/run packages", "ci/run install"))
+            steps = [step for step in pipeline["jobs"][job]["steps"] if step.get("if") != "failure()"]
+            return "\n".join(step["run"] for step in steps if "run" in step and step["run"] not in SETTING_UP)
         found = _extended(pipeline, job)
         exports = [f"export {name}={value}" for name, value in found.get("variables", {}).items()]
-        return "\n".join([*exports, *found["script"]])
+        return "\n".join([*exports, *(step for step in found["script"] if step not in SETTING_UP)])
 
 
 def _extended(pipeline: dict[str, Any], job: str) -> dict[str, Any]:

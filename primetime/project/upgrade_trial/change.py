@@ -103,13 +103,29 @@ def _earlier_primetime(base: Base, own: Path, venv: Path, notes: list[str], prog
         return Program(THIS, child_environment() | {PROJECT_VARIABLE: str(own)})
     progress(f"installing the earlier {REQUIREMENTS}")
     python = str(venv / "bin" / "python")
-    for words in ([sys.executable, "-m", "venv", str(venv)], [python, "-m", "pip", "install", "-qr", REQUIREMENTS]):
+
+    def run(*command: str, may_fail: bool = False) -> bool:
         done = subprocess.run(
-            dies_with_parent(words), cwd=own, env=environment, capture_output=True, text=True, stdin=subprocess.DEVNULL
+            dies_with_parent(command),
+            cwd=own,
+            env=environment,
+            capture_output=True,
+            text=True,
+            stdin=subprocess.DEVNULL,
         )
-        if done.returncode:
+        if done.returncode and not may_fail:
             output = "\n".join((done.stdout + done.stderr).splitlines()[-LAST_LINES:])
             raise PrimetimeError(f"{REQUIREMENTS} of commit {base.commit[:12]} cannot be installed:\n{output}")
+        return done.returncode == 0
+
+    # The same steps as in `ci/run install`.
+    install = (python, "-m", "pip", "install", "-q", "--no-compile")
+    run(sys.executable, "-m", "venv", str(venv))
+    run(*install, "--no-deps", "-r", REQUIREMENTS)
+    for lock in venv.glob("lib/*/site-packages/primetime/_share/requirements/run.lock"):
+        run(*install, "--no-deps", "--require-hashes", "-r", str(lock))
+    if not run(python, "-m", "pip", "check", may_fail=True):
+        run(*install, "-r", REQUIREMENTS)
     notes.append(f"the earlier cluster is built by the primetime in the earlier {REQUIREMENTS}")
     return Program((python, *THIS[1:]), environment)
 

@@ -119,6 +119,8 @@ class Team:
         given = runner.exported | {"GITHUB_STEP_SUMMARY": str(runner.home / "summary"), "GITHUB_RUN_ID": "1"}
         for step in yaml.safe_load(workflow.read_text())["jobs"][name]["steps"]:
             action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
+            if step.get("if") == "failure()":  # a step that fails ends the test
+                continue
             artifact = self.folder / "artifacts" / inputs.get("name", "")
             if action == "actions/checkout":
                 depth = inputs.get("fetch-depth", 1)  # the default in its action.yml

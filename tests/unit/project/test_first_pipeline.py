@@ -1,6 +1,7 @@
 """The pipeline of a new project: its jobs, its main branch, and the address of primetime."""
 
 import re
+import shutil
 
 import pytest
 import yaml
@@ -106,11 +107,77 @@ def test_a_branch_is_compared_with_the_main_branch_that_exists(project):
 
 
 @pytest.mark.parametrize("system", ["gitlab", "jenkins"])
-def test_the_main_branch_validates_all_roles_whatever_was_built_before(project, system):
+def test_the_main_branch_validates_all_owned_roles_whatever_was_built_before(project, system):
     add_pipeline(project, system)
     steps = project.steps(system, "validate").replace("ci/run container", "")
     done = project.shell(steps, CI_COMMIT_BEFORE_SHA="a", GIT_PREVIOUS_COMMIT="a", TARGET_BRANCH="")
-    assert done.stdout.splitlines()[-1] == "validate --on trixie --junit ci/out/validate.xml"
+    assert done.stdout.splitlines()[-1] == "validate --on trixie --owned --junit ci/out/validate.xml"
+
+
+def is_due(project, **variables):
+    return {"true\n": True, "false\n": False}[project.shell("ci/run due", **variables).stdout]
+
+
+@pytest.mark.parametrize("failing", ["validate", "drill"])
+def test_all_roles_and_drills_are_due_until_they_pass(project, failing):
+    add_pipeline(project, "github")
+    project.write("drills/a.feature", "")
+    assert is_due(project)
+    output = project.shell("ci/run full", BASE="main").stdout
+    assert "validate --on trixie --junit" in output and "drill drills" in output
+    assert not is_due(project)
+    project.write("primetime", f'#!/bin/sh\n[ "$1" != {failing} ] || exit 3')
+    project.shell("ci/run full", 3)
+    assert is_due(project)
+
+
+@pytest.mark.parametrize(
+    ("file", "expected"), [("ci/requirements.txt", True), ("drills/a.feature", True), ("roles/a/deploy.py", False)]
+)
+def test_a_new_primetime_or_drill_needs_a_full_build_on_any_branch(project, file, expected):
+    add_pipeline(project, "github")
+    project.git("init")
+    project.commit()
+    project.shell("ci/run full")
+    project.write(file, "changed")
+    project.commit()
+    assert (is_due(project), is_due(project, BASE="HEAD~")) == (expected, expected)
+
+
+def test_a_pass_counts_until_the_next_night(project):
+    add_pipeline(project, "github")
+    project.write("date", f'#!/bin/sh\nexec {shutil.which("date")} -d "$NOW UTC" "$@"')
+    project.shell("chmod +x date; ci/run full", NOW="2030-01-01 03:23")
+    assert [is_due(project, NOW=f"2030-01-02 {time}") for time in ("02:59", "03:00")] == [False, True]
+
+
+def test_images_keep_their_modes_and_times_and_a_damaged_archive_is_dropped(project):
+    add_pipeline(project, "github")
+    project.write("id", "#!/bin/sh\necho 0")  # so that PRIMETIME_CACHE counts
+    project.write("first/images/a/su", "")
+    project.write("first/venv/left-out", "")
+    project.shell("chmod +x id; chmod 4751 first/images/a/su; PRIMETIME_CACHE=$PWD/first ci/run pack")
+    project.shell("PRIMETIME_CACHE=$PWD/second ci/run unpack")
+    original, copy = ((project.folder / name / "images/a/su").stat() for name in ("first", "second"))
+    assert (copy.st_mode, copy.st_mtime_ns) == (original.st_mode, original.st_mtime_ns)
+    assert project.shell("ls second").stdout == "images\n"
+    project.shell("truncate -s 700 ci/out/cache/images/*; PRIMETIME_CACHE=$PWD/third ci/run unpack")
+    assert project.shell("find third ci/out/cache/images -mindepth 1").stdout == ""
+
+
+def test_github_has_at_most_four_jobs_for_a_push(project):
+    jobs = yaml.safe_load(add_pipeline(project, "github", "--deploys", "show"))["jobs"]
+    of_other_events = re.compile(r"event_name == '|&& inputs\.review")
+    for_a_push = {name: job for name, job in jobs.items() if not of_other_events.search(job["if"])}
+    assert list(for_a_push) == ["check", "validate", "full", "plan"]
+    assert not any("strategy" in job for job in for_a_push.values())
+
+
+def test_init_says_if_a_new_script_gets_an_earlier_primetime(project, capsys, monkeypatch):
+    monkeypatch.setattr(version, "revision", lambda: "b" * 12)
+    project.write(pipelines.REQUIREMENTS, f"primetime @ git+https://git.example/primetime@{'a' * 12}")
+    add_pipeline(project, "github")
+    assert "names another revision of primetime" in capsys.readouterr().out
 
 
 def test_on_github_only_a_pull_request_has_a_base(project):

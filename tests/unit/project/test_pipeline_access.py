@@ -15,6 +15,7 @@ from tests.support.waiting import wait_for
 
 MAIN, HASH = "refs/heads/live", "a" * 40
 FIRST_WITH_NODE_24 = {"checkout": 5, "upload-artifact": 6, "download-artifact": 7, "configure-aws-credentials": 6}
+FIRST_WITH_NODE_24 |= dict.fromkeys(("cache", "restore", "save"), 5)
 
 
 def text_of(system, file=""):
@@ -69,7 +70,7 @@ def test_on_gitlab_only_main_reaches_hosts_and_only_a_person_deploys(source, bra
 
 
 @pytest.mark.parametrize("source", ["push", "web", "api", "schedule", "merge_request_event"])
-@pytest.mark.parametrize("job", ["validate", "drill"])
+@pytest.mark.parametrize("job", ["validate", "full"])
 def test_on_gitlab_a_pipeline_is_tested_however_it_was_started(source, job):
     rules = yaml.safe_load(text_of("gitlab"))[job]["rules"]
     matching = [rule for rule in rules if holds(rule.get("if", "True"), CI_PIPELINE_SOURCE=source, REVIEW="")]
@@ -98,14 +99,25 @@ def test_a_review_runs_the_commit_that_was_read_and_no_branch(project, tmp_path)
 
 @pytest.mark.parametrize("system", pipelines.SYSTEMS)
 def test_a_failed_drill_fails_the_job_and_its_hosts_are_deleted(project, system):
-    project.write(pipelines.SYSTEMS[system], text_of(system))
-    assert "ci/run drill" in project.steps(system, "drill").splitlines()
+    assert "ci/run full" in text_of(system)
+    project.write(f"inventories/{pipelines.DRILLED}.yml", "")
     project.write("primetime", '#!/bin/sh\necho "$@"; [ "$1" != drill ] || exit 3')
     project.write("sudo", SUDO_RS)
     assert project.shell("chmod +x primetime sudo; ci/run drill").stdout == "this project has no drills\n"
     project.write("drills/a.feature", "")
-    calls = re.findall(r"(\w+) .*-t (\S+)", project.shell("ci/run drill", 3).stdout)
-    assert calls == [(verb, pipelines.DRILLED) for verb in ("demo", "drill", "down")]
+    output = project.shell("ci/run drill 2>&1", 3).stdout
+    calls = re.findall(r"(\w+) .*-t (\S+)", output)
+    assert calls == [(verb, pipelines.DRILLED) for verb in ("down", "demo", "drill", "down")]
+    assert "--take-over" in output.splitlines()[0]  # a killed build may have had another folder
+
+
+def test_no_job_that_reaches_hosts_restores_a_cache():
+    github = yaml.safe_load(text_of("github"))["jobs"]
+    caching = {name for name, job in github.items() if re.search("actions/cache|unpack", str(job))}
+    assert caching == {"check", "validate", "upgrade", "full"}
+    gitlab = yaml.safe_load(text_of("gitlab"))
+    assert gitlab[".on-hosts"]["cache"] == []
+    assert not any("cache" in job for job in gitlab.values() if "extends" in job)
 
 
 def test_no_action_needs_node_20():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import json
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -26,8 +27,9 @@ from primetime.core.paths import PROJECT_VARIABLE, REPO, role_folders
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.logs.query import STORE_FOLDER
 from primetime.project.project_checks import templates
-from primetime.project.role_matrix import Case, remains
+from primetime.project.role_matrix import FAILED, Case, Outcome, Step, junit, remains
 from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, WHEN_NAMED, host_of, topology, topology_without
+from primetime.project.role_matrix.steps import describe_failed_checks
 from primetime.project.scaffolds import own_role
 from primetime.project.scaffolds.new_project import files_of
 from primetime.project.scaffolds.pipelines import SYSTEMS
@@ -104,6 +106,29 @@ def test_own_roles_are_listed_after_the_built_in_ones(run: Run) -> None:
     assert selected(run) == EVERY
     cases = [{"role": "counter", "on": release} for release in ("bookworm", "trixie")]
     assert run("validate", "counter", "--list") == {"exit": 0, "include": cases}
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "expected"),
+    [
+        ("group_data/redis.py", "# redis_maxmemory_mb = 64", []),
+        ("group_data/show.py", "redis_maxmemory_mb = 64", []),
+        ("group_data/hdfs_namenode.py", "hdfs_namenode_handlers = 60", ["hdfs"]),
+        ("group_data/all.py", "redis_maxmemory_mb = 64", ["redis"]),
+        ("templates/redis/redis.conf.j2", "", ["redis"]),
+        ("roles/redis/tests/test_more.py", "", ["redis"]),
+    ],
+)
+def test_a_team_owns_its_roles_and_the_built_in_ones_that_it_changes(project, run, file, text, expected):
+    project.write(file, text)
+    assert selected(run, "--owned") == [*expected, "counter", "second"]
+    assert selected(run, "--owned", "--changed-since", "main") in (expected, [*expected, "counter", "second"])
+
+
+@pytest.mark.parametrize("file", ["templates/base/hardened.j2", "templates/java/wait-for.py"])
+def test_a_shared_template_counts_for_the_roles_that_use_it(project, run, file):
+    project.write(file, "")
+    assert {"hbase", "zookeeper"} < {*selected(run, "--owned")}
 
 
 @pytest.mark.parametrize(
@@ -348,15 +373,57 @@ def test_a_role_is_added_to_a_deploy_py_of_any_shape() -> None:
 
 
 def test_a_pipeline_deploys_the_remote_topology_with_short_lived_credentials(project: Project, run: Run) -> None:
-    assert run("init", "--ci", "github")["made"][:2] == [".github/workflows/primetime.yml", "ci/run"]
-    assert run("init", "--ci", "gitlab")["made"] == [".gitlab-ci.yml"]
+    assert run("init", "--ci", "github")["made"][:2] == ["../.github/workflows/primetime.yml", "ci/run"]
+    assert run("init", "--ci", "gitlab")["made"] == ["../.gitlab-ci.yml"]
     assert "PRIMETIME_TOPOLOGY=show-production " in (project.folder / "ci" / "run").read_text()
     assert "\nprimetime @ git+" in (project.folder / "ci" / "requirements.txt").read_text()
-    jobs = yaml.safe_load((project.folder / ".github/workflows/primetime.yml").read_text())["jobs"]
+    jobs = yaml.safe_load((project.folder / "../.github/workflows/primetime.yml").read_text())["jobs"]
     with_token = [name for name, job in jobs.items() if "id-token" in job.get("permissions", ())]
     assert with_token == ["plan", "apply", "drift"]
-    assert "AWS_WEB_IDENTITY_TOKEN_FILE" in project.steps("gitlab", "apply")
+    assert "AWS_WEB_IDENTITY_TOKEN_FILE" in Project(project.folder.parent, project.programs).steps("gitlab", "apply")
     assert "usage: ci/run" in project.shell("ci/run nothing", 2).stderr
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+def test_a_project_in_a_subfolder_has_its_pipeline_at_the_top(project, run, system):
+    run("init", "--ci", system)
+    text = (project.folder.parent / SYSTEMS[system]).read_text()
+    assert set(re.findall(r"([\w/]*)(?:ci/|drills/|inventories/)", text)) == {"show/"}
+    assert run("init", "--ci", system)["made"] == []
+
+
+def test_a_pipeline_of_other_work_at_the_top_stays(project, capsys):
+    for system, name in SYSTEMS.items():
+        project.write(f"../{name}", "other/show/ci/run")
+        command("init", "--ci", system)
+    output = capsys.readouterr().out
+    assert (project.folder / "../.github/workflows/primetime-show.yml").exists()
+    assert "merge show/.gitlab-ci.yml into it" in output and 'jenkins_jobs_script = "show/Jenkinsfile"' in output
+
+
+def test_github_gets_each_failed_check_once_with_its_line_and_difference(project, tmp_path):
+    check = Step("it, 100%", FAILED, said=("assert 1 == 2", "- 2", "+ 1"), place="roles/counter/verify.py:7")
+    suites = (("counter-1: counter", "counter", [check]),)
+    step = Step("verify", FAILED, said=("it fails",), evidence=describe_failed_checks(suites))
+    assert step.evidence == ("roles/counter/verify.py:7: counter-1: counter: it, 100%", "  - 2", "  + 1")
+    command("init", "--ci", "github")
+    project.write("ci/out/validate.xml", junit.report([Outcome(Case("counter", "trixie"), (step,), checks=suites)]))
+    project.write("ci/out/drill.xml", "")
+    project.write("ci/venv/bin/python3", f'#!/bin/sh\nPYTHONPATH="{REPO}" exec "{sys.executable}" "$@"')
+    variables = {"GITHUB_WORKSPACE": str(project.folder.parent), "GITHUB_STEP_SUMMARY": str(tmp_path / "summary")}
+    assert project.shell("chmod +x ci/venv/bin/*; ci/run report", **variables).stdout == (
+        "::error title=counter on trixie%3A counter-1%3A counter%3A it%2C 100%25,"
+        "file=show/roles/counter/verify.py,line=7::assert 1 == 2%0A- 2%0A+ 1\n"
+    )
+    assert "verify.py:7</code></h3>\n\n```text\nassert 1 == 2\n- 2\n+ 1\n```" in (tmp_path / "summary").read_text()
+
+
+def test_the_hook_finds_a_project_in_a_subfolder(project):
+    project.write("group_data/redis.py", "redis_maxmemoy_mb = 1")
+    environment = os.environ | {"PRE_COMMIT": "1", "PYTHONPATH": str(REPO), PROJECT_VARIABLE: ""}
+    words = [sys.executable, "-m", "primetime", "check"]
+    done = subprocess.run(words, cwd=project.folder.parent, env=environment, capture_output=True, text=True)
+    assert (done.returncode, "group_data/redis.py: redis_maxmemoy_mb" in done.stdout) == (3, True)
 
 
 def test_init_warns_of_what_github_s_runners_lack_and_check_of_an_earlier_workflow(project, capsys):

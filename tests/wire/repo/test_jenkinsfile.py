@@ -127,7 +127,8 @@ def course(found: dict[str, Any]) -> list[str]:
     noted = ("archiveArtifacts", "stash", "input", "unstash")
     steps = [(name, words) for name, words in found["steps"] if name in ("sh", "node", *noted)]
     return [
-        name if name in noted else re.sub(r"^.script[=:](.*), returnStatus.*", r"\1", words[0]) for name, words in steps
+        name if name in noted else re.sub(r"^.script[=:](.*), return(Status|Stdout).*", r"\1", words[0])
+        for name, words in steps
     ]
 
 
@@ -174,8 +175,8 @@ def test_a_converge_that_fails_ends_a_deploy(library: Path) -> None:
 
 
 INSTALL = ("ci/run packages", "ci/run install")
-CHECK = ("primetime", *INSTALL, "ci/run check")
-DRILL = ("primetime", *INSTALL, "ci/run drill")
+CHECK = ("primetime", *INSTALL, "ci/run check", "ci/run due", "rm -f ci/out/*.xml")
+OWNED = "ci/run validate --owned"
 
 
 @pytest.fixture
@@ -192,11 +193,10 @@ def jenkinsfile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[...
     ("environment", "steps"),
     [
         (
-            {"BRANCH_NAME": "new"},
+            {"BRANCH_NAME": "new", "STDOUT": "false"},
             [
                 *CHECK,
-                "ci/run validate",
-                *DRILL,
+                OWNED,
                 "primetime",
                 *INSTALL,
                 "ci/run upgrade",
@@ -204,13 +204,13 @@ def jenkinsfile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[...
             ],
         ),
         (
-            {"BRANCH_NAME": "main", "TIMER": "yes"},
-            ["primetime-deploy", *INSTALL, "ci/run drift", *CHECK, "ci/run validate", *DRILL],
+            {"BRANCH_NAME": "main", "TIMER": "yes", "STDOUT": "true"},
+            ["primetime-deploy", *INSTALL, "ci/run drift", *CHECK, "ci/run full"],
         ),
         (
-            {"BRANCH_NAME": "main"},
+            {"BRANCH_NAME": "main", "STDOUT": "false"},
             [
-                *(*CHECK, "ci/run validate", *DRILL),
+                *(*CHECK, OWNED),
                 *("primetime-deploy", *INSTALL, "ci/run plan", "archiveArtifacts", "stash"),
                 *("input", "primetime-deploy", *INSTALL, "rm -rf ci/out/plan", "unstash", "ci/run apply"),
             ],
@@ -246,7 +246,13 @@ def test_a_local_project_needs_only_the_default_agent_and_compares_only_other_br
     found = run(library, job=jenkinsfile(False, main), BRANCH_NAME=built)
     assert (found["failed"], arguments_of("node", found)) == (None, {"primetime"})
     assert arguments_of("withEnv", found) == {f"[TARGET_BRANCH={target}]"}
-    assert not {"input", "cron", "usernamePassword"} & {*names(found)}
+    assert not {"input", "usernamePassword"} & {*names(found)}
+    assert ("cron" in names(found)) == (target == "")
+
+
+def test_a_red_main_is_tested_in_full_although_this_agent_has_seen_it_pass(library, jenkinsfile):
+    found = run(library, job=jenkinsfile(False), BRANCH_NAME="main", STDOUT="false", PREVIOUS="FAILURE")
+    assert (found["failed"], shells(found)[-1]) == (None, "ci/run full")
 
 
 @pytest.mark.parametrize("url", ["https://git.example/show", "git@git.example:show"])

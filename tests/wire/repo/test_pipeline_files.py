@@ -12,6 +12,7 @@ import pytest
 from primetime.core.build_once import build_once
 from primetime.core.paths import REPO, cache
 from primetime.project.scaffolds import pipelines
+from primetime.project.scaffolds.pipeline_location import Location
 from primetime.topology import load
 from tests.support import conda_forge
 
@@ -51,6 +52,21 @@ def test_a_project_s_workflow_passes_actionlint(tmp_path: Path) -> None:
     done = actionlint(*valid)
     assert (done.returncode, done.stdout) == (0, "")
     assert 'needs job "nothing"' in actionlint(mistake).stdout
+
+
+def test_the_files_of_a_project_in_a_subfolder_are_valid(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pipelines, "locate", lambda system: Location("tv/infra/", pipelines.SYSTEMS[system]))
+    for system, validator in (("github", actionlint), ("gitlab", gitlab_schema)):
+        *valid, _ = written(system, tmp_path, "", "")
+        done = validator(*valid)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.needs("shellcheck")
+def test_the_steps_pass_shellcheck() -> None:
+    script = pipelines.files("github", load("production"))[pipelines.SCRIPT]
+    done = subprocess.run(["shellcheck", "--severity=warning", "-"], input=script, capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (0, "")
 
 
 def test_our_own_workflows_pass_actionlint() -> None:

@@ -39,6 +39,8 @@ def server(tmp_path):
     with zipfile.ZipFile(source.folder / WHEEL, "w") as wheel:
         for name, text in {"METADATA": metadata, "WHEEL": "Wheel-Version: 1.0\n", "RECORD": ""}.items():
             wheel.writestr(f"primetime-1.dist-info/{name}", text)
+        wheel.writestr("primetime/core/paths.py", "import pathlib; REPO = pathlib.Path(__file__).parent")
+        wheel.writestr("primetime/core/requirements/run.lock", "")
     source.git("init")
     source.commit()
     source.git("update-server-info")
