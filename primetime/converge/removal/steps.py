@@ -331,7 +331,7 @@ def _folder_modes(declared: Declarations, query: Callable[[str], str]) -> tuple[
     """Commands that make the implicit parent folders of our files readable for every service."""
     parents = sorted(deletion.our_parents(declared.everything.paths))
     implicit = [folder for folder in parents if not is_within_any(folder, declared.folders)]
-    with_other_mode = query(
-        f"find {shlex.join(implicit)} -maxdepth 0 -type d ! -perm {FOLDER_MODE} 2>/dev/null || true"
-    )
-    return tuple(f"chmod 00{FOLDER_MODE} {shlex.quote(folder)}" for folder in with_other_mode.splitlines())
+    if not implicit:  # without a path, find would take the folder of the login
+        return ()
+    output = query(f"find {shlex.join(implicit)} -maxdepth 0 -type d ! -perm {FOLDER_MODE} 2>/dev/null || true")
+    return tuple(f"chmod 00{FOLDER_MODE} {shlex.quote(folder)}" for folder in output.splitlines())

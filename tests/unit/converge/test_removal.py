@@ -94,6 +94,17 @@ def deleted_paths(found: HostChange) -> list[str]:
     return [path for step in found.steps for command in step.commands for path in getattr(command, "expected", ())]
 
 
+def test_the_folder_of_the_login_keeps_its_mode_if_all_of_our_folders_are_declared(tmp_path: Path) -> None:
+    def query(command: str) -> str:
+        return subprocess.check_output(["sh", "-c", command], cwd=tmp_path, text=True)
+
+    tmp_path.chmod(0o700)
+    inventory = declaring(a="base")
+    declared = Declarations(everything=Resources(paths=("/etc/primetime/version",)), folders={"/etc/primetime"})
+    planned = host_change(inventory, inventory.topology.nodes[0], Record(), declared, query, as_if_all_exist, False)
+    assert planned.steps == ()
+
+
 def test_what_another_role_or_a_package_has_is_not_deleted() -> None:
     shared, conffile = "/opt/primetime/bin/shared", "/etc/memcached.conf"
     own = Resources(paths=(conffile, "/opt/primetime/bin/own", shared), data=("/srv/own", "/var/lib/both"))
