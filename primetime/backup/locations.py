@@ -24,15 +24,14 @@ _FULL_NAME = re.compile(rf"(s3://.+?)/?@(?:{_AMAZON}|(https?://[^/@]+))")
 
 
 class Location(msgspec.Struct, frozen=True):
-    """`has_keys`: it takes the secret backup_aws_keys. `server`: the HOST:PORT that has answered."""
+    """A bucket on a server."""
 
-    """A bucket on a server. With `has_keys`, it takes the secret backup_aws_keys. `server` is its HOST:PORT."""
     to: str
     region: str = ""
     endpoint: str = ""
     kms_key: str = ""
-    has_keys: bool = False
-    server: str = ""
+    has_keys: bool = False  # whether it takes the secret backup_aws_keys
+    server: str = ""  # the HOST:PORT that has answered
 
     @property
     def full_name(self) -> str:

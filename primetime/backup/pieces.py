@@ -85,8 +85,7 @@ class Pieces:
             for content in _cut(map(digest.add, whole_rows)):
                 waiting.append(pool.submit(self._prepare, content))
                 if len(waiting) > THREADS:
-                    prepared = waiting.popleft().result()
-                    names.append(self._put(*prepared))
+                    names.append(self._put(*waiting.popleft().result()))
             names += [self._put(*future.result()) for future in waiting]
         self._heartbeat()
         return Part(digest.cells, digest.text(), tuple(names), state)
